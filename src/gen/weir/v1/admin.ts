@@ -29,19 +29,19 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/admin.proto";
 
-/** How far an agent is. */
+/** The synchronisation state of an agent. */
 export const AgentState = {
-  /** AGENT_STATE_UNSPECIFIED - Never sent. */
+  /** AGENT_STATE_UNSPECIFIED - This value is never sent. */
   AGENT_STATE_UNSPECIFIED: 0,
-  /** AGENT_STATE_SYNCED - It acknowledged everything. */
+  /** AGENT_STATE_SYNCED - The agent has acknowledged all updates. */
   AGENT_STATE_SYNCED: 1,
-  /** AGENT_STATE_STALE - It has not acknowledged something yet. */
+  /** AGENT_STATE_STALE - The agent has not yet acknowledged an update. */
   AGENT_STATE_STALE: 2,
-  /** AGENT_STATE_HELD - It holds endpoints that the unsettled server did not list. */
+  /** AGENT_STATE_HELD - The agent retains endpoints that the replica omitted, because the replica's instance list may still be incomplete. */
   AGENT_STATE_HELD: 3,
-  /** AGENT_STATE_NACKED - It rejected something. */
+  /** AGENT_STATE_NACKED - The agent rejected part of an update. */
   AGENT_STATE_NACKED: 4,
-  /** AGENT_STATE_DISCONNECTED - Its stream ended less than 30 s ago. */
+  /** AGENT_STATE_DISCONNECTED - The agent disconnected less than 30 s ago. */
   AGENT_STATE_DISCONNECTED: 5,
   UNRECOGNIZED: -1,
 } as const;
@@ -58,23 +58,23 @@ export namespace AgentState {
   export type UNRECOGNIZED = typeof AgentState.UNRECOGNIZED;
 }
 
-/** Why policies cannot be changed, or are not believed. */
+/** The reason why the policy store is not writable or not trusted. */
 export const PolicyStoreProblem = {
-  /** POLICY_STORE_PROBLEM_UNSPECIFIED - None. */
+  /** POLICY_STORE_PROBLEM_UNSPECIFIED - The store has no problem. */
   POLICY_STORE_PROBLEM_UNSPECIFIED: 0,
-  /** POLICY_STORE_PROBLEM_OTHER - Something else. */
+  /** POLICY_STORE_PROBLEM_OTHER - The problem fits no other category. */
   POLICY_STORE_PROBLEM_OTHER: 1,
-  /** POLICY_STORE_PROBLEM_DISCONNECTED - No connection to NATS. */
+  /** POLICY_STORE_PROBLEM_DISCONNECTED - The replica is not connected to NATS. */
   POLICY_STORE_PROBLEM_DISCONNECTED: 2,
-  /** POLICY_STORE_PROBLEM_NO_JETSTREAM - JetStream is off, at the server or for the account. */
+  /** POLICY_STORE_PROBLEM_NO_JETSTREAM - JetStream is disabled for the NATS server or account. */
   POLICY_STORE_PROBLEM_NO_JETSTREAM: 3,
-  /** POLICY_STORE_PROBLEM_NO_QUORUM - Too few NATS servers answer to decide anything. */
+  /** POLICY_STORE_PROBLEM_NO_QUORUM - Too few NATS servers are reachable to form a quorum. */
   POLICY_STORE_PROBLEM_NO_QUORUM: 4,
-  /** POLICY_STORE_PROBLEM_REPLACED - Another bucket is in the place of the one that is known, or the same with less in it. */
+  /** POLICY_STORE_PROBLEM_REPLACED - The NATS bucket was replaced or has lost data. */
   POLICY_STORE_PROBLEM_REPLACED: 5,
-  /** POLICY_STORE_PROBLEM_FORBIDDEN - NATS forbids what it takes. */
+  /** POLICY_STORE_PROBLEM_FORBIDDEN - NATS denies a permission that the store requires. */
   POLICY_STORE_PROBLEM_FORBIDDEN: 6,
-  /** POLICY_STORE_PROBLEM_STORAGE_FULL - JetStream has no room for a change: its storage, or that of the account, is used up. */
+  /** POLICY_STORE_PROBLEM_STORAGE_FULL - The JetStream storage of the NATS server or account is full. */
   POLICY_STORE_PROBLEM_STORAGE_FULL: 7,
   UNRECOGNIZED: -1,
 } as const;
@@ -93,17 +93,17 @@ export namespace PolicyStoreProblem {
   export type UNRECOGNIZED = typeof PolicyStoreProblem.UNRECOGNIZED;
 }
 
-/** What a replica thinks of another one. */
+/** The liveness of a replica, as seen by the responding replica. */
 export const MemberState = {
-  /** MEMBER_STATE_UNSPECIFIED - Never sent. */
+  /** MEMBER_STATE_UNSPECIFIED - This value is never sent. */
   MEMBER_STATE_UNSPECIFIED: 0,
-  /** MEMBER_STATE_ALIVE - It is heard. */
+  /** MEMBER_STATE_ALIVE - The replica's heartbeats are arriving. */
   MEMBER_STATE_ALIVE: 1,
-  /** MEMBER_STATE_SUSPECT - It is silent for 5 s. */
+  /** MEMBER_STATE_SUSPECT - No heartbeat has arrived from the replica for 5 s. */
   MEMBER_STATE_SUSPECT: 2,
-  /** MEMBER_STATE_DEAD - It is silent for 15 s: what it owned goes to others. */
+  /** MEMBER_STATE_DEAD - No heartbeat has arrived from the replica for 15 s. Other replicas take over its instances. */
   MEMBER_STATE_DEAD: 3,
-  /** MEMBER_STATE_LEFT - It said goodbye. */
+  /** MEMBER_STATE_LEFT - The replica announced its shutdown. */
   MEMBER_STATE_LEFT: 4,
   UNRECOGNIZED: -1,
 } as const;
@@ -119,15 +119,15 @@ export namespace MemberState {
   export type UNRECOGNIZED = typeof MemberState.UNRECOGNIZED;
 }
 
-/** Whether two replicas hold the same of what one of them owns. */
+/** Whether the responding replica is up to date with a peer's changes. */
 export const DigestAgreement = {
-  /** DIGEST_AGREEMENT_UNSPECIFIED - Nothing is known yet. */
+  /** DIGEST_AGREEMENT_UNSPECIFIED - The data has not been compared yet. */
   DIGEST_AGREEMENT_UNSPECIFIED: 0,
-  /** DIGEST_AGREEMENT_AGREES - The same, as of the last heartbeat. */
+  /** DIGEST_AGREEMENT_AGREES - The responding replica has received all known changes of the peer. */
   DIGEST_AGREEMENT_AGREES: 1,
-  /** DIGEST_AGREEMENT_DIFFERS - As many changes, and another content: it is being repaired. */
+  /** DIGEST_AGREEMENT_DIFFERS - The sequence numbers match, but the content differs. Current servers do not send this value. */
   DIGEST_AGREEMENT_DIFFERS: 2,
-  /** DIGEST_AGREEMENT_BEHIND - Changes are missing here. */
+  /** DIGEST_AGREEMENT_BEHIND - The responding replica has not received all of the peer's changes. */
   DIGEST_AGREEMENT_BEHIND: 3,
   UNRECOGNIZED: -1,
 } as const;
@@ -142,21 +142,21 @@ export namespace DigestAgreement {
   export type UNRECOGNIZED = typeof DigestAgreement.UNRECOGNIZED;
 }
 
-/** What is wrong with the connection to NATS. */
+/** The category of a NATS connection problem. */
 export const BusProblem = {
-  /** BUS_PROBLEM_UNSPECIFIED - Nothing was, since the start. */
+  /** BUS_PROBLEM_UNSPECIFIED - No problem has occurred since the replica started. */
   BUS_PROBLEM_UNSPECIFIED: 0,
-  /** BUS_PROBLEM_UNREACHABLE - Nobody answers, or the connection broke. */
+  /** BUS_PROBLEM_UNREACHABLE - No NATS server responds, or the connection was lost. */
   BUS_PROBLEM_UNREACHABLE: 1,
-  /** BUS_PROBLEM_TLS - A certificate, or TLS on one side only. */
+  /** BUS_PROBLEM_TLS - A certificate is invalid, or only one side of the connection uses TLS. */
   BUS_PROBLEM_TLS: 2,
-  /** BUS_PROBLEM_AUTH - The server does not know this replica. */
+  /** BUS_PROBLEM_AUTH - The NATS server rejected the replica's credentials. */
   BUS_PROBLEM_AUTH: 3,
-  /** BUS_PROBLEM_PERMISSION - It does, and forbids a subject. */
+  /** BUS_PROBLEM_PERMISSION - The NATS server denied access to a subject. */
   BUS_PROBLEM_PERMISSION: 4,
-  /** BUS_PROBLEM_OVERLOAD - One side cannot keep up. */
+  /** BUS_PROBLEM_OVERLOAD - The replica or the NATS server cannot keep up with the message rate. */
   BUS_PROBLEM_OVERLOAD: 5,
-  /** BUS_PROBLEM_PROTOCOL - What answers is no NATS server, or one that is too old. */
+  /** BUS_PROBLEM_PROTOCOL - The remote server is not a NATS server, or its version is too old. */
   BUS_PROBLEM_PROTOCOL: 6,
   UNRECOGNIZED: -1,
 } as const;
@@ -174,15 +174,15 @@ export namespace BusProblem {
   export type UNRECOGNIZED = typeof BusProblem.UNRECOGNIZED;
 }
 
-/** Whether another process has the same replica id. */
+/** Whether another process uses the ID of the responding replica. */
 export const ReplicaIdentity = {
-  /** REPLICA_IDENTITY_UNSPECIFIED - Never sent. */
+  /** REPLICA_IDENTITY_UNSPECIFIED - This value is never sent. */
   REPLICA_IDENTITY_UNSPECIFIED: 0,
-  /** REPLICA_IDENTITY_SOLE - None. */
+  /** REPLICA_IDENTITY_SOLE - No other process uses the replica ID. */
   REPLICA_IDENTITY_SOLE: 1,
-  /** REPLICA_IDENTITY_DUPLICATE - An older one, which will stop. */
+  /** REPLICA_IDENTITY_DUPLICATE - An older process uses the same replica ID. The older process will stop. */
   REPLICA_IDENTITY_DUPLICATE: 2,
-  /** REPLICA_IDENTITY_FENCED - A newer one: the one that answers stops. */
+  /** REPLICA_IDENTITY_FENCED - A newer process uses the same replica ID. The responding replica will stop. */
   REPLICA_IDENTITY_FENCED: 3,
   UNRECOGNIZED: -1,
 } as const;
@@ -199,11 +199,11 @@ export namespace ReplicaIdentity {
 
 /** How urgent an alarm is. */
 export const AlarmSeverity = {
-  /** ALARM_SEVERITY_UNSPECIFIED - Never sent. */
+  /** ALARM_SEVERITY_UNSPECIFIED - This value is never sent. */
   ALARM_SEVERITY_UNSPECIFIED: 0,
-  /** ALARM_SEVERITY_WARNING - One more fault, and requests fail. */
+  /** ALARM_SEVERITY_WARNING - One more fault would cause requests to fail. */
   ALARM_SEVERITY_WARNING: 1,
-  /** ALARM_SEVERITY_ERROR - Requests fail or will. */
+  /** ALARM_SEVERITY_ERROR - Requests are failing or are about to fail. */
   ALARM_SEVERITY_ERROR: 2,
   UNRECOGNIZED: -1,
 } as const;
@@ -217,638 +217,695 @@ export namespace AlarmSeverity {
   export type UNRECOGNIZED = typeof AlarmSeverity.UNRECOGNIZED;
 }
 
-/** See AdminService.ListAgents. */
+/** The request of AdminService.ListAgents. */
 export interface ListAgentsRequest {
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
 /** An agent as the server sees it. */
 export interface Agent {
-  /** As it named itself. */
+  /** The ID that the agent reported. */
   id: string;
-  /** Where it connects from. */
+  /** The source address of the agent's connection. */
   peer: string;
-  /** Whether drains wait for it. */
+  /** The role of the agent, which determines whether drains wait for the agent. */
   role: WatcherRole;
-  /** How far it is. */
+  /** The synchronisation state of an agent. */
   state: AgentState;
-  /** How many services it watches. */
+  /** The number of services that the agent watches. */
   subscriptionCount: number;
-  /** The oldest version that it has not acknowledged, or the newest one it has. */
+  /** The highest version that the agent has acknowledged for any service. */
   version: bigint;
-  /** How long the oldest unacknowledged update is out. */
+  /**
+   * How long the server has been waiting for the agent's next acknowledgement. The value is 0 if all updates are
+   * acknowledged.
+   */
   lag:
     | Duration
     | undefined;
-  /** Its version. */
+  /** The software version of the agent. */
   softwareVersion: string;
-  /** Where it runs. */
+  /** The location of the agent. */
   locality:
     | Locality
     | undefined;
-  /** What it rejected last. */
+  /** A description of the last update that the agent rejected. */
   lastRejection: string;
-  /** How long it is connected. */
+  /** How long the agent has been connected. */
   connected:
     | Duration
     | undefined;
-  /** How many versions its acknowledgement is behind, of the service where that is most; 0 when SYNCED. */
+  /** The largest number of versions by which the agent lags for any service. The value is 0 in the state SYNCED. */
   versionsBehind: bigint;
-  /** Set for a client that speaks xDS: a gRPC library, or Envoy. Its id may be that of many processes. */
+  /** Additional details if the client uses xDS, as gRPC libraries and Envoy do. Several xDS processes may share an ID. */
   xds: XdsClient | undefined;
 }
 
-/** What is known of a client that speaks xDS. */
+/** Details of an xDS client. */
 export interface XdsClient {
-  /** Up to ten clusters whose endpoints it asked for: `NAMESPACE/SERVICE`, or why it gets none. */
+  /**
+   * Up to ten xDS clusters whose endpoints the client requested. Each entry is `NAMESPACE/SERVICE`, or the reason why
+   * the client receives no endpoints.
+   */
   clusters: string[];
-  /** It asked for session filters, as Envoy does with the listeners of `weir xds listeners`. */
+  /** Whether the client requested session filters, as Envoy does with the listeners from `weir xds listeners`. */
   hasSessionFilters: boolean;
 }
 
-/** See AdminService.ListAgents. */
+/** The response of AdminService.ListAgents. */
 export interface ListAgentsResponse {
-  /** This page. */
+  /** The agents on this page. */
   agents: Agent[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
-  /** Whose agents these are: each replica lists those that are connected to it. */
+  /** The ID of the replica that responded. Each replica lists only its own agents. */
   replicaId: string;
 }
 
-/** See AdminService.Evict. */
+/** The request of AdminService.Evict. */
 export interface EvictRequest {
-  /** What leaves. */
+  /** The instance to evict. */
   lease: LeaseKey | undefined;
 }
 
-/** See AdminService.Evict. */
+/** The response of AdminService.Evict. */
 export interface EvictResponse {
-  /** Whose registration was removed. */
+  /** The ID of the registration that was removed. */
   registrationId: string;
 }
 
-/** See AdminService.GetStatus. */
+/** The request of AdminService.GetStatus. */
 export interface GetStatusRequest {
 }
 
-/** A scope whose silent instances are kept. */
+/** A scope in which self-preservation has suspended lease expiry. */
 export interface FrozenScope {
-  /** `fleet`, or `NAMESPACE/SERVICE`. */
+  /** The scope: `fleet` for all services, or `NAMESPACE/SERVICE` for one service. */
   scope: string;
-  /** In words, with figures. */
+  /** A human-readable explanation of why lease expiry is suspended. */
   reason: string;
-  /** For how long. */
+  /** How long lease expiry has been suspended. */
   frozenFor: Duration | undefined;
 }
 
-/** Something that is kept up to a limit. */
+/** The usage of one server limit. */
 export interface Usage {
-  /** `instances`, `services`, `watches`, `sessions` or `fences`. */
+  /**
+   * The limited item: `instances`, `services`, `watches`, `sessions` or `fences`. A fence is a record that prevents a
+   * removed registration from returning.
+   */
   name: string;
-  /** How many there are. */
+  /** The current number of items. */
   used: number;
-  /** More are refused; of fences the oldest is forgotten. */
+  /**
+   * The maximum number of items. At the limit, the server rejects new items, except that a new fence replaces the
+   * oldest fence.
+   */
   limit: number;
 }
 
-/** A port that the server answers on. */
+/** A port that the server listens on. */
 export interface Listener {
-  /** `grpc`, `admin`, or the registry whose clients it serves: `dns`, `consul`, `eureka`, `nacos`. */
+  /** The name of the listener: `grpc`, `admin`, `dns`, `consul`, `eureka` or `nacos`. */
   name: string;
-  /** `host:port` as bound. */
+  /** The bound address, as `HOST:PORT`. */
   address: string;
-  /** Whether it speaks TLS. */
+  /** Whether the listener uses TLS. */
   tls: boolean;
 }
 
-/** The folder where registrations survive a restart. */
+/** The status of the state directory, which preserves registrations across restarts. */
 export interface StateDirectory {
-  /** As configured; empty without one: registrations are lost with the process. */
+  /** The configured path. An empty path means that registrations are kept only in memory. */
   path: string;
-  /** Of its file system, for this process. */
+  /** The space on the directory's file system that is available to the server. */
   freeBytes: bigint;
-  /** Of its file system. */
+  /** The total size of the directory's file system. */
   totalBytes: bigint;
-  /** Why it cannot be used now; empty when it can. */
+  /** The reason why the directory is unusable. The field is empty if the directory works. */
   problem: string;
 }
 
-/** The process that answers. What the system does not tell is 0. */
+/** The resource usage of the server process. A value is 0 if the operating system does not report it. */
 export interface ProcessState {
-  /** The longest that its event loop was late within the last 10 to 20 s. */
+  /** The maximum event loop delay within the last 10 to 20 s. */
   eventLoopLag:
     | Duration
     | undefined;
-  /** Memory that JavaScript objects take. */
+  /** The JavaScript heap memory in use. */
   heapUsedBytes: bigint;
-  /** Where the process would end. */
+  /** The heap size at which the process runs out of memory. */
   heapLimitBytes: bigint;
-  /** Files and sockets that are open. */
+  /** The number of open files and sockets. */
   openFiles: number;
-  /** How many may be open. */
+  /** The maximum number of open files and sockets. */
   openFilesLimit: number;
 }
 
-/** See AdminService.GetStatus. */
+/** The response of AdminService.GetStatus. */
 export interface GetStatusResponse {
-  /** The replica that answers. */
+  /** The ID of the replica that responded. */
   replicaId: string;
-  /** Its version. */
+  /** The software version of the replica. */
   softwareVersion: string;
-  /** Its epoch. */
+  /** The epoch of the replica, which increases at each start. */
   epoch: bigint;
-  /** Its newest version. */
+  /** The latest version of the replica's discovery data. */
   version: bigint;
-  /** Whether it has heard everybody. */
+  /** Whether the replica is settled, which means that it considers its instance list complete. */
   settled: boolean;
-  /** Since when it runs. */
+  /** The time since the replica started. */
   uptime:
     | Duration
     | undefined;
-  /** Scopes whose silent instances are kept. */
+  /** The scopes in which self-preservation has suspended lease expiry. */
   frozen: FrozenScope[];
-  /** How many services. */
+  /** The number of known services. */
   serviceCount: number;
-  /** How many instances. */
+  /** The number of registered instances. */
   instanceCount: number;
-  /** How many Watch streams. */
+  /** The number of open Watch streams. */
   watchCount: number;
-  /** How many Attach sessions. */
+  /** The number of open Attach sessions. */
   sessionCount: number;
-  /** What does not work, in words: for example a state directory that cannot be written. */
+  /** Human-readable descriptions of current problems, such as a state directory that is not writable. */
   degraded: string[];
-  /** How often a scope froze since the start. */
+  /** The number of times that self-preservation has suspended lease expiry since the replica started. */
   freezeCount: number;
-  /** Its wall clock, when it answered. */
+  /** The replica's wall clock time when it responded. */
   now:
     | Date
     | undefined;
-  /** Whether it is shutting down and sends everybody away. */
+  /** Whether the replica is shutting down and redirecting its clients. */
   draining: boolean;
-  /** What has a limit, and how full it is. */
+  /** The current usage of each server limit. */
   usage: Usage[];
-  /** Where it listens. */
+  /** The ports that the replica listens on. */
   listeners: Listener[];
-  /** Where registrations survive a restart. */
+  /** The status of the state directory, which preserves registrations across restarts. */
   stateDirectory:
     | StateDirectory
     | undefined;
-  /** How its process is. */
+  /** The resource usage of the server process. */
   process:
     | ProcessState
     | undefined;
-  /** Where policies are kept. */
+  /** The status of the store for policies and other configuration resources. */
   policyStore: PolicyStore | undefined;
 }
 
-/** Where policies are kept, and how that is. */
+/** The status of the store for policies and other configuration resources. */
 export interface PolicyStore {
-  /** `memory`, `file` or `nats`. */
+  /** The type of store: `memory`, `file` or `nats`. */
   kind: string;
-  /** A path, or the name of a bucket; empty for memory. */
+  /** The file path or NATS bucket name. The field is empty for a memory store. */
   location: string;
   /** Whether policies can be changed now. */
   writable: boolean;
-  /** What is wrong, with what to do; empty when nothing is. */
+  /** A description of the store's current problem, if any, with a suggested fix. */
   problem: string;
-  /** What kind of problem it is. */
+  /** The category of the problem. */
   problemKind: PolicyStoreProblem;
-  /** NATS servers that are to keep a copy; 0 for other kinds, and when it is not known. */
+  /** The configured number of copies in NATS. The value is 0 if the number is unknown or the store does not use NATS. */
   copies: number;
-  /** How many of them are up to date, by the word of their leader. */
+  /** The number of copies that the JetStream leader reports as up to date. */
   currentCopies: number;
-  /** NATS servers that are known, this server's own among them. */
+  /** The number of known NATS servers, including the server that this replica uses. */
   serverCount: number;
 }
 
-/** See AdminService.ListMembers. */
+/** The request of AdminService.ListMembers. */
 export interface ListMembersRequest {
 }
 
-/** A replica of the cluster, as the one that answers sees it. */
+/** A replica of the cluster, as seen by the responding replica. */
 export interface Member {
-  /** Its name. */
+  /** The ID of the replica. */
   id: string;
-  /** Whether it is the one that answers. */
+  /** Whether this entry describes the responding replica. */
   self: boolean;
-  /** Whether it lives. */
+  /** The liveness of a replica, as seen by the responding replica. */
   state: MemberState;
-  /** Of its present life. */
+  /** The epoch of the replica, which increases at each start. */
   epoch: bigint;
-  /** How many changes it has made in this epoch. */
+  /** The number of changes that the replica has made in its current epoch. */
   sequence: bigint;
-  /** How many of them are not here yet. */
+  /** The number of this peer's changes that the responding replica has not yet received. */
   lag: bigint;
-  /** Whether what is missing is being fetched, or what is here compared. */
+  /** Whether the responding replica is fetching missing changes from this peer or comparing data with this peer. */
   pulling: boolean;
-  /** Whether what it owns is the same here. */
+  /** Whether the responding replica is up to date with a peer's changes. */
   digest: DigestAgreement;
-  /** Its wall clock minus that of the one that answers, at its last heartbeat; the time on the way is part of it. */
+  /**
+   * The peer's wall clock minus the responding replica's wall clock at the last heartbeat. The offset includes network
+   * delay.
+   */
   clockOffset:
     | Duration
     | undefined;
-  /** Where agents and clients reach it; empty when it does not say. */
+  /** The address at which agents and clients reach the replica. The field is empty if the replica advertises no address. */
   address: string;
-  /** Its version. */
+  /** The software version of the replica. */
   softwareVersion: string;
-  /** Whether its answers are complete. */
+  /** Whether the replica is settled, which means that it considers its instance list complete. */
   settled: boolean;
-  /** Whether it hears too few others to judge anybody. */
+  /** Whether the replica reaches too few peers to declare any peer dead. */
   isolated: boolean;
-  /** Whether it hands its clients over and will go. */
+  /** Whether the replica is handing over its clients before shutting down. */
   leaving: boolean;
-  /** How many of the instances served here are its own. */
+  /** The number of instances that this replica owns, as seen by the responding replica. */
   instanceCount: number;
-  /** Records of it that were refused here, because their time lies more than 5 s ahead. */
+  /** The number of this peer's records that were rejected because their timestamps are more than 5 s in the future. */
   quarantinedCount: number;
-  /** Since it was heard last. */
+  /** The time since the last message from the replica. */
   silent:
     | Duration
     | undefined;
-  /** How often, since the start, its digest was another one than that of the copy here. */
+  /** The number of digest mismatches with this peer since the responding replica started. */
   mismatchCount: number;
-  /** How often, since the start, something of it was missing here. */
+  /** The number of gaps detected in this peer's changes since the responding replica started. */
   gapCount: number;
-  /** What it can do beyond release 0.1. */
+  /** The optional protocol features that the replica supports. */
   capabilities: string[];
 }
 
-/** A subject that NATS forbids. */
+/** A NATS subject that the replica has no permission to use. */
 export interface DeniedSubject {
-  /** `publish` or `subscribe`. */
+  /** The denied operation: `publish` or `subscribe`. */
   operation: string;
-  /** Which one. */
+  /** The name of the NATS subject. */
   subject: string;
-  /** What to change where. */
+  /** Instructions for granting the missing permission. */
   fix: string;
 }
 
 /** A replica's connection to NATS. */
 export interface BusStatus {
-  /** Whether there is one. */
+  /** Whether the replica is connected to NATS. */
   connected: boolean;
-  /** URL of the server that it is connected to, or was last; without secrets. */
+  /** The URL of the current or most recent NATS server, without credentials. */
   server: string;
-  /** What that server calls itself. */
+  /** The name that the NATS server reports. */
   serverName: string;
-  /** How long it is connected, or is not. */
+  /** The time since the replica last connected or disconnected. */
   since:
     | Duration
     | undefined;
-  /** Larger messages are refused; 0 before the first connection. */
+  /** The maximum message size that NATS accepts. The value is 0 before the first connection. */
   maxPayloadBytes: number;
-  /** The last round trip; absent before the first, and without a connection. */
+  /**
+   * The latest round-trip time to NATS. The field is unset before the first measurement and while the replica is
+   * disconnected.
+   */
   rtt:
     | Duration
     | undefined;
-  /** Connects after the first. */
+  /** The number of reconnections to NATS. */
   reconnectCount: number;
-  /** Messages that could not be sent. */
+  /** The number of messages that could not be sent. */
   droppedCount: bigint;
-  /** The latest problem, kept after it is over; empty when there was none. */
+  /** The most recent connection problem, if any. The field stays set after the problem is resolved. */
   lastProblem: string;
-  /** What kind of problem it was. */
+  /** The category of `last_problem`. */
   lastProblemKind: BusProblem;
-  /** Subjects that the server forbids now. */
+  /** The subjects to which the NATS server currently denies access. */
   denied: DeniedSubject[];
   /** The version of the NATS server, such as `2.15.3`. It is empty before the first connection, and from replicas older than 0.3. */
   serverVersion: string;
 }
 
-/** See AdminService.ListMembers. */
+/** The response of AdminService.ListMembers. */
 export interface ListMembersResponse {
-  /** The cluster's name; empty from a server that runs alone. */
+  /** The name of the cluster. The field is empty for a standalone server. */
   cluster: string;
-  /** The one that answers first, then the others by id. */
+  /** The responding replica, followed by its peers in order of ID. */
   members: Member[];
-  /** Of the one that answers; absent from a server that runs alone. */
+  /** The responding replica's connection to NATS. The field is unset for a standalone server. */
   bus:
     | BusStatus
     | undefined;
-  /** Whether nothing of a replica that is heard is known to be missing here. */
+  /** Whether the responding replica has received all known changes from its reachable peers. */
   synced: boolean;
-  /** Messages on the cluster's subjects that nobody could read. */
+  /** The number of messages on the cluster's NATS subjects that could not be decoded. */
   garbageCount: bigint;
-  /** Whether another process has the same replica id. */
+  /** Whether another process uses the ID of the responding replica. */
   identity: ReplicaIdentity;
-  /** Instances of replicas that are gone, as far as they are known to be nobody's: served until it is clear who is dead. */
+  /**
+   * The number of instances whose replica is gone and that no other replica has taken over. These instances stay in
+   * service until the cluster determines which replicas have failed.
+   */
   orphanCount: number;
-  /** Instances that the one that answers has taken over, and whose clients have not come back. */
+  /** The number of instances that the responding replica has taken over and whose clients have not reconnected. */
   unownedCount: number;
-  /** The replica that does what only one may do; empty when none is known. */
+  /**
+   * The ID of the leader, which runs cluster-wide tasks such as sending alarms and advancing rollouts. The field is
+   * empty if no leader is known.
+   */
   leader: string;
-  /** Features that need all replicas and are not in force yet. */
+  /** The features that stay disabled until all replicas support them. */
   waiting: WaitingFeature[];
-  /** Running replicas that the one that answers cannot work with. */
+  /** The running replicas that use an incompatible version of the replication protocol. */
   strays: StrayReplica[];
-  /** Only from a cluster that runs its own NATS servers: where others run is not known. */
+  /**
+   * Whether the cluster tolerates the loss of a machine. The field is set only if Weir manages the NATS servers,
+   * because Weir does not know where external NATS servers run.
+   */
   redundancy: Redundancy | undefined;
 }
 
-/** Whether a cluster would go on, and accept changes, without any one of its machines. */
+/** Describes whether a cluster would keep running and accepting changes after losing any one machine. */
 export interface Redundancy {
-  /** False also when that is not known. */
+  /** True if the cluster is known to tolerate the loss of any one machine. */
   survivesLoss: boolean;
-  /** For people: why not, and what to do; empty when it would. */
+  /**
+   * A human-readable explanation of why the cluster is not redundant, with a suggested fix. The field is empty for a
+   * redundant cluster.
+   */
   reason: string;
 }
 
-/** A feature that needs a capability of every replica. */
+/** A feature that stays disabled until every replica supports it. */
 export interface WaitingFeature {
-  /** The capability. */
+  /** The name of the capability that the feature requires. */
   capability: string;
-  /** The replicas that lack it; empty while the one that answers has not heard all others. */
+  /**
+   * The replicas that lack the capability. The list is empty until the responding replica has received a heartbeat from
+   * every peer.
+   */
   replicaIds: string[];
-  /** For people: what waits, and for what. */
+  /** A human-readable description of the feature and of the condition for enabling it. */
   message: string;
 }
 
-/** A replica that uses the cluster's name and another version of the replication protocol. */
+/** A replica that uses the same cluster name but a different version of the replication protocol. */
 export interface StrayReplica {
-  /** Its name. */
+  /** The ID of the replica. */
   replicaId: string;
-  /** The version that it speaks. */
+  /** The replication protocol version that the replica uses. */
   protocolVersion: number;
 }
 
-/** See AdminService.ListTraffic. */
+/** The request of AdminService.ListTraffic. */
 export interface ListTrafficRequest {
-  /** Of one namespace; of all when empty. */
+  /** Limits the result to one namespace. An empty value selects all namespaces. */
   namespace: string;
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
 /**
- * What callers saw during the last 10 to 20 s. Each request counts once, whatever its attempts. The six shares add up to 1,
- * or are 0 without requests.
+ * Request statistics from the callers' perspective, for the last 10 to 20 s. Each request counts once, regardless of
+ * retries. The six shares add up to 1, or are all 0 if there were no requests.
  */
 export interface RequestFigures {
-  /** Requests that ended. */
+  /** The rate of completed requests. */
   requestsPerSecond: number;
-  /** See RequestOutcome. */
+  /** The fraction of requests that succeeded. */
   successShare: number;
-  /** See RequestOutcome. */
+  /** The fraction of requests that received a 4xx status or its gRPC equivalent. */
   clientErrorShare: number;
-  /** See RequestOutcome. */
+  /** The fraction of requests for which the service returned a 5xx status or its gRPC equivalent. */
   serverErrorShare: number;
-  /** Refused by the mesh. */
+  /** The fraction of requests that the mesh rejected. */
   refusedShare: number;
-  /** See RequestOutcome. */
+  /** The fraction of requests that the caller cancelled before the response. */
   abandonedShare: number;
-  /** See RequestOutcome. */
+  /** The fraction of requests that received no response. */
   noResponseShare: number;
-  /** Half of the successes took no longer, within 10 %. Absent without any. */
+  /** The median latency of successful requests, accurate to 10 %. The field is unset if no request succeeded. */
   p50:
     | Duration
     | undefined;
-  /** 95 % of them took no longer. */
+  /** The 95th percentile latency of successful requests. */
   p95:
     | Duration
     | undefined;
-  /** 99 % of them took no longer. */
+  /** The 99th percentile latency of successful requests. */
   p99:
     | Duration
     | undefined;
-  /** Up to five results other than success: the most frequent first, and client errors last. */
+  /** Up to five causes of unsuccessful requests, most frequent first. Client errors are listed last. */
   causes: RequestCause[];
 }
 
-/** One way in which requests ended. */
+/** One cause of unsuccessful requests. */
 export interface RequestCause {
-  /** Never success. */
+  /** The outcome of the requests, which is never SUCCESS. */
   outcome: RequestOutcome;
-  /** As in RequestCount. */
+  /** The specific cause, in the format of `RequestCount.cause`. */
   cause: string;
-  /** Of all requests: 0 to 1. */
+  /** The fraction of all requests that had this cause, from 0 to 1. */
   share: number;
 }
 
-/** One operation of a service. */
+/** The statistics of one operation of a service. */
 export interface OperationFigures {
-  /** Such as `GET /orders/:id`, `shop.v1.Orders/Get` or `rule NAME`; `other` stands for those beyond the limit of 100. */
+  /**
+   * The name of the operation, such as `GET /orders/:id`, `shop.v1.Orders/Get` or `rule NAME`. Operations beyond the
+   * limit of 100 are grouped as `other`.
+   */
   name: string;
-  /** What its callers saw. */
+  /** The request statistics of the operation. */
   requests: RequestFigures | undefined;
 }
 
-/** What agents sent during the last 10 to 20 s. Attempts count: a request that is retried counts again. */
+/** Statistics of the attempts that agents sent in the last 10 to 20 s. Each retry counts as a separate attempt. */
 export interface TrafficFigures {
-  /** Attempts that ended. */
+  /** The rate of completed attempts. */
   requestsPerSecond: number;
-  /** How many of them failed: 0 to 1; 0 without any. */
+  /** The fraction of attempts that failed, from 0 to 1. The value is 0 if there were no attempts. */
   failedShare: number;
-  /** How many of them got a 4xx status or its gRPC equivalent: 0 to 1. */
+  /** The fraction of attempts that received a 4xx status or its gRPC equivalent, from 0 to 1. */
   refusedShare: number;
-  /** Half of them took no longer. Read from a histogram, like the others: within 10 % above 0.25 ms. Absent without any. */
+  /**
+   * The median latency of attempts. Percentiles come from a histogram and are accurate to 10 % above 0.25 ms. The field
+   * is unset if there were no attempts.
+   */
   p50:
     | Duration
     | undefined;
-  /** 95 % took no longer. */
+  /** The 95th percentile latency of attempts. */
   p95:
     | Duration
     | undefined;
-  /** 99 % took no longer. */
+  /** The 99th percentile latency of attempts. */
   p99:
     | Duration
     | undefined;
-  /** In flight, on average. */
+  /** The average number of attempts in flight. */
   inFlight: number;
-  /** Attempts beyond the first of a request; 0 for an instance. */
+  /** The rate of retries. The value is 0 in the statistics of an instance. */
   retriesPerSecond: number;
-  /** How many agents leave the instance out after failures, on average; 0 for a service or a caller. */
+  /**
+   * The average number of agents that have ejected the instance after failures. The value is 0 in the statistics of a
+   * service or caller.
+   */
   ejectedBy: number;
 }
 
-/** A service with its traffic. */
+/** The traffic statistics of a service. */
 export interface ServiceFigures {
-  /** Its namespace. */
+  /** The namespace of the service. */
   namespace: string;
-  /** Its name. */
+  /** The name of the service. */
   service: string;
-  /** How many instances it has. */
+  /** The number of registered instances. */
   instanceCount: number;
-  /** How many of them get requests: those that are healthy or suspect. */
+  /** The number of instances that receive requests, which are the healthy and suspect instances. */
   servingCount: number;
-  /** Absent when no agent has sent it a request within the last hour. */
+  /** The statistics per attempt. The field is unset if no agent has called the service within the last hour. */
   traffic:
     | TrafficFigures
     | undefined;
-  /** Absent then too. */
+  /** The statistics per request. The field is unset if no agent has called the service within the last hour. */
   requests: RequestFigures | undefined;
 }
 
-/** See AdminService.ListTraffic. */
+/** The response of AdminService.ListTraffic. */
 export interface ListTrafficResponse {
-  /** This page. */
+  /** The services on this page. */
   services: ServiceFigures[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
 }
 
-/** See AdminService.GetTraffic. */
+/** The request of AdminService.GetTraffic. */
 export interface GetTrafficRequest {
-  /** `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** Its name. */
+  /** The name of the service. */
   service: string;
 }
 
-/** An instance with its traffic. */
+/** The traffic statistics of an instance. */
 export interface InstanceFigures {
-  /** Its id. */
+  /** The ID of the instance. */
   id: string;
-  /** Whether it gets requests. */
+  /** The state that determines whether the instance receives requests. */
   state: EndpointState;
-  /** Absent when no agent has sent it a request within the last minute. */
+  /** The statistics per attempt. The field is unset if no agent has called the instance within the last minute. */
   traffic:
     | TrafficFigures
     | undefined;
-  /** Of the requests whose last attempt was here. */
+  /** The statistics of requests whose last attempt went to this instance. */
   requests: RequestFigures | undefined;
 }
 
-/** What a service got from one caller. */
+/** The statistics of the traffic from one caller to a service. */
 export interface CallerFigures {
-  /** The service that asked, as `NAMESPACE/SERVICE`; empty for agents that serve none, or several. */
+  /**
+   * The calling service, as `NAMESPACE/SERVICE`. The field is empty for agents that serve no service or several
+   * services.
+   */
   source: string;
-  /** Its attempts. */
+  /** The caller's statistics per attempt. */
   traffic:
     | TrafficFigures
     | undefined;
-  /** What it saw. */
+  /** The caller's statistics per request. */
   requests: RequestFigures | undefined;
 }
 
-/** See AdminService.GetTraffic. */
+/** The response of AdminService.GetTraffic. */
 export interface GetTrafficResponse {
-  /** The sum. */
+  /** The totals for the service. */
   service:
     | ServiceFigures
     | undefined;
-  /** Ordered by id. */
+  /** The statistics of each instance, ordered by ID. */
   instances: InstanceFigures[];
-  /** Callers of the last minute. */
+  /** The statistics of each caller that was active within the last minute. */
   callers: CallerFigures[];
-  /** Those that are called now, failing ones first. */
+  /** The statistics of the currently active operations, with failing operations first. */
   operations: OperationFigures[];
 }
 
-/** Asks for all alarms. */
+/** The request of AdminService.ListAlarms. */
 export interface ListAlarmsRequest {
 }
 
 /** A problem that an alarm rule found. */
 export interface Alarm {
-  /** The rule's id. */
+  /** The ID of the alarm rule. */
   rule: string;
   /** The rule's severity. */
   severity: AlarmSeverity;
-  /** What has the problem: `orders`, `shop/cart`, `agent web-1`, `server cp-1`. */
+  /** The affected component, such as `orders`, `shop/cart`, `agent web-1` or `server cp-1`. */
   subject: string;
-  /** One sentence with figures. */
+  /** A one-sentence description of the problem. */
   what: string;
-  /** Why it matters. */
+  /** An explanation of the problem's impact. */
   why: string;
-  /** The command that shows more or repairs it. */
+  /** A command that diagnoses or fixes the problem. */
   fix: string;
-  /** It has lasted for as long as its rule asks, so notifications are sent. */
+  /** True if the problem has lasted long enough for the rule to send notifications. */
   firing: boolean;
-  /** The latest evaluation found it. Otherwise it is about to be resolved. */
+  /** True if the latest evaluation found the problem. If the value is false, the alarm is about to be resolved. */
   present: boolean;
 }
 
-/** A channel of the alarms file, as this replica has used it. */
+/** This replica's delivery statistics for one notification channel in the alarms file. */
 export interface AlarmChannel {
-  /** `webhook`, `email`, `dingtalk`, `wecom` or `sms`. */
+  /** The type of channel: `webhook`, `email`, `dingtalk`, `wecom` or `sms`. */
   name: string;
-  /** Notifications that were accepted. */
+  /** The number of notifications that the channel accepted. */
   sentCount: number;
-  /** Attempts that failed. */
+  /** The number of failed delivery attempts. */
   failedCount: number;
-  /** Why the last attempt failed; empty after a success. */
+  /** The reason why the last delivery attempt failed. The field is empty after a successful delivery. */
   problem: string;
 }
 
-/** The alarms, as the answering replica knows them. */
+/** The response of AdminService.ListAlarms. */
 export interface ListAlarmsResponse {
-  /** Errors first; 10,000 at most. */
+  /** Up to 10,000 alarms that the responding replica knows, with errors first. */
   alarms: Alarm[];
-  /** Empty without an alarms file. */
+  /** The notification channels. The list is empty if no alarms file is configured. */
   channels: AlarmChannel[];
-  /** This replica is the one that sends notifications. */
+  /** Whether the responding replica is responsible for sending notifications. */
   sending: boolean;
 }
 
-/** See AdminService.ListCallers. */
+/** The request of AdminService.ListCallers. */
 export interface ListCallersRequest {
-  /** Of one namespace; of all when empty, unless `service` is set. */
+  /** Limits the result to one namespace. An empty value selects all namespaces, unless `service` is set. */
   namespace: string;
-  /** Of one service; of all when empty. */
+  /** Limits the result to one service. An empty value selects all services. */
   service: string;
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
 /** One caller of a service, with its counts since the replica started. */
 export interface SeenCaller {
-  /** Its SPIFFE ID; empty without one. */
+  /** The SPIFFE ID of the caller. The field is empty if the caller has no identity. */
   id: string;
-  /** The IP address of a caller without an identity; empty for further ones when there are too many. */
+  /**
+   * The IP address of a caller that has no identity. If there are too many such callers, the remaining callers share an
+   * entry with an empty address.
+   */
   address: string;
-  /** Requests and TCP connections that reached the program. */
+  /** The number of requests and TCP connections that reached the application. */
   allowed: bigint;
-  /** Those that did not. */
+  /** The number of requests and TCP connections that were denied. */
   refused: bigint;
-  /** Of those that were allowed, the ones that only audit mode let pass. */
+  /** The number of allowed requests that would have been denied without audit mode. */
   audited: bigint;
-  /** Since its last request or open connection. */
+  /** The time since the caller last sent a request or had an open connection. */
   sinceSeen:
     | Duration
     | undefined;
-  /** The same for those that were allowed; unset when none was. */
+  /** The time since the caller's last allowed request or connection. The field is unset if the caller was never allowed. */
   sinceAllowed: Duration | undefined;
 }
 
-/** The callers of one service, and the ways around its access rules. */
+/** The callers of one service, and the ways in which the service's access rules can be bypassed. */
 export interface ServiceCallers {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** Its name. */
+  /** The name of the service. */
   service: string;
-  /** `permissive` or `strict` if its Access overrides the mode of the mesh; else empty. */
+  /**
+   * The mode, `permissive` or `strict`, if the service's Access resource overrides the mode of the mesh. Without an
+   * override, the field is empty.
+   */
   mode: string;
-  /** Whether its Access has a list `allow`. */
+  /** Whether the service's Access resource has an `allow` list. */
   hasRules: boolean;
-  /** Those of the last eight days. */
+  /** The callers seen in the last eight days. */
   callers: SeenCaller[];
-  /** Instances that take no mutual TLS, and so enforce no rules. */
+  /** The number of instances that do not accept mutual TLS and therefore enforce no access rules. */
   unguardedCount: number;
-  /** Of these, the ones that callers reach in plaintext over a network, which strict mode forbids. */
+  /**
+   * The number of instances in `unguarded_count` that callers reach in plaintext over a network. Strict mode forbids
+   * such connections.
+   */
   plaintextCount: number;
-  /** The ids of up to ten of those. */
+  /** The IDs of up to ten instances counted in `plaintext_count`. */
   plaintextInstances: string[];
-  /** Programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
+  /**
+   * The application ports that other machines can reach without passing the inbound listener, each as
+   * `ID at HOST:PORT`.
+   */
   openPorts: string[];
-  /** Whether strict mode holds for it, by its Access or by the mesh. */
+  /** Whether strict mode applies to the service, through either its Access resource or the mode of the mesh. */
   isStrict: boolean;
 }
 
-/** See AdminService.ListCallers. */
+/** The response of AdminService.ListCallers. */
 export interface ListCallersResponse {
-  /** This page. */
+  /** The services on this page. */
   services: ServiceCallers[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
-  /** For how long the replica has been counting. */
+  /** How long the replica has been recording callers. */
   observed: Duration | undefined;
 }
 
@@ -4769,10 +4826,10 @@ export const ListCallersResponse: MessageFns<ListCallersResponse> = {
   },
 };
 
-/** For operators. */
+/** Provides status, traffic statistics and administrative actions for operators. */
 export type AdminServiceService = typeof AdminServiceService;
 export const AdminServiceService = {
-  /** Lists agents that watch, or did a moment ago. */
+  /** Lists the agents that are connected to this replica or have recently disconnected. */
   listAgents: {
     path: "/weir.v1.AdminService/ListAgents" as const,
     requestStream: false as const,
@@ -4782,7 +4839,10 @@ export const AdminServiceService = {
     responseSerialize: (value: ListAgentsResponse): Buffer => Buffer.from(ListAgentsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListAgentsResponse => ListAgentsResponse.decode(value),
   },
-  /** Removes an instance that nobody else removes, also while expiry is frozen. Its registration_id cannot come back. */
+  /**
+   * Forcibly removes an instance, even while self-preservation suspends lease expiry. The evicted `registration_id`
+   * cannot register again.
+   */
   evict: {
     path: "/weir.v1.AdminService/Evict" as const,
     requestStream: false as const,
@@ -4792,7 +4852,7 @@ export const AdminServiceService = {
     responseSerialize: (value: EvictResponse): Buffer => Buffer.from(EvictResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): EvictResponse => EvictResponse.decode(value),
   },
-  /** The server's own state: settled, frozen expiry, counts. */
+  /** Returns the health, counts and resource usage of the responding replica. */
   getStatus: {
     path: "/weir.v1.AdminService/GetStatus" as const,
     requestStream: false as const,
@@ -4802,7 +4862,7 @@ export const AdminServiceService = {
     responseSerialize: (value: GetStatusResponse): Buffer => Buffer.from(GetStatusResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetStatusResponse => GetStatusResponse.decode(value),
   },
-  /** Lists the replicas of the cluster, as the one that answers sees them. Empty from a server that runs alone. */
+  /** Lists the replicas of the cluster, as seen by the responding replica. A standalone server returns an empty list. */
   listMembers: {
     path: "/weir.v1.AdminService/ListMembers" as const,
     requestStream: false as const,
@@ -4812,7 +4872,7 @@ export const AdminServiceService = {
     responseSerialize: (value: ListMembersResponse): Buffer => Buffer.from(ListMembersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListMembersResponse => ListMembersResponse.decode(value),
   },
-  /** Lists services with their traffic, as the agents of all replicas see it. */
+  /** Lists services with traffic statistics from the agents of all replicas. */
   listTraffic: {
     path: "/weir.v1.AdminService/ListTraffic" as const,
     requestStream: false as const,
@@ -4822,7 +4882,7 @@ export const AdminServiceService = {
     responseSerialize: (value: ListTrafficResponse): Buffer => Buffer.from(ListTrafficResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListTrafficResponse => ListTrafficResponse.decode(value),
   },
-  /** Shows the traffic of one service by instance and by caller. */
+  /** Returns the traffic statistics of one service by instance, caller and operation. */
   getTraffic: {
     path: "/weir.v1.AdminService/GetTraffic" as const,
     requestStream: false as const,
@@ -4832,7 +4892,7 @@ export const AdminServiceService = {
     responseSerialize: (value: GetTrafficResponse): Buffer => Buffer.from(GetTrafficResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetTrafficResponse => GetTrafficResponse.decode(value),
   },
-  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  /** Lists the callers of services by identity, as observed by the services' inbound listeners. */
   listCallers: {
     path: "/weir.v1.AdminService/ListCallers" as const,
     requestStream: false as const,
@@ -4842,7 +4902,7 @@ export const AdminServiceService = {
     responseSerialize: (value: ListCallersResponse): Buffer => Buffer.from(ListCallersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListCallersResponse => ListCallersResponse.decode(value),
   },
-  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  /** Lists the alarms of the whole mesh and the delivery status of notifications. */
   listAlarms: {
     path: "/weir.v1.AdminService/ListAlarms" as const,
     requestStream: false as const,
@@ -4855,26 +4915,29 @@ export const AdminServiceService = {
 } as const;
 
 export interface AdminServiceServer extends UntypedServiceImplementation {
-  /** Lists agents that watch, or did a moment ago. */
+  /** Lists the agents that are connected to this replica or have recently disconnected. */
   listAgents: handleUnaryCall<ListAgentsRequest, ListAgentsResponse>;
-  /** Removes an instance that nobody else removes, also while expiry is frozen. Its registration_id cannot come back. */
+  /**
+   * Forcibly removes an instance, even while self-preservation suspends lease expiry. The evicted `registration_id`
+   * cannot register again.
+   */
   evict: handleUnaryCall<EvictRequest, EvictResponse>;
-  /** The server's own state: settled, frozen expiry, counts. */
+  /** Returns the health, counts and resource usage of the responding replica. */
   getStatus: handleUnaryCall<GetStatusRequest, GetStatusResponse>;
-  /** Lists the replicas of the cluster, as the one that answers sees them. Empty from a server that runs alone. */
+  /** Lists the replicas of the cluster, as seen by the responding replica. A standalone server returns an empty list. */
   listMembers: handleUnaryCall<ListMembersRequest, ListMembersResponse>;
-  /** Lists services with their traffic, as the agents of all replicas see it. */
+  /** Lists services with traffic statistics from the agents of all replicas. */
   listTraffic: handleUnaryCall<ListTrafficRequest, ListTrafficResponse>;
-  /** Shows the traffic of one service by instance and by caller. */
+  /** Returns the traffic statistics of one service by instance, caller and operation. */
   getTraffic: handleUnaryCall<GetTrafficRequest, GetTrafficResponse>;
-  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  /** Lists the callers of services by identity, as observed by the services' inbound listeners. */
   listCallers: handleUnaryCall<ListCallersRequest, ListCallersResponse>;
-  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  /** Lists the alarms of the whole mesh and the delivery status of notifications. */
   listAlarms: handleUnaryCall<ListAlarmsRequest, ListAlarmsResponse>;
 }
 
 export interface AdminServiceClient extends Client {
-  /** Lists agents that watch, or did a moment ago. */
+  /** Lists the agents that are connected to this replica or have recently disconnected. */
   listAgents(
     request: ListAgentsRequest,
     callback: (error: ServiceError | null, response: ListAgentsResponse) => void,
@@ -4890,7 +4953,10 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListAgentsResponse) => void,
   ): ClientUnaryCall;
-  /** Removes an instance that nobody else removes, also while expiry is frozen. Its registration_id cannot come back. */
+  /**
+   * Forcibly removes an instance, even while self-preservation suspends lease expiry. The evicted `registration_id`
+   * cannot register again.
+   */
   evict(
     request: EvictRequest,
     callback: (error: ServiceError | null, response: EvictResponse) => void,
@@ -4906,7 +4972,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: EvictResponse) => void,
   ): ClientUnaryCall;
-  /** The server's own state: settled, frozen expiry, counts. */
+  /** Returns the health, counts and resource usage of the responding replica. */
   getStatus(
     request: GetStatusRequest,
     callback: (error: ServiceError | null, response: GetStatusResponse) => void,
@@ -4922,7 +4988,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetStatusResponse) => void,
   ): ClientUnaryCall;
-  /** Lists the replicas of the cluster, as the one that answers sees them. Empty from a server that runs alone. */
+  /** Lists the replicas of the cluster, as seen by the responding replica. A standalone server returns an empty list. */
   listMembers(
     request: ListMembersRequest,
     callback: (error: ServiceError | null, response: ListMembersResponse) => void,
@@ -4938,7 +5004,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListMembersResponse) => void,
   ): ClientUnaryCall;
-  /** Lists services with their traffic, as the agents of all replicas see it. */
+  /** Lists services with traffic statistics from the agents of all replicas. */
   listTraffic(
     request: ListTrafficRequest,
     callback: (error: ServiceError | null, response: ListTrafficResponse) => void,
@@ -4954,7 +5020,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListTrafficResponse) => void,
   ): ClientUnaryCall;
-  /** Shows the traffic of one service by instance and by caller. */
+  /** Returns the traffic statistics of one service by instance, caller and operation. */
   getTraffic(
     request: GetTrafficRequest,
     callback: (error: ServiceError | null, response: GetTrafficResponse) => void,
@@ -4970,7 +5036,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetTrafficResponse) => void,
   ): ClientUnaryCall;
-  /** Lists the callers of services by identity, as the inbound ports of their instances see them. */
+  /** Lists the callers of services by identity, as observed by the services' inbound listeners. */
   listCallers(
     request: ListCallersRequest,
     callback: (error: ServiceError | null, response: ListCallersResponse) => void,
@@ -4986,7 +5052,7 @@ export interface AdminServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListCallersResponse) => void,
   ): ClientUnaryCall;
-  /** What the alarm rules find in the whole mesh, and whether notifications are delivered. */
+  /** Lists the alarms of the whole mesh and the delivery status of notifications. */
   listAlarms(
     request: ListAlarmsRequest,
     callback: (error: ServiceError | null, response: ListAlarmsResponse) => void,

@@ -23,53 +23,56 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/backup.proto";
 
-/** See BackupService.CreateBackup. */
+/** The request of BackupService.CreateBackup. */
 export interface CreateBackupRequest {
 }
 
 /** One file of a state directory. */
 export interface BackupFile {
-  /** Its name there. */
+  /** The name of the file within the state directory. */
   name: string;
-  /** In bytes. */
+  /** The size of the file in bytes. */
   size: number;
 }
 
-/** See BackupService.CreateBackup. */
+/** The response of BackupService.CreateBackup. */
 export interface CreateBackupResponse {
-  /** For ReadBackup. */
+  /** The ID to pass to ReadBackup. */
   backupId: string;
-  /** The replica that answers. */
+  /** The ID of the replica that responded. */
   replicaId: string;
-  /** Without a state directory, only the resources. */
+  /**
+   * The files in the backup. If the replica has no state directory, the backup contains only the configuration
+   * resources.
+   */
   files: BackupFile[];
 }
 
-/** See BackupService.ReadBackup. */
+/** The request of BackupService.ReadBackup. */
 export interface ReadBackupRequest {
-  /** From CreateBackup. */
+  /** The ID that CreateBackup returned. */
   backupId: string;
-  /** Of the file. */
+  /** The name of the file within the state directory. */
   name: string;
-  /** In bytes. */
+  /** The byte offset at which to start reading. */
   offset: number;
 }
 
-/** See BackupService.ReadBackup. */
+/** The response of BackupService.ReadBackup. */
 export interface ReadBackupResponse {
-  /** Empty at the end of the file. */
+  /** The bytes that were read. An empty value marks the end of the file. */
   data: Buffer;
 }
 
-/** See BackupService.RepairStore. */
+/** The request of BackupService.RepairStore. */
 export interface RepairStoreRequest {
 }
 
-/** See BackupService.RepairStore. */
+/** The response of BackupService.RepairStore. */
 export interface RepairStoreResponse {
-  /** Revisions that were written. */
+  /** The number of revisions that were written. */
   writtenCount: number;
-  /** Resources in force afterwards. */
+  /** The number of resources in effect after the repair. */
   resourceCount: number;
 }
 
@@ -439,10 +442,13 @@ export const RepairStoreResponse: MessageFns<RepairStoreResponse> = {
   },
 };
 
-/** The durable state of one replica. */
+/** Backs up the persistent state of a replica and repairs the resource store. */
 export type BackupServiceService = typeof BackupServiceService;
 export const BackupServiceService = {
-  /** Takes a copy of the replica's state files. The replica keeps its latest copy until it was not read for a minute. */
+  /**
+   * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
+   * snapshot after one minute without a read.
+   */
   createBackup: {
     path: "/weir.v1.BackupService/CreateBackup" as const,
     requestStream: false as const,
@@ -453,7 +459,11 @@ export const BackupServiceService = {
       Buffer.from(CreateBackupResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateBackupResponse => CreateBackupResponse.decode(value),
   },
-  /** Up to 2 MiB of one file. NOT_FOUND when the copy is gone. */
+  /**
+   * Reads up to 2 MiB of one file in a backup.
+   *
+   * Errors: NOT_FOUND if the replica has discarded the backup.
+   */
   readBackup: {
     path: "/weir.v1.BackupService/ReadBackup" as const,
     requestStream: false as const,
@@ -464,8 +474,8 @@ export const BackupServiceService = {
     responseDeserialize: (value: Buffer): ReadBackupResponse => ReadBackupResponse.decode(value),
   },
   /**
-   * Writes the resources that this replica knows into JetStream, with their history, and has all replicas trust it again.
-   * Resources that only JetStream has stay.
+   * Writes this replica's resources and their history to JetStream, and makes all replicas trust the store again.
+   * Resources that exist only in JetStream are kept.
    */
   repairStore: {
     path: "/weir.v1.BackupService/RepairStore" as const,
@@ -479,19 +489,29 @@ export const BackupServiceService = {
 } as const;
 
 export interface BackupServiceServer extends UntypedServiceImplementation {
-  /** Takes a copy of the replica's state files. The replica keeps its latest copy until it was not read for a minute. */
+  /**
+   * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
+   * snapshot after one minute without a read.
+   */
   createBackup: handleUnaryCall<CreateBackupRequest, CreateBackupResponse>;
-  /** Up to 2 MiB of one file. NOT_FOUND when the copy is gone. */
+  /**
+   * Reads up to 2 MiB of one file in a backup.
+   *
+   * Errors: NOT_FOUND if the replica has discarded the backup.
+   */
   readBackup: handleUnaryCall<ReadBackupRequest, ReadBackupResponse>;
   /**
-   * Writes the resources that this replica knows into JetStream, with their history, and has all replicas trust it again.
-   * Resources that only JetStream has stay.
+   * Writes this replica's resources and their history to JetStream, and makes all replicas trust the store again.
+   * Resources that exist only in JetStream are kept.
    */
   repairStore: handleUnaryCall<RepairStoreRequest, RepairStoreResponse>;
 }
 
 export interface BackupServiceClient extends Client {
-  /** Takes a copy of the replica's state files. The replica keeps its latest copy until it was not read for a minute. */
+  /**
+   * Creates a snapshot of the replica's state files. The replica keeps only the latest snapshot, and discards the
+   * snapshot after one minute without a read.
+   */
   createBackup(
     request: CreateBackupRequest,
     callback: (error: ServiceError | null, response: CreateBackupResponse) => void,
@@ -507,7 +527,11 @@ export interface BackupServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateBackupResponse) => void,
   ): ClientUnaryCall;
-  /** Up to 2 MiB of one file. NOT_FOUND when the copy is gone. */
+  /**
+   * Reads up to 2 MiB of one file in a backup.
+   *
+   * Errors: NOT_FOUND if the replica has discarded the backup.
+   */
   readBackup(
     request: ReadBackupRequest,
     callback: (error: ServiceError | null, response: ReadBackupResponse) => void,
@@ -524,8 +548,8 @@ export interface BackupServiceClient extends Client {
     callback: (error: ServiceError | null, response: ReadBackupResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Writes the resources that this replica knows into JetStream, with their history, and has all replicas trust it again.
-   * Resources that only JetStream has stay.
+   * Writes this replica's resources and their history to JetStream, and makes all replicas trust the store again.
+   * Resources that exist only in JetStream are kept.
    */
   repairStore(
     request: RepairStoreRequest,

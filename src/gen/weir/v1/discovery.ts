@@ -31,13 +31,13 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/discovery.proto";
 
-/** What a watcher is. */
+/** The role of a Watch client, which determines whether drains wait for the client. */
 export const WatcherRole = {
-  /** WATCHER_ROLE_UNSPECIFIED - Not said: taken as an observer. */
+  /** WATCHER_ROLE_UNSPECIFIED - No role was specified. The client is treated as an observer. */
   WATCHER_ROLE_UNSPECIFIED: 0,
-  /** WATCHER_ROLE_DATA_PLANE - Sends requests to endpoints: drains wait for it. */
+  /** WATCHER_ROLE_DATA_PLANE - The client sends requests to endpoints, so drains wait for the client. */
   WATCHER_ROLE_DATA_PLANE: 1,
-  /** WATCHER_ROLE_OBSERVER - Only looks: drains do not wait for it. */
+  /** WATCHER_ROLE_OBSERVER - The client only observes endpoints, so drains do not wait for the client. */
   WATCHER_ROLE_OBSERVER: 2,
   UNRECOGNIZED: -1,
 } as const;
@@ -51,11 +51,11 @@ export namespace WatcherRole {
   export type UNRECOGNIZED = typeof WatcherRole.UNRECOGNIZED;
 }
 
-/** What a ResourceUpdate is about. */
+/** The type of data in a ResourceUpdate. */
 export const ResourceType = {
-  /** RESOURCE_TYPE_UNSPECIFIED - Never sent. */
+  /** RESOURCE_TYPE_UNSPECIFIED - This value is never sent. */
   RESOURCE_TYPE_UNSPECIFIED: 0,
-  /** RESOURCE_TYPE_SERVICE - A service's protocol and defaults. */
+  /** RESOURCE_TYPE_SERVICE - The service record, which includes the service's protocol, defaults and configuration resources. */
   RESOURCE_TYPE_SERVICE: 1,
   /** RESOURCE_TYPE_ENDPOINTS - A service's endpoints. */
   RESOURCE_TYPE_ENDPOINTS: 2,
@@ -71,19 +71,19 @@ export namespace ResourceType {
   export type UNRECOGNIZED = typeof ResourceType.UNRECOGNIZED;
 }
 
-/** How the server answers a subscription, or changes it. */
+/** Specifies how the client applies a ResourceUpdate. */
 export const UpdateKind = {
-  /** UPDATE_KIND_UNSPECIFIED - Never sent. */
+  /** UPDATE_KIND_UNSPECIFIED - This value is never sent. */
   UPDATE_KIND_UNSPECIFIED: 0,
-  /** UPDATE_KIND_PENDING - Not known yet: the server has not heard everybody. Keep what you have. */
+  /** UPDATE_KIND_PENDING - The replica does not know the service yet, and its instance list may be incomplete. Keep the cached endpoints. */
   UPDATE_KIND_PENDING: 1,
-  /** UPDATE_KIND_RESUMED - You hold the set of this version: the current one, unless a delta follows. */
+  /** UPDATE_KIND_RESUMED - The client's cached endpoints match this version. The cache is up to date unless a delta follows. */
   UPDATE_KIND_RESUMED: 2,
-  /** UPDATE_KIND_DELTA - Apply to what you hold at from_version. */
+  /** UPDATE_KIND_DELTA - The update contains changes to apply to the endpoints of `from_version`. */
   UPDATE_KIND_DELTA: 3,
-  /** UPDATE_KIND_SNAPSHOT - The whole set, in chunks. */
+  /** UPDATE_KIND_SNAPSHOT - The update contains the complete set of endpoints, possibly split into chunks. */
   UPDATE_KIND_SNAPSHOT: 4,
-  /** UPDATE_KIND_ABSENT - The service has no endpoints; `exists` says whether anybody ever registered. */
+  /** UPDATE_KIND_ABSENT - The service has no endpoints. The field `exists` shows whether an instance has ever registered. */
   UPDATE_KIND_ABSENT: 5,
   UNRECOGNIZED: -1,
 } as const;
@@ -100,18 +100,18 @@ export namespace UpdateKind {
   export type UNRECOGNIZED = typeof UpdateKind.UNRECOGNIZED;
 }
 
-/** An agent's message. The first one is `hello`. */
+/** A message from the client on a Watch stream. The first message must be `hello`. */
 export interface WatchRequest {
-  /** Exactly one. */
+  /** Exactly one field is set. */
   message:
     | //
     /** Opens the stream. */
     { $case: "hello"; value: WatchHello }
     | //
-    /** Adds subscriptions; may come in chunks and at any time. */
+    /** Adds subscriptions. The client may send this message repeatedly and at any time. */
     { $case: "subscribe"; value: Subscribe }
     | //
-    /** Takes subscriptions back. */
+    /** Cancels subscriptions. */
     { $case: "unsubscribe"; value: Unsubscribe }
     | //
     /** Acknowledges updates. */
@@ -120,337 +120,382 @@ export interface WatchRequest {
     /** Reports requests in flight to draining endpoints. */
     { $case: "inFlight"; value: ReportInFlight }
     | //
-    /** Says that the agent lives. */
+    /** A heartbeat that shows that the agent is running. */
     { $case: "heartbeat"; value: WatchHeartbeat }
     | //
-    /** Tells of the requests that the agent sent: once a second at most, and nothing while there are none. */
+    /**
+     * Reports the agent's request statistics. The agent sends at most one report per second, and no report while there
+     * is no traffic.
+     */
     { $case: "traffic"; value: TrafficReport }
     | //
-    /** Asks for shares of the rates that agents share: once a second at most. */
+    /** Requests this agent's shares of distributed rate limits, at most once per second. */
     { $case: "demands"; value: LimitDemands }
     | //
-    /** Answers the server's `tap`. */
+    /** The response to the server's `tap` message. */
     { $case: "tap"; value: TapAnswer }
     | undefined;
 }
 
 /** Opens a Watch stream. */
 export interface WatchHello {
-  /** Stable across reconnects; unique among the agents. */
+  /** The ID of the agent. The ID should be unique and stay the same across reconnections. */
   agentId: string;
-  /** Whether drains wait for it. */
+  /** The role of a Watch client, which determines whether drains wait for the client. */
   role: WatcherRole;
-  /** Where it runs. */
+  /** The location of the agent. */
   locality:
     | Locality
     | undefined;
-  /** The agent's version. */
+  /** The software version of the agent. */
   softwareVersion: string;
-  /** What it understands beyond this protocol's first version. */
+  /** The optional protocol features that the agent supports. */
   capabilities: string[];
   /**
-   * The newest positions that it was told, by whichever replica: a replica that is behind them waits up to 2 s, and then
-   * answers as one that is not settled.
+   * The newest replication positions that the agent has received from any replica. A replica that is behind these
+   * positions waits up to 2 s to catch up. If the replica is still behind, its updates have `settled` set to false.
    */
   seen: OriginPosition[];
   /**
-   * Different for each run of an agent, and the same on all of its streams; at most 64 letters, digits and . _ : @ -
-   * Agents of machines with the same host name may have one id, and a drain must tell them apart.
-   * Empty when the agent does not say.
+   * An optional ID that changes at each start of the agent and is the same on all of its streams. The ID consists of at
+   * most 64 letters, digits and the characters `._:@-`. Drains use the run ID to distinguish agents that share an agent
+   * ID, for example on machines with the same host name.
    */
   runId: string;
-  /** Where its metrics are, as HOST:PORT; a host like 0.0.0.0 stands for the address that it connects from. Empty when it has none. */
+  /**
+   * The address of the agent's metrics listener, if any, as `HOST:PORT`. A wildcard host such as 0.0.0.0 stands for the
+   * agent's source address.
+   */
   metricsAddress: string;
-  /** The services whose requests it receives for local instances, each `NAMESPACE/SERVICE`; the first 100 count. Taps of them ask it. */
+  /**
+   * The services for which the agent receives inbound requests, each as `NAMESPACE/SERVICE`. A tap of such a service
+   * includes this agent. The server uses only the first 100 entries.
+   */
   servedServices: string[];
-  /** Where it serves them by mutual TLS, in the same form. Empty when it has not joined. */
+  /**
+   * The address at which the agent serves metrics over mutual TLS, in the format of `metrics_address`. The field is
+   * empty if the agent has no mesh identity.
+   */
   meshMetricsAddress: string;
-  /** For a gateway: its first Route, as NAMESPACE/NAME. That is its name, unless it has an identity. */
+  /**
+   * For a gateway, the first Route that the gateway serves, as `NAMESPACE/NAME`. A gateway without an identity is known
+   * by this name.
+   */
   gatewayRoute: string;
 }
 
-/** How far a replica has heard one origin of registrations, which is a replica too. */
+/** A replication position, which identifies the last change received from one originating replica. */
 export interface OriginPosition {
-  /** Whose registrations. */
+  /** The ID of the replica that made the changes. */
   replicaId: string;
-  /** Of that replica's run. */
+  /** The epoch of the originating replica. The epoch increases at each start of the replica. */
   epoch: bigint;
-  /** Of its last change that was heard. */
+  /** The sequence number of the last change received. */
   sequence: bigint;
 }
 
 /** Adds subscriptions. */
 export interface Subscribe {
-  /** Every service of every namespace that the caller may see. */
+  /** If true, subscribes to every service that the caller has permission to watch, in all namespaces. */
   all: boolean;
   /**
-   * Services by name, at most 1,000 a message and 10,000 a stream. When there are more, the server forgets the oldest ones to services
-   * that do not exist, and then refuses new ones.
+   * The services to subscribe to, at most 1,000 per message and 10,000 per stream. At the stream limit, the server
+   * first drops the oldest subscriptions to nonexistent services, and then rejects new subscriptions.
    */
   subscriptions: Subscription[];
 }
 
-/** One service, and what the agent holds of it already. */
+/** A subscription to one service. */
 export interface Subscription {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** What the agent has; unset when it has nothing. */
+  /** Describes the endpoints that the agent has cached. Leave this field unset if the agent has no cached state. */
   resume: ResumeToken | undefined;
 }
 
-/** What an agent holds of a service. */
+/** Describes an agent's cached state of a service, so that the server can avoid sending a full snapshot. */
 export interface ResumeToken {
-  /** Epoch of the replica that sent it. */
+  /** The epoch of the replica that sent the cached state. */
   epoch: bigint;
-  /** Version within that epoch. */
+  /** The version of the cached state within the epoch. */
   version: bigint;
-  /** Digest of what the agent holds. */
+  /** The digest of the cached endpoints. */
   digest: Digest | undefined;
 }
 
-/** Identifies a set of endpoints: how many, and the sum of their hashes modulo 2^64. */
+/** A checksum of a set of endpoints. */
 export interface Digest {
-  /** How many endpoints. */
+  /** The number of endpoints. */
   count: number;
-  /** Sum of Endpoint.hash modulo 2^64. */
+  /** The sum of all `Endpoint.hash` values, modulo 2^64. */
   sum: bigint;
 }
 
-/** Takes subscriptions back. */
+/** Cancels subscriptions. */
 export interface Unsubscribe {
-  /** Services by name. */
+  /** The services to unsubscribe from. */
   subscriptions: Subscription[];
 }
 
-/** Identifies an update; the same for every watcher. */
+/** Identifies a ResourceUpdate. An update has the same nonce for every client. */
 export interface Nonce {
-  /** Of the update. */
+  /** The `type` of the update. */
   type: ResourceType;
-  /** Of the update. */
+  /** The `namespace` of the update. */
   namespace: string;
-  /** Of the update. */
+  /** The `service` of the update. */
   service: string;
-  /** Of the update. */
+  /** The `version` of the update. */
   version: bigint;
-  /** Of the update. */
+  /** The `chunk` of the update. */
   chunk: number;
 }
 
-/** An endpoint that an agent could not use. It keeps routing with the former content of that id. */
+/** An endpoint that an agent could not apply. The agent keeps using the previous version of the endpoint. */
 export interface RejectedEndpoint {
-  /** Which one. */
+  /** The ID of the rejected endpoint. */
   id: string;
-  /** Why. */
+  /** The reason for the rejection. */
   reason: string;
 }
 
-/** Acknowledges everything up to the last nonce of one resource. */
+/** Acknowledges all updates of one service and resource type, up to and including the given nonce. */
 export interface ResourceAck {
   /** The last update that was applied. */
   nonce:
     | Nonce
     | undefined;
-  /** NACK: what was not applied of it. Of a SERVICE, the id is the name of the field: `policy`. */
+  /**
+   * The parts of the update that the agent rejected (a NACK). For a SERVICE update, `id` is the name of the rejected
+   * field, such as `policy`.
+   */
   rejected: RejectedEndpoint[];
-  /** True when the digest did not match what the agent holds. */
+  /** True if the digests of consecutive updates did not match the agent's endpoints. */
   digestMismatch: boolean;
-  /** True while the agent holds endpoints that an unsettled server did not list. */
+  /** True while the agent retains endpoints that were missing from an update with `settled` set to false. */
   held: boolean;
 }
 
 /** Acknowledges updates of several resources. */
 export interface Acknowledge {
-  /** At most one per resource. */
+  /** The acknowledgements, at most one for each service and resource type. */
   acks: ResourceAck[];
 }
 
 /** Requests in flight to one draining endpoint. */
 export interface InFlight {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The instance's id. */
+  /** The ID of the instance. */
   instanceId: string;
-  /** Which process. */
+  /** The registration ID, which identifies one process of the instance. */
   registrationId: string;
-  /** How many; 0 says idle. */
+  /** The number of requests in flight. The value 0 reports that the agent has finished using the endpoint. */
   count: number;
 }
 
-/** Sent when a drain was applied, and again when the count becomes 0. */
+/**
+ * Reports in-flight requests to draining endpoints. The agent sends a report when it applies a drain, and again when
+ * the count reaches 0.
+ */
 export interface ReportInFlight {
-  /** One per draining endpoint that changed. */
+  /** One entry for each draining endpoint whose count changed. */
   endpoints: InFlight[];
 }
 
-/** Says that the sender lives. */
+/** A heartbeat that shows that the sender is running. */
 export interface WatchHeartbeat {
-  /** Counts the sender's heartbeats. */
+  /** The sequence number of the heartbeat. */
   sequence: bigint;
 }
 
-/** The server's message. The first one is `welcome`. */
+/** A message from the server on a Watch stream. The first message is `welcome`. */
 export interface WatchResponse {
-  /** Exactly one. */
+  /** Exactly one field is set. */
   message:
     | //
-    /** Answers hello. */
+    /** The response to `hello`. */
     { $case: "welcome"; value: WatchWelcome }
     | //
-    /** Endpoints or a service's record. */
+    /** An update of a service record or of a service's endpoints. */
     { $case: "update"; value: ResourceUpdate }
     | //
-    /** Says that the server lives. */
+    /** A heartbeat that shows that the server is running. */
     { $case: "heartbeat"; value: WatchHeartbeat }
     | //
-    /** The stream is about to end: reconnect elsewhere, or here after the delay. */
+    /**
+     * Announces that the server is about to close the stream. Connect to another replica, or to the same replica after
+     * `retry_after`.
+     */
     { $case: "drain"; value: StreamDrain }
     | //
-    /** Subscriptions that were not taken; the others continue. */
+    /** Lists subscriptions that the server rejected. All other subscriptions stay active. */
     { $case: "refused"; value: SubscriptionsRefused }
     | //
-    /** Answers `demands`, or a report of served requests. */
+    /** Rate limit assignments, sent in response to `demands` or to a report of inbound traffic. */
     { $case: "limits"; value: LimitShares }
     | //
-    /** Asks what passes the agent; only sent to one with the capability `tap`. */
+    /** Requests a sample of the agent's traffic. Only agents with the capability `tap` receive this message. */
     { $case: "tap"; value: TapQuestion }
     | undefined;
 }
 
-/** The requests that an agent got for shared rates of `Limits` resources, allowed or not. It replaces its last report. */
+/**
+ * An agent's demand for the distributed rate limits in `Limits` resources. Demand includes both allowed and rejected
+ * requests. Each report replaces the agent's previous report.
+ */
 export interface LimitDemands {
-  /** At most 500. */
+  /** The demand for each rate limit and key, with at most 500 entries. */
   demands: LimitDemand[];
 }
 
-/** One rate, for one value of its `per`. */
+/** The demand for one rate limit and one value of the limit's `per` key. */
 export interface LimitDemand {
-  /** `NAMESPACE/SERVICE`. */
+  /** The rate-limited service, as `NAMESPACE/SERVICE`. */
   service: string;
-  /** The rate's name. */
+  /** The name of the rate limit. */
   limit: string;
-  /** A hash of the value, at most 16 characters; empty without one. */
+  /** A hash of the `per` value, at most 16 characters long. The field is empty if there is no such value. */
   key: string;
-  /** Recent requests a second. */
+  /** The recent request rate, in requests per second. */
   perSecond: number;
 }
 
-/** An agent keeps each share until it gets another. */
+/** Assigns shares of distributed rate limits to an agent. The agent uses each share until the server replaces the share. */
 export interface LimitShares {
-  /** For the demands that the server can judge. */
+  /** The shares for the demands that the server can evaluate. */
   shares: LimitShare[];
-  /** Services that the agent serves, and must watch for the limits of its inbound listeners; each is `NAMESPACE/SERVICE`. */
+  /**
+   * The local services that the agent must watch to enforce limits on its inbound listeners, each as
+   * `NAMESPACE/SERVICE`.
+   */
   toWatch: string[];
 }
 
-/** See LimitDemand. */
+/** An agent's share of one rate limit, in response to a LimitDemand. */
 export interface LimitShare {
-  /** As in the demand. */
+  /** The rate-limited service, as `NAMESPACE/SERVICE`. */
   service: string;
-  /** As in the demand. */
+  /** The name of the rate limit. */
   limit: string;
-  /** As in the demand. */
+  /** A hash of the `per` value, at most 16 characters long. The field is empty if there is no such value. */
   key: string;
-  /** Of the rate, above 0 and up to 1. */
+  /** The fraction of the rate that the agent may use, greater than 0 and at most 1. */
   share: number;
 }
 
-/** The server did not take some subscriptions. */
+/** Lists subscriptions that the server rejected. All other subscriptions stay active. */
 export interface SubscriptionsRefused {
-  /** Which ones, without their resume tokens. */
+  /** The rejected subscriptions, without their resume tokens. */
   subscriptions: Subscription[];
-  /** Why, and what to do. */
+  /** The reason for the rejection, with a suggested fix. */
   reason: string;
 }
 
-/** Answers WatchHello. */
+/** The server's first message on a watch stream. */
 export interface WatchWelcome {
-  /** The replica that answers. */
+  /** The ID of the replica that responded. */
   replicaId: string;
-  /** Its epoch: versions are comparable within one. */
+  /** The epoch of the replica, which changes at each start. Versions are comparable only within one epoch. */
   epoch: bigint;
   /** How often the server sends a heartbeat. */
   heartbeatInterval:
     | Duration
     | undefined;
-  /** The replicas that it knows of, itself included; empty when it does not say. */
+  /** All replicas that the responding replica knows, including itself. The list may be empty. */
   replicas: ReplicaAddress[];
-  /** What this replica can do beyond release 0.1; the counterpart of WatchHello.capabilities. */
+  /** The optional protocol features that the replica supports. */
   capabilities: string[];
 }
 
-/** An endpoint that left, with its cause. */
+/** The removal of an endpoint. */
 export interface Removal {
-  /** The instance's id. */
+  /** The ID of the instance. */
   id: string;
-  /** Which process. */
+  /** The registration ID, which identifies one process of the instance. */
   registrationId: string;
-  /** Why. */
+  /** The reason why the endpoint was removed. */
   reason: RemovalReason;
 }
 
-/** A service's record or endpoints at a version. In one update an id occurs once. */
+/** An update of a service record or of a service's endpoints. An endpoint ID occurs at most once in an update. */
 export interface ResourceUpdate {
-  /** SERVICE comes before ENDPOINTS. */
+  /** The type of data in the update. The server sends a SERVICE update before the corresponding ENDPOINTS update. */
   type: ResourceType;
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** How to apply it. */
+  /** Specifies how the client applies a ResourceUpdate. */
   kind: UpdateKind;
-  /** DELTA: the version that it applies to. */
+  /** For a DELTA update, the version to which the changes apply. */
   fromVersion: bigint;
-  /** The version after it; with type, namespace, service and chunk, the nonce. */
+  /**
+   * The version after the update is applied. The fields `type`, `namespace`, `service`, `version` and `chunk` form the
+   * update's Nonce.
+   */
   version: bigint;
-  /** Position within a snapshot, from 0. */
+  /** The zero-based index of this chunk within a snapshot. */
   chunk: number;
-  /** True on the last chunk, and on everything that is not a snapshot. */
+  /** True for the last chunk of a snapshot, and for every update that is not a snapshot. */
   lastChunk: boolean;
-  /** Whether the server has heard everybody. What is not settled is merged: absence removes nothing. */
+  /**
+   * Whether the replica is settled, which means that it considers its instance list complete. If the value is false,
+   * merge the update into the cache and keep endpoints that the update merely omits.
+   */
   settled: boolean;
-  /** ABSENT: whether anybody ever registered. */
+  /** For an ABSENT update, whether an instance has ever registered for the service. */
   exists: boolean;
-  /** SERVICE: the record. */
+  /** For a SERVICE update, the service record. */
   serviceRecord:
     | Service
     | undefined;
-  /** ENDPOINTS: to add or replace. */
+  /** For an ENDPOINTS update, the endpoints to add or replace. */
   upserts: Endpoint[];
-  /** ENDPOINTS: to forget. */
+  /** For an ENDPOINTS update, the endpoints to remove. */
   removals: Removal[];
-  /** ENDPOINTS: of the whole set after this update (last chunk only). */
+  /** For the last chunk of an ENDPOINTS update, the digest of the complete resulting set of endpoints. */
   digest:
     | Digest
     | undefined;
-  /** ENDPOINTS: what this answer includes at least; show the newest in the next hello. Empty when the server does not say. */
+  /**
+   * For an ENDPOINTS update, the replication positions that the update is known to include. The list may be empty. Send
+   * the newest positions in `WatchHello.seen` when reconnecting.
+   */
   positions: OriginPosition[];
 }
 
-/** The stream is about to end. */
+/**
+ * Announces that the server is about to close the stream. Connect to another replica, or to the same replica after
+ * `retry_after`.
+ */
 export interface StreamDrain {
-  /** When this replica expects to be back. */
+  /** The delay after which this replica expects to be available again. */
   retryAfter:
     | Duration
     | undefined;
-  /** Why. */
+  /** The reason why the server is closing the stream. */
   reason: string;
-  /** The replicas that there are now, also those that joined since the welcome; empty when it does not say. */
+  /** The current replicas, including replicas that joined after the welcome message. The list may be empty. */
   replicas: ReplicaAddress[];
-  /** The id of the replica to try first, which has less than its share of streams; empty when any will do. */
+  /**
+   * The ID of a replica with fewer streams than average, which the client should try first. An empty value means any
+   * replica.
+   */
   moveTo: string;
 }
 
-/** See DiscoveryService.Resolve. */
+/** The request of DiscoveryService.Resolve. */
 export interface ResolveRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** Only endpoints whose metadata have all of these pairs. */
+  /** Limits the result to endpoints whose metadata contains all of these pairs. */
   metadata: Map<string, string>;
 }
 
@@ -459,77 +504,89 @@ export interface ResolveRequest_MetadataEntry {
   value: string;
 }
 
-/** See DiscoveryService.Resolve. */
+/** The response of DiscoveryService.Resolve. */
 export interface ResolveResponse {
-  /** The service's record. */
+  /**
+   * The summary and defaults of the service. `healthy_count` counts only the endpoints that match the metadata filter.
+   * Resolve does not set `has_conflicting_defaults` or `port_protocols`.
+   */
   service:
     | Service
     | undefined;
-  /** Its endpoints, ordered by id. */
+  /** The endpoints of the service, ordered by ID. */
   endpoints: Endpoint[];
-  /** Epoch of the replica that answers. */
+  /** The epoch of the replica, which changes at each start. Versions are comparable only within one epoch. */
   epoch: bigint;
-  /** The service's version there. */
+  /** The version of the service at the responding replica. */
   version: bigint;
-  /** Of the whole set. */
+  /** The digest of all endpoints of the service, regardless of the metadata filter. */
   digest:
     | Digest
     | undefined;
-  /** Whether the server has heard everybody. */
+  /** Whether the replica is settled, which means that it considers its instance list complete. */
   settled: boolean;
 }
 
-/** See DiscoveryService.Explain. */
+/** The request of DiscoveryService.Explain. */
 export interface ExplainRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** What a hashing policy identifies a client by, for example its address; any client when empty. */
+  /** The hash key for a hashing policy, such as a client's IP address. An empty value stands for an arbitrary client. */
   key: string;
 }
 
-/** See DiscoveryService.Explain. */
+/** The response of DiscoveryService.Explain. */
 export interface ExplainResponse {
-  /** The policy that the agent would use. */
+  /** The load balancing policy that the agent would use. */
   policy: string;
-  /** Ordered by id. */
+  /** The explanation for each endpoint, ordered by ID. */
   endpoints: ExplainedEndpoint[];
-  /** How many picks of the policy the probabilities come from; 1 when a key was given. */
+  /**
+   * The number of simulated selections from which the probabilities were computed. The number is 1 if the request has a
+   * key.
+   */
   picks: number;
-  /** The replica that answers. */
+  /** The ID of the replica that responded. */
   replicaId: string;
-  /** Whether the server has heard everybody. */
+  /** Whether the replica is settled, which means that it considers its instance list complete. */
   settled: boolean;
-  /** What a hashing policy identifies clients by: `ip`, `path`, `header:NAME` or `cookie:NAME`; empty with any other policy. */
+  /**
+   * The source of the hash key: `ip`, `path`, `header:NAME` or `cookie:NAME`. The field is empty unless the policy uses
+   * hashing.
+   */
   hashOn: string;
   /**
-   * Where clients keep the name of their instance: `cookie:NAME` or `header:NAME`; empty without sessions. The probabilities
-   * are those of new clients.
+   * Where sticky sessions store the selected instance: `cookie:NAME` or `header:NAME`. The field is empty without
+   * sticky sessions. The probabilities apply to clients that have no session yet.
    */
   session: string;
-  /** How weights follow load, or why they do not, for people; empty without `weights: auto`. */
+  /** A human-readable explanation of whether and how weights adapt to load. The field is empty without `weights: auto`. */
   weights: string;
 }
 
-/** What becomes of one endpoint. */
+/** Explains how much traffic one endpoint would receive. */
 export interface ExplainedEndpoint {
-  /** As agents are told of it. */
+  /** The endpoint as agents receive it. */
   endpoint:
     | Endpoint
     | undefined;
-  /** That the next request goes there, 0 to 1. */
+  /** The probability, from 0 to 1, that the endpoint receives the next request. */
   probability: number;
   /**
-   * What keeps requests away from it, or would if there were a better endpoint: `unhealthy`, `draining`, `weight`, `priority`
-   * or `unix-socket`. Empty for an ordinary candidate.
+   * The reason why agents avoid the endpoint, or would avoid it if a better endpoint existed: `unhealthy`, `draining`,
+   * `weight`, `priority` or `unix-socket`. The field is empty for a normally eligible endpoint.
    */
   reason: string;
-  /** The same for people. */
+  /** A human-readable version of `reason`. */
   why: string;
-  /** What sets its static weight: `registration`, or an operator by its id (`instance`) or by a `label`. */
+  /**
+   * The source of the static weight: `registration`, `instance` (an override by instance ID) or `label` (an override by
+   * label).
+   */
   weightSource: string;
-  /** What its weight is made of, for people. */
+  /** A human-readable explanation of how the weight was calculated. */
   weightWhy: string;
 }
 
@@ -3343,10 +3400,13 @@ export const WatchEndpointsResponse: MessageFns<WatchEndpointsResponse> = {
   },
 };
 
-/** Where agents learn which endpoints a service has. */
+/** Provides the endpoints of services to agents and other clients. */
 export type DiscoveryServiceService = typeof DiscoveryServiceService;
 export const DiscoveryServiceService = {
-  /** Streams endpoints as deltas. The agent opens with hello, subscribes, and acknowledges what it applied. */
+  /**
+   * Streams endpoint snapshots and deltas for any number of services. The client sends `hello`, subscribes to services,
+   * and acknowledges the updates that it has applied.
+   */
   watch: {
     path: "/weir.v1.DiscoveryService/Watch" as const,
     requestStream: true as const,
@@ -3375,8 +3435,9 @@ export const DiscoveryServiceService = {
     responseDeserialize: (value: Buffer): WatchEndpointsResponse => WatchEndpointsResponse.decode(value),
   },
   /**
-   * One snapshot, for scripts.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service.
+   * Returns the current endpoints of a service.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
    */
   resolve: {
     path: "/weir.v1.DiscoveryService/Resolve" as const,
@@ -3388,9 +3449,11 @@ export const DiscoveryServiceService = {
     responseDeserialize: (value: Buffer): ResolveResponse => ResolveResponse.decode(value),
   },
   /**
-   * What an agent with default settings, which has sent no requests yet, would do with the endpoints that this replica lists.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service; INVALID_ARGUMENT for a key that the
-   * service's policy does not look at.
+   * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
+   * default settings that has not sent any requests yet.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * is set but the service's load balancing policy does not use a key.
    */
   explain: {
     path: "/weir.v1.DiscoveryService/Explain" as const,
@@ -3404,7 +3467,10 @@ export const DiscoveryServiceService = {
 } as const;
 
 export interface DiscoveryServiceServer extends UntypedServiceImplementation {
-  /** Streams endpoints as deltas. The agent opens with hello, subscribes, and acknowledges what it applied. */
+  /**
+   * Streams endpoint snapshots and deltas for any number of services. The client sends `hello`, subscribes to services,
+   * and acknowledges the updates that it has applied.
+   */
   watch: handleBidiStreamingCall<WatchRequest, WatchResponse>;
   /**
    * Streams the endpoints of one service: first the current set, then each change. The updates are the same as an observer receives
@@ -3415,20 +3481,26 @@ export interface DiscoveryServiceServer extends UntypedServiceImplementation {
    */
   watchEndpoints: handleServerStreamingCall<WatchEndpointsRequest, WatchEndpointsResponse>;
   /**
-   * One snapshot, for scripts.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service.
+   * Returns the current endpoints of a service.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
    */
   resolve: handleUnaryCall<ResolveRequest, ResolveResponse>;
   /**
-   * What an agent with default settings, which has sent no requests yet, would do with the endpoints that this replica lists.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service; INVALID_ARGUMENT for a key that the
-   * service's policy does not look at.
+   * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
+   * default settings that has not sent any requests yet.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * is set but the service's load balancing policy does not use a key.
    */
   explain: handleUnaryCall<ExplainRequest, ExplainResponse>;
 }
 
 export interface DiscoveryServiceClient extends Client {
-  /** Streams endpoints as deltas. The agent opens with hello, subscribes, and acknowledges what it applied. */
+  /**
+   * Streams endpoint snapshots and deltas for any number of services. The client sends `hello`, subscribes to services,
+   * and acknowledges the updates that it has applied.
+   */
   watch(): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(options: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
   watch(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<WatchRequest, WatchResponse>;
@@ -3449,8 +3521,9 @@ export interface DiscoveryServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchEndpointsResponse>;
   /**
-   * One snapshot, for scripts.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service.
+   * Returns the current endpoints of a service.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service.
    */
   resolve(
     request: ResolveRequest,
@@ -3468,9 +3541,11 @@ export interface DiscoveryServiceClient extends Client {
     callback: (error: ServiceError | null, response: ResolveResponse) => void,
   ): ClientUnaryCall;
   /**
-   * What an agent with default settings, which has sent no requests yet, would do with the endpoints that this replica lists.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service; INVALID_ARGUMENT for a key that the
-   * service's policy does not look at.
+   * Explains how requests would be distributed over the endpoints of a service. The result assumes an agent with
+   * default settings that has not sent any requests yet.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service. INVALID_ARGUMENT if `key`
+   * is set but the service's load balancing policy does not use a key.
    */
   explain(
     request: ExplainRequest,

@@ -23,45 +23,54 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/gateway.proto";
 
-/** See GatewayService.ReportGateway. */
+/** The request of GatewayService.ReportGateway. */
 export interface ReportGatewayRequest {
-  /** Different for each run of a gateway; at most 128 letters, digits and . _ : @ - */
+  /**
+   * An ID that changes at each start of the gateway. The ID consists of at most 128 letters, digits and the characters
+   * `._:@-`.
+   */
   runId: string;
-  /** Of its first Route. */
+  /** The namespace of the gateway's first Route. */
   namespace: string;
-  /** Its first Route. */
+  /** The name of the gateway's first Route. */
   route: string;
-  /** For alarms; at most 100. */
+  /** The status of up to 100 certificates, which the server uses for alarms. */
   certificates: GatewayCertificate[];
-  /** For the other gateways with the caller's identity and Route, and for no other caller; at most 262,144 characters. Replicas do not read it. */
+  /**
+   * Opaque data of at most 262,144 characters. Only other gateways with the same identity and Route receive the note.
+   * Replicas do not interpret the note.
+   */
   note: string;
 }
 
 /** A certificate that a gateway has, or should have. */
 export interface GatewayCertificate {
-  /** `file:PATH` or `acme:HOST`; at most 300 characters. */
+  /** The name of the certificate, as `file:PATH` or `acme:HOST`, with at most 300 characters. */
   name: string;
-  /** Milliseconds since 1970; 0 while it is missing. */
+  /** The start of the validity period in Unix milliseconds, or 0 if the certificate is missing. */
   validFromMs: number;
-  /** The same. */
+  /** The expiry time in Unix milliseconds, or 0 if the certificate is missing. */
   expiresAtMs: number;
-  /** Why it is missing or not renewed, for people; at most 500 characters. Empty when nothing has failed. */
+  /**
+   * A human-readable reason why the certificate is missing or was not renewed, with at most 500 characters. The field
+   * is empty if there is no problem.
+   */
   problem: string;
 }
 
-/** See GatewayService.ReportGateway. */
+/** The response of GatewayService.ReportGateway. */
 export interface ReportGatewayResponse {
-  /** Of the other gateways with the caller's identity and Route, at all replicas. */
+  /** The notes of the other gateways that have the caller's identity and Route, from all replicas. */
   notes: GatewayNote[];
-  /** False while some may be missing: the replica has just started, or is cut off. */
+  /** False if notes may be missing because the replica has just started or is partitioned from its peers. */
   complete: boolean;
 }
 
-/** What another gateway said last. */
+/** The latest note from another gateway. */
 export interface GatewayNote {
-  /** Of that gateway. */
+  /** The run ID of the gateway that sent the note. */
   runId: string;
-  /** As it was reported. */
+  /** The note, exactly as the gateway reported it. */
   note: string;
 }
 
@@ -348,12 +357,18 @@ export const GatewayNote: MessageFns<GatewayNote> = {
   },
 };
 
-/** Where gateways report their certificates, and find the others that serve the same sites. Replicas store nothing of it. */
+/**
+ * Lets gateways report their certificates and discover other gateways that serve the same sites. Replicas do not
+ * persist the reports.
+ */
 export type GatewayServiceService = typeof GatewayServiceService;
 export const GatewayServiceService = {
   /**
-   * Replaces the caller's last report, which counts for 15 s. Needs the right `watch` on the Route.
-   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED beyond 64 gateways of one identity, or 32 MiB of all reports.
+   * Replaces the calling gateway's previous report. A report is valid for 15 s. The call requires the `watch`
+   * permission on the Route.
+   *
+   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED if one identity has more than 64 gateways, or if all reports together
+   * exceed 32 MiB.
    */
   reportGateway: {
     path: "/weir.v1.GatewayService/ReportGateway" as const,
@@ -369,16 +384,22 @@ export const GatewayServiceService = {
 
 export interface GatewayServiceServer extends UntypedServiceImplementation {
   /**
-   * Replaces the caller's last report, which counts for 15 s. Needs the right `watch` on the Route.
-   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED beyond 64 gateways of one identity, or 32 MiB of all reports.
+   * Replaces the calling gateway's previous report. A report is valid for 15 s. The call requires the `watch`
+   * permission on the Route.
+   *
+   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED if one identity has more than 64 gateways, or if all reports together
+   * exceed 32 MiB.
    */
   reportGateway: handleUnaryCall<ReportGatewayRequest, ReportGatewayResponse>;
 }
 
 export interface GatewayServiceClient extends Client {
   /**
-   * Replaces the caller's last report, which counts for 15 s. Needs the right `watch` on the Route.
-   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED beyond 64 gateways of one identity, or 32 MiB of all reports.
+   * Replaces the calling gateway's previous report. A report is valid for 15 s. The call requires the `watch`
+   * permission on the Route.
+   *
+   * Errors: RESOURCE_EXHAUSTED/LIMIT_REACHED if one identity has more than 64 gateways, or if all reports together
+   * exceed 32 MiB.
    */
   reportGateway(
     request: ReportGatewayRequest,

@@ -24,329 +24,391 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/identity.proto";
 
-/** One root in the succession of a cluster's roots. */
+/** One entry in the sequence of a cluster's root certificates. */
 export interface RootLink {
-  /** The CA that signs the issuers. */
+  /** The CA certificate that signs the issuer certificates. */
   cert: string;
-  /** What TLS trusts: `cert` itself, or the root above a team's own CA. The pin is base64url of SHA-256 of `cert` and `anchor`. */
+  /**
+   * The TLS trust anchor, which is either `cert` itself or the root above a user-supplied CA. The root's pin is the
+   * base64url-encoded SHA-256 hash of `cert` and `anchor`.
+   */
   anchor: string;
-  /** The former root's signature of this one's pin. */
+  /** The previous root's signature over this root's pin. */
   succession: string;
 }
 
-/** What a member needs to judge its peers. */
+/** The trust configuration that a mesh member needs to verify its peers. */
 export interface MeshTrust {
   /** The host part of every SPIFFE ID. */
   trustDomain: string;
-  /** Rises with each change. */
+  /** The version of the trust configuration, which increases with each change. */
   version: bigint;
-  /** The trusted roots. */
+  /** The trusted root certificates. */
   roots: string;
-  /** `permissive` or `strict`. */
+  /** The security mode of the mesh: `permissive` or `strict`. */
   mode: string;
-  /** Holders, and ids of tokens. */
+  /** The IDs of revoked holders and tokens. */
   revoked: string[];
-  /** The pin of the active root. */
+  /** The pin (hash) of the active root certificate. */
   pin: string;
-  /** A member renews certificates of a lower generation at once. */
+  /** The current certificate generation. A member immediately renews certificates of a lower generation. */
   generation: number;
-  /** What the cluster refuses, signed by its root. A member keeps the latest one for GetTrust. */
+  /**
+   * A record of the cluster's revocations and other restrictions, signed by the root. A member stores the latest
+   * receipt and sends it to GetTrust.
+   */
   receipt: string;
 }
 
-/** See IdentityService.GetRoots. */
+/** The request of IdentityService.GetRoots. */
 export interface GetRootsRequest {
 }
 
-/** See IdentityService.GetRoots. */
+/** The response of IdentityService.GetRoots. */
 export interface GetRootsResponse {
-  /** Oldest first. */
+  /** The root certificates, oldest first. */
   roots: RootLink[];
 }
 
-/** See IdentityService.Join. */
+/** The request of IdentityService.Join. */
 export interface JoinRequest {
-  /** As CreateToken returned it. */
+  /** The join token that CreateToken returned. */
   token: string;
-  /** The key to certify. */
+  /** The public key to certify. */
   publicKey: string;
-  /** Set by a replica, which needs a token of the role `replica`. */
+  /** The replica ID, if the caller is a replica. A replica needs a token with the role `replica`. */
   replicaId: string;
-  /** In place of `token`: that of a Kubernetes service account, with the audience `weir`. Such a holder renews by joining again. */
+  /**
+   * A Kubernetes service account token with the audience `weir`, as an alternative to `token`. A caller that uses a
+   * service account renews its certificates by joining again.
+   */
   serviceAccountToken: string;
-  /** The identity that the caller has already. A token for another one is refused with INVALID_ARGUMENT, and is not used. */
+  /**
+   * The identity that the caller already has. A token for a different identity is rejected with INVALID_ARGUMENT and is
+   * not consumed.
+   */
   presentId: string;
-  /** The caller's host name, for ListHolders. It is not verified. */
+  /** The caller's host name, which ListHolders displays. The server does not verify the name. */
   machine: string;
-  /** From a replica that runs a NATS server for its cluster: the HOST:PORT that it advertises. */
+  /** If the caller is a replica that runs its own NATS server, the advertised `HOST:PORT` of the NATS server. */
   natsAddress: string;
-  /** With it: SHA-256 of that server's public key (SPKI), in hex. */
+  /** The hex-encoded SHA-256 hash of the NATS server's public key (SPKI). Set this field together with `nats_address`. */
   natsPin: string;
 }
 
-/** See IdentityService.Join. */
+/** The response of IdentityService.Join. */
 export interface JoinResponse {
-  /** A leaf with its chain for each identity of the token; none for a replica. */
+  /** One leaf certificate with its chain for each identity of the token. The list is empty for a replica. */
   certificates: string[];
-  /** The trust when they were issued. */
+  /** The trust configuration at the time when the certificates were issued. */
   trust:
     | MeshTrust
     | undefined;
-  /** For a replica: the signed state of the authority, with the root's key sealed for `public_key`. */
+  /** For a replica, the signed state of the certificate authority. The root's private key is encrypted for `public_key`. */
   authority: string;
 }
 
-/** See IdentityService.RenewCertificates. */
+/** The request of IdentityService.RenewCertificates. */
 export interface RenewCertificatesRequest {
-  /** The former leaf with its chain. */
+  /** The previous leaf certificate with its chain. */
   certificate: string;
-  /** The new key. */
+  /** The new public key. */
   publicKey: string;
-  /** The former key's signature of "weir renewal\n" and `public_key`: base64 of ECDSA with SHA-256. */
+  /**
+   * A signature with the previous key over `"weir renewal\n"` followed by `public_key`. The signature uses ECDSA with
+   * SHA-256 and is base64-encoded.
+   */
   signature: string;
-  /** The receipt of the member's trust, as in GetTrustRequest. */
+  /** The latest `MeshTrust.receipt` that the caller has received. */
   receipt: string;
 }
 
-/** See IdentityService.RenewCertificates. */
+/** The response of IdentityService.RenewCertificates. */
 export interface RenewCertificatesResponse {
-  /** A leaf with its chain for each identity of the holder. */
+  /** One leaf certificate with its chain for each identity of the holder. */
   certificates: string[];
-  /** The trust when they were issued. */
+  /** The trust configuration at the time when the certificates were issued. */
   trust: MeshTrust | undefined;
 }
 
-/** See IdentityService.GetTrust. */
+/** The request of IdentityService.GetTrust. */
 export interface GetTrustRequest {
-  /** 0 returns at once. */
+  /** The version of the trust configuration that the caller already has. With the value 0, the call returns immediately. */
   knownVersion: bigint;
-  /** Why the caller cannot renew or save its certificate, for an alarm; empty when it can. */
+  /** The reason why the caller cannot renew or save its certificate, if any. The server uses the reason in an alarm. */
   problem: string;
-  /** As in MeshTrust, with the first call of a connection. A replica that was restored from a backup learns from it what it has lost. */
+  /**
+   * The caller's latest `MeshTrust.receipt`, sent with the first call on a connection. A replica that was restored from
+   * a backup uses the receipt to recover lost revocations and restrictions.
+   */
   receipt: string;
 }
 
-/** See IdentityService.GetTrust. */
+/** The response of IdentityService.GetTrust. */
 export interface GetTrustResponse {
-  /** As this replica knows it. */
+  /** The current trust configuration at the responding replica. */
   trust:
     | MeshTrust
     | undefined;
-  /** Where clients reach the replicas, as `host:port`. */
+  /** The addresses at which clients reach the replicas, each as `HOST:PORT`. */
   replicas: string[];
 }
 
 /** A token without its secret. */
 export interface TokenView {
-  /** The first part of the holders that join with it. */
+  /** The ID of the token. The ID of each holder that joins with the token starts with this value. */
   id: string;
-  /** `service`, `reader`, `operator` or `replica`. */
+  /** The role that the token grants: `service`, `reader`, `operator` or `replica`. */
   role: string;
-  /** For a service `namespace/service`, up to 16; one name for a reader or an operator; none for a replica. */
+  /**
+   * The identity names that the token grants. A service token has up to 16 names of the form `NAMESPACE/SERVICE`. A
+   * reader or operator token has one name, and a replica token has no name.
+   */
   names: string[];
-  /** It is shown with each request, by clients that hold no certificate, and cannot join. */
+  /**
+   * True for a bearer token, which a client without a certificate sends with each request. A bearer token cannot be
+   * used to join.
+   */
   bearer: boolean;
-  /** How many may join with it. */
+  /** The maximum number of joins that the token allows. */
   uses: number;
-  /** How many have joined with it. */
+  /** The number of joins that have used the token. */
   used: number;
-  /** When it ends. */
+  /** The time at which the token expires. */
   expireTime:
     | Date
     | undefined;
-  /** The identity that made it. */
+  /** The identity that created the token. */
   createdBy: string;
 }
 
-/** See IdentityService.CreateToken. */
+/** The request of IdentityService.CreateToken. */
 export interface CreateTokenRequest {
-  /** As in TokenView. */
+  /** The role that the token grants: `service`, `reader`, `operator` or `replica`. */
   role: string;
-  /** As in TokenView. */
+  /**
+   * The identity names that the token grants. A service token has up to 16 names of the form `NAMESPACE/SERVICE`. A
+   * reader or operator token has one name, and a replica token has no name.
+   */
   names: string[];
-  /** As in TokenView. */
+  /**
+   * True for a bearer token, which a client without a certificate sends with each request. A bearer token cannot be
+   * used to join.
+   */
   bearer: boolean;
-  /** 1 when 0. */
+  /** The maximum number of joins that the token allows. The value 0 means 1. */
   uses: number;
-  /** When 0, an hour, and 30 days for a bearer token. */
+  /** The lifetime of the token. The value 0 means one hour for a join token and 30 days for a bearer token. */
   ttlSeconds: number;
-  /** Addresses of the control plane for a join token, used when no replica advertises its own. */
+  /** The control plane addresses to embed in a join token if no replica advertises an address. */
   addresses: string[];
 }
 
-/** See IdentityService.CreateToken. */
+/** The response of IdentityService.CreateToken. */
 export interface CreateTokenResponse {
-  /** The secret. */
+  /** The secret token. */
   token: string;
-  /** The rest. */
+  /** The non-secret properties of the token. */
   view: TokenView | undefined;
 }
 
-/** See IdentityService.DeleteToken. */
+/** The request of IdentityService.DeleteToken. */
 export interface DeleteTokenRequest {
-  /** As in TokenView. */
+  /** The ID of the token to delete. */
   id: string;
 }
 
-/** See IdentityService.DeleteToken. */
+/** The response of IdentityService.DeleteToken. */
 export interface DeleteTokenResponse {
 }
 
-/** See IdentityService.Revoke. */
+/** The request of IdentityService.Revoke. */
 export interface RevokeRequest {
-  /** A holder, the id of a token, or `operator/NAME`, `reader/NAME`, `replica/ID`, `service/NAMESPACE/NAME` or `machine/HOST`. */
+  /**
+   * The target to revoke: a holder ID, a token ID, `operator/NAME`, `reader/NAME`, `replica/ID`,
+   * `service/NAMESPACE/NAME` or `machine/HOST`.
+   */
   name: string;
-  /** Also end the tokens and holders that the response lists. */
+  /** If true, also revokes the related tokens and holders that the response lists. */
   all: boolean;
-  /** Change nothing. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
 }
 
-/** See IdentityService.Revoke. */
+/** The response of IdentityService.Revoke. */
 export interface RevokeResponse {
-  /** Replicas among them. They know the root's key until it is rotated. */
+  /**
+   * The replicas among the revoked holders. A revoked replica still knows the root's private key until you rotate the
+   * root.
+   */
   replicaIds: string[];
-  /** The identities that the name stands for. Empty when no record is left of it, as for a mistyped one. */
+  /**
+   * The identities that `name` refers to. The list is empty if no record matches, for example because the name is
+   * mistyped.
+   */
   ids: string[];
-  /** Tokens that still work, and that it joined with or has issued, also through others. Only `all` ends them. */
+  /**
+   * The valid tokens that the target joined with, or issued directly or indirectly. These tokens are revoked only if
+   * `all` is set.
+   */
   tokens: TokenView[];
-  /** Those that joined with a token that it has issued. Only `all` ends them. */
+  /** The holders that joined with a token that the target issued. These holders are revoked only if `all` is set. */
   holders: HolderView[];
-  /** As in ListHoldersResponse. */
+  /**
+   * The number of holder records that were dropped because the list was full. The oldest service records are dropped
+   * first.
+   */
   unlistedCount: number;
 }
 
-/** One that has joined, and is not revoked. */
+/** A certificate holder that has joined the mesh and has not been revoked. */
 export interface HolderView {
-  /** `TOKEN_ID.KEY_ID`. */
+  /** The ID of the holder, as `TOKEN_ID.KEY_ID`. */
   holder: string;
-  /** Its SPIFFE IDs. */
+  /** The SPIFFE IDs of the holder. */
   ids: string[];
-  /** The host name that it gave; empty when it is not known. */
+  /** The host name that the holder reported, if known. */
   machine: string;
-  /** Not set for one that `weir init` made, or that joined at a replica of an earlier release. */
+  /**
+   * The time at which the holder joined. The field is unset if `weir init` created the holder, or if the holder joined
+   * through a replica of an earlier release.
+   */
   joinTime:
     | Date
     | undefined;
-  /** The identity that made its token; empty when it is not known. */
+  /** The identity that created the holder's join token, if known. */
   createdBy: string;
 }
 
-/** See IdentityService.ListHolders. */
+/** The request of IdentityService.ListHolders. */
 export interface ListHoldersRequest {
 }
 
-/** See IdentityService.ListHolders. */
+/** The response of IdentityService.ListHolders. */
 export interface ListHoldersResponse {
-  /** Oldest first. Pods that joined by their service account are not recorded. */
+  /** The holders, oldest first. Pods that joined with a service account are not recorded. */
   holders: HolderView[];
-  /** How many were dropped from the list for lack of room, the oldest services first. */
+  /**
+   * The number of holder records that were dropped because the list was full. The oldest service records are dropped
+   * first.
+   */
   unlistedCount: number;
 }
 
-/** See IdentityService.Rotate. */
+/** The request of IdentityService.Rotate. */
 export interface RotateRequest {
   /**
-   * `root`: the former root stays trusted until its leaves have expired. `compromised`: it does not, and its holders must join again.
-   * `finish`: stop trusting it now. `issuers`: keep the root.
+   * The rotation step. `root` replaces the root and trusts the previous root until its leaf certificates expire.
+   * `compromised` replaces the root and distrusts the previous root immediately, so its holders must join again.
+   * `finish` stops trusting the previous root now. `issuers` replaces only the issuer certificates.
    */
   step: string;
-  /** For a root of the team's own: the CA, followed by its chain up to a self-signed certificate. */
+  /** A user-supplied CA certificate to use as the root, followed by its chain up to a self-signed certificate. */
   caCert: string;
-  /** Its key. */
+  /** The private key of `ca_cert`. */
   caKey: string;
-  /** The life of leaves from now on; unchanged when 0. */
+  /** The lifetime of future leaf certificates. The value 0 keeps the current lifetime. */
   certificateTtlSeconds: number;
 }
 
-/** See IdentityService.Rotate. */
+/** The response of IdentityService.Rotate. */
 export interface RotateResponse {
-  /** What the operator must know of this rotation, a sentence each. */
+  /** Notes for the operator about this rotation, one sentence each. */
   notes: string[];
 }
 
-/** See IdentityService.SetMode. */
+/** The request of IdentityService.SetMode. */
 export interface SetModeRequest {
-  /** `permissive` or `strict`. Strict is refused while a replica has not joined. */
+  /** The new mode: `permissive` or `strict`. The server rejects strict mode until every replica has joined. */
   mode: string;
 }
 
-/** See IdentityService.SetMode. */
+/** The response of IdentityService.SetMode. */
 export interface SetModeResponse {
 }
 
-/** See IdentityService.GetAuthority. */
+/** The request of IdentityService.GetAuthority. */
 export interface GetAuthorityRequest {
 }
 
-/** A root without its key. */
+/** A root certificate's properties, without its private key. */
 export interface RootView {
-  /** As in RootLink. */
+  /** The pin (hash) of the root, as defined in RootLink. */
   pin: string;
-  /** `active`, `trusted` during a rotation, or `retired` while its holders may still renew. */
+  /**
+   * The state of the root: `active`, `trusted` (during a rotation) or `retired` (accepted only for certificate
+   * renewal).
+   */
   state: string;
-  /** The team brought it. */
+  /** True if the root is a user-supplied CA. */
   own: boolean;
-  /** When its certificate expires. */
+  /** The time at which the root certificate expires. */
   expireTime:
     | Date
     | undefined;
-  /** When a state other than `active` ends. */
+  /** The time at which the root leaves the state `trusted` or `retired`. */
   stateEndTime: Date | undefined;
 }
 
-/** A replica that can unseal the root's key. */
+/** A replica that can decrypt the root's private key. */
 export interface AuthorityReplica {
-  /** Its name. */
+  /** The ID of the replica. */
   replicaId: string;
-  /** For Revoke. */
+  /** The replica's holder ID, which you can pass to Revoke. */
   holder: string;
 }
 
-/** See IdentityService.GetAuthority. */
+/** The response of IdentityService.GetAuthority. */
 export interface GetAuthorityResponse {
-  /** As members get it. */
+  /** The current trust configuration at the responding replica. */
   trust:
     | MeshTrust
     | undefined;
-  /** The life of leaves. */
+  /** The lifetime of leaf certificates. */
   certificateTtlSeconds: number;
-  /** Oldest first. */
+  /** The root certificates, oldest first. */
   roots: RootView[];
-  /** Those that have joined. */
+  /** The replicas that have joined. */
   replicas: AuthorityReplica[];
-  /** Those that have not expired. */
+  /** The tokens that have not expired. */
   tokens: TokenView[];
-  /** What keeps this replica from following or changing the authority; empty when nothing does. */
+  /** The problem, if any, that prevents this replica from reading or changing the state of the certificate authority. */
   problem: string;
-  /** Running replicas without an entry in `replicas` of a strict cluster: each is a copy of another one's state directory. */
+  /**
+   * In a strict cluster, the running replicas that have no entry in `replicas`. Such a replica runs on a copy of
+   * another replica's state directory.
+   */
   clonedReplicaIds: string[];
-  /** Holders that are connected to this replica from two hosts: their identity was copied. */
+  /** The holders that are connected to this replica from two hosts, which indicates a copied identity. */
   sharedHolders: string[];
 }
 
-/** What the kubelet finds of a pod, apart from its agent, whose own readiness depends on this. */
+/**
+ * The readiness of a pod according to the kubelet. The agent's container is excluded, because the agent's readiness
+ * depends on this result.
+ */
 export interface PodReadiness {
   /**
-   * `ready`, `not-ready`, `gated` (only a readiness gate is not met), `unselected` (by the Service that it follows),
-   * `unknown`, or `unavailable` (this replica may not watch pods).
+   * The readiness state: `ready`, `not-ready`, `gated`, `unselected`, `unknown` or `unavailable`. `gated` means that
+   * only a readiness gate is unmet. `unselected` means that the associated Kubernetes Service does not select the pod.
+   * `unavailable` means that this replica is not permitted to watch pods.
    */
   state: string;
-  /** For people: what is not ready, or why nothing is known. */
+  /** A human-readable explanation of what is not ready, or of why the state is unknown. */
   detail: string;
-  /** False while the replica does not hear the API server; `state` is then the last one that it heard. */
+  /** False while the replica cannot reach the Kubernetes API server. In that case, `state` is the last known state. */
   current: boolean;
 }
 
-/** See IdentityService.GetPodReadiness. */
+/** The request of IdentityService.GetPodReadiness. */
 export interface GetPodReadinessRequest {
-  /** The last response; without it, the call does not wait. */
+  /** The readiness from the previous response. If this field is unset, the call returns immediately. */
   known: PodReadiness | undefined;
 }
 
-/** See IdentityService.GetPodReadiness. */
+/** The response of IdentityService.GetPodReadiness. */
 export interface GetPodReadinessResponse {
-  /** Of the pod whose service account the caller joined by. */
+  /** The readiness of the pod whose service account token the caller used to join. */
   readiness: PodReadiness | undefined;
 }
 
@@ -2472,12 +2534,18 @@ export const GetPodReadinessResponse: MessageFns<GetPodReadinessResponse> = {
 };
 
 /**
- * The certificate authority of an initialised cluster. Any replica answers; one that was never initialised refuses with INVALID_ARGUMENT.
- * Public keys are base64 of SPKI with P-256, certificates are PEM. Changes need a quorum, as those of resources do.
+ * The certificate authority of an initialised cluster. Any replica accepts these calls. A replica that was never
+ * initialised returns INVALID_ARGUMENT. Changes require a quorum of the resource store.
+ *
+ * Public keys are P-256 keys in base64-encoded SPKI format, and certificates use PEM. A member is a program that has a
+ * mesh identity. A holder is the record of one use of a join token.
  */
 export type IdentityServiceService = typeof IdentityServiceService;
 export const IdentityServiceService = {
-  /** The roots, for a client that knows one of them only by its pin. Needs no credential. */
+  /**
+   * Returns the root certificates, for a client that knows only the pin (hash) of a root. The call requires no
+   * credentials.
+   */
   getRoots: {
     path: "/weir.v1.IdentityService/GetRoots" as const,
     requestStream: false as const,
@@ -2488,8 +2556,10 @@ export const IdentityServiceService = {
     responseDeserialize: (value: Buffer): GetRootsResponse => GetRootsResponse.decode(value),
   },
   /**
-   * Trades a join token for certificates. Repeating it with the same key uses the token once. Needs no other credential.
-   * Errors: UNAUTHENTICATED for a token that is unknown, expired or used up.
+   * Exchanges a join token for certificates. Repeated calls with the same key count as one use of the token. The call
+   * requires no other credentials.
+   *
+   * Errors: UNAUTHENTICATED if the token is unknown, has expired or has no uses left.
    */
   join: {
     path: "/weir.v1.IdentityService/Join" as const,
@@ -2501,8 +2571,10 @@ export const IdentityServiceService = {
     responseDeserialize: (value: Buffer): JoinResponse => JoinResponse.decode(value),
   },
   /**
-   * Trades a certificate, also an expired one, for new ones. Needs no other credential, and no quorum.
-   * Errors: UNAUTHENTICATED for one that was revoked, or expired more than 30 days ago.
+   * Exchanges a valid or recently expired certificate for new certificates. The call requires no other credentials and
+   * no quorum.
+   *
+   * Errors: UNAUTHENTICATED if the certificate was revoked or expired more than 30 days ago.
    */
   renewCertificates: {
     path: "/weir.v1.IdentityService/RenewCertificates" as const,
@@ -2515,7 +2587,10 @@ export const IdentityServiceService = {
       Buffer.from(RenewCertificatesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RenewCertificatesResponse => RenewCertificatesResponse.decode(value),
   },
-  /** Returns the trust once it is newer than `known_version`, or after 25 s. For every member. */
+  /**
+   * Returns the trust configuration as soon as its version exceeds `known_version`, or after 25 s. Any caller with a
+   * mesh identity may use this method.
+   */
   getTrust: {
     path: "/weir.v1.IdentityService/GetTrust" as const,
     requestStream: false as const,
@@ -2525,7 +2600,10 @@ export const IdentityServiceService = {
     responseSerialize: (value: GetTrustResponse): Buffer => Buffer.from(GetTrustResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetTrustResponse => GetTrustResponse.decode(value),
   },
-  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  /**
+   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
+   * with a mesh identity may use this method.
+   */
   getPodReadiness: {
     path: "/weir.v1.IdentityService/GetPodReadiness" as const,
     requestStream: false as const,
@@ -2537,7 +2615,10 @@ export const IdentityServiceService = {
       Buffer.from(GetPodReadinessResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetPodReadinessResponse => GetPodReadinessResponse.decode(value),
   },
-  /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
+  /**
+   * Creates a join token or bearer token. The secret is returned once and is stored only as a hash. This method is for
+   * operators.
+   */
   createToken: {
     path: "/weir.v1.IdentityService/CreateToken" as const,
     requestStream: false as const,
@@ -2547,7 +2628,7 @@ export const IdentityServiceService = {
     responseSerialize: (value: CreateTokenResponse): Buffer => Buffer.from(CreateTokenResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): CreateTokenResponse => CreateTokenResponse.decode(value),
   },
-  /** Ends a token. Those that joined with it stay. */
+  /** Deletes a token. Certificates that were obtained with the token stay valid. This method is for operators. */
   deleteToken: {
     path: "/weir.v1.IdentityService/DeleteToken" as const,
     requestStream: false as const,
@@ -2557,7 +2638,7 @@ export const IdentityServiceService = {
     responseSerialize: (value: DeleteTokenResponse): Buffer => Buffer.from(DeleteTokenResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteTokenResponse => DeleteTokenResponse.decode(value),
   },
-  /** Refuses a holder's certificates from now on, or those of all that joined with a token. */
+  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
   revoke: {
     path: "/weir.v1.IdentityService/Revoke" as const,
     requestStream: false as const,
@@ -2567,7 +2648,7 @@ export const IdentityServiceService = {
     responseSerialize: (value: RevokeResponse): Buffer => Buffer.from(RevokeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RevokeResponse => RevokeResponse.decode(value),
   },
-  /** Those that have joined. Also for readers. */
+  /** Lists the certificate holders that have joined the mesh. The call requires the `inspect` permission. */
   listHolders: {
     path: "/weir.v1.IdentityService/ListHolders" as const,
     requestStream: false as const,
@@ -2577,7 +2658,10 @@ export const IdentityServiceService = {
     responseSerialize: (value: ListHoldersResponse): Buffer => Buffer.from(ListHoldersResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListHoldersResponse => ListHoldersResponse.decode(value),
   },
-  /** Replaces the root or the issuers, and has all members renew their certificates. */
+  /**
+   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
+   * operators.
+   */
   rotate: {
     path: "/weir.v1.IdentityService/Rotate" as const,
     requestStream: false as const,
@@ -2587,7 +2671,7 @@ export const IdentityServiceService = {
     responseSerialize: (value: RotateResponse): Buffer => Buffer.from(RotateResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RotateResponse => RotateResponse.decode(value),
   },
-  /** Sets what happens to callers without an identity. */
+  /** Sets whether the mesh accepts callers that have no identity. This method is for operators. */
   setMode: {
     path: "/weir.v1.IdentityService/SetMode" as const,
     requestStream: false as const,
@@ -2597,7 +2681,10 @@ export const IdentityServiceService = {
     responseSerialize: (value: SetModeResponse): Buffer => Buffer.from(SetModeResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): SetModeResponse => SetModeResponse.decode(value),
   },
-  /** Roots, replicas, tokens and revocations, without secrets. Also for readers. */
+  /**
+   * Returns the roots, replicas, tokens and revocations of the certificate authority, without secrets. This method is
+   * for operators and readers.
+   */
   getAuthority: {
     path: "/weir.v1.IdentityService/GetAuthority" as const,
     requestStream: false as const,
@@ -2611,40 +2698,65 @@ export const IdentityServiceService = {
 } as const;
 
 export interface IdentityServiceServer extends UntypedServiceImplementation {
-  /** The roots, for a client that knows one of them only by its pin. Needs no credential. */
+  /**
+   * Returns the root certificates, for a client that knows only the pin (hash) of a root. The call requires no
+   * credentials.
+   */
   getRoots: handleUnaryCall<GetRootsRequest, GetRootsResponse>;
   /**
-   * Trades a join token for certificates. Repeating it with the same key uses the token once. Needs no other credential.
-   * Errors: UNAUTHENTICATED for a token that is unknown, expired or used up.
+   * Exchanges a join token for certificates. Repeated calls with the same key count as one use of the token. The call
+   * requires no other credentials.
+   *
+   * Errors: UNAUTHENTICATED if the token is unknown, has expired or has no uses left.
    */
   join: handleUnaryCall<JoinRequest, JoinResponse>;
   /**
-   * Trades a certificate, also an expired one, for new ones. Needs no other credential, and no quorum.
-   * Errors: UNAUTHENTICATED for one that was revoked, or expired more than 30 days ago.
+   * Exchanges a valid or recently expired certificate for new certificates. The call requires no other credentials and
+   * no quorum.
+   *
+   * Errors: UNAUTHENTICATED if the certificate was revoked or expired more than 30 days ago.
    */
   renewCertificates: handleUnaryCall<RenewCertificatesRequest, RenewCertificatesResponse>;
-  /** Returns the trust once it is newer than `known_version`, or after 25 s. For every member. */
+  /**
+   * Returns the trust configuration as soon as its version exceeds `known_version`, or after 25 s. Any caller with a
+   * mesh identity may use this method.
+   */
   getTrust: handleUnaryCall<GetTrustRequest, GetTrustResponse>;
-  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  /**
+   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
+   * with a mesh identity may use this method.
+   */
   getPodReadiness: handleUnaryCall<GetPodReadinessRequest, GetPodReadinessResponse>;
-  /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
+  /**
+   * Creates a join token or bearer token. The secret is returned once and is stored only as a hash. This method is for
+   * operators.
+   */
   createToken: handleUnaryCall<CreateTokenRequest, CreateTokenResponse>;
-  /** Ends a token. Those that joined with it stay. */
+  /** Deletes a token. Certificates that were obtained with the token stay valid. This method is for operators. */
   deleteToken: handleUnaryCall<DeleteTokenRequest, DeleteTokenResponse>;
-  /** Refuses a holder's certificates from now on, or those of all that joined with a token. */
+  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
   revoke: handleUnaryCall<RevokeRequest, RevokeResponse>;
-  /** Those that have joined. Also for readers. */
+  /** Lists the certificate holders that have joined the mesh. The call requires the `inspect` permission. */
   listHolders: handleUnaryCall<ListHoldersRequest, ListHoldersResponse>;
-  /** Replaces the root or the issuers, and has all members renew their certificates. */
+  /**
+   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
+   * operators.
+   */
   rotate: handleUnaryCall<RotateRequest, RotateResponse>;
-  /** Sets what happens to callers without an identity. */
+  /** Sets whether the mesh accepts callers that have no identity. This method is for operators. */
   setMode: handleUnaryCall<SetModeRequest, SetModeResponse>;
-  /** Roots, replicas, tokens and revocations, without secrets. Also for readers. */
+  /**
+   * Returns the roots, replicas, tokens and revocations of the certificate authority, without secrets. This method is
+   * for operators and readers.
+   */
   getAuthority: handleUnaryCall<GetAuthorityRequest, GetAuthorityResponse>;
 }
 
 export interface IdentityServiceClient extends Client {
-  /** The roots, for a client that knows one of them only by its pin. Needs no credential. */
+  /**
+   * Returns the root certificates, for a client that knows only the pin (hash) of a root. The call requires no
+   * credentials.
+   */
   getRoots(
     request: GetRootsRequest,
     callback: (error: ServiceError | null, response: GetRootsResponse) => void,
@@ -2661,8 +2773,10 @@ export interface IdentityServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetRootsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Trades a join token for certificates. Repeating it with the same key uses the token once. Needs no other credential.
-   * Errors: UNAUTHENTICATED for a token that is unknown, expired or used up.
+   * Exchanges a join token for certificates. Repeated calls with the same key count as one use of the token. The call
+   * requires no other credentials.
+   *
+   * Errors: UNAUTHENTICATED if the token is unknown, has expired or has no uses left.
    */
   join(request: JoinRequest, callback: (error: ServiceError | null, response: JoinResponse) => void): ClientUnaryCall;
   join(
@@ -2677,8 +2791,10 @@ export interface IdentityServiceClient extends Client {
     callback: (error: ServiceError | null, response: JoinResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Trades a certificate, also an expired one, for new ones. Needs no other credential, and no quorum.
-   * Errors: UNAUTHENTICATED for one that was revoked, or expired more than 30 days ago.
+   * Exchanges a valid or recently expired certificate for new certificates. The call requires no other credentials and
+   * no quorum.
+   *
+   * Errors: UNAUTHENTICATED if the certificate was revoked or expired more than 30 days ago.
    */
   renewCertificates(
     request: RenewCertificatesRequest,
@@ -2695,7 +2811,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RenewCertificatesResponse) => void,
   ): ClientUnaryCall;
-  /** Returns the trust once it is newer than `known_version`, or after 25 s. For every member. */
+  /**
+   * Returns the trust configuration as soon as its version exceeds `known_version`, or after 25 s. Any caller with a
+   * mesh identity may use this method.
+   */
   getTrust(
     request: GetTrustRequest,
     callback: (error: ServiceError | null, response: GetTrustResponse) => void,
@@ -2711,7 +2830,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetTrustResponse) => void,
   ): ClientUnaryCall;
-  /** Returns what the kubelet finds of the caller's pod once that differs from `known`, or after 25 s. For every member. */
+  /**
+   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
+   * with a mesh identity may use this method.
+   */
   getPodReadiness(
     request: GetPodReadinessRequest,
     callback: (error: ServiceError | null, response: GetPodReadinessResponse) => void,
@@ -2727,7 +2849,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetPodReadinessResponse) => void,
   ): ClientUnaryCall;
-  /** Makes a token. Its secret is returned once, and stored only as a hash. This and the following are for operators. */
+  /**
+   * Creates a join token or bearer token. The secret is returned once and is stored only as a hash. This method is for
+   * operators.
+   */
   createToken(
     request: CreateTokenRequest,
     callback: (error: ServiceError | null, response: CreateTokenResponse) => void,
@@ -2743,7 +2868,7 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: CreateTokenResponse) => void,
   ): ClientUnaryCall;
-  /** Ends a token. Those that joined with it stay. */
+  /** Deletes a token. Certificates that were obtained with the token stay valid. This method is for operators. */
   deleteToken(
     request: DeleteTokenRequest,
     callback: (error: ServiceError | null, response: DeleteTokenResponse) => void,
@@ -2759,7 +2884,7 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteTokenResponse) => void,
   ): ClientUnaryCall;
-  /** Refuses a holder's certificates from now on, or those of all that joined with a token. */
+  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
   revoke(
     request: RevokeRequest,
     callback: (error: ServiceError | null, response: RevokeResponse) => void,
@@ -2775,7 +2900,7 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RevokeResponse) => void,
   ): ClientUnaryCall;
-  /** Those that have joined. Also for readers. */
+  /** Lists the certificate holders that have joined the mesh. The call requires the `inspect` permission. */
   listHolders(
     request: ListHoldersRequest,
     callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
@@ -2791,7 +2916,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
   ): ClientUnaryCall;
-  /** Replaces the root or the issuers, and has all members renew their certificates. */
+  /**
+   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
+   * operators.
+   */
   rotate(
     request: RotateRequest,
     callback: (error: ServiceError | null, response: RotateResponse) => void,
@@ -2807,7 +2935,7 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RotateResponse) => void,
   ): ClientUnaryCall;
-  /** Sets what happens to callers without an identity. */
+  /** Sets whether the mesh accepts callers that have no identity. This method is for operators. */
   setMode(
     request: SetModeRequest,
     callback: (error: ServiceError | null, response: SetModeResponse) => void,
@@ -2823,7 +2951,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: SetModeResponse) => void,
   ): ClientUnaryCall;
-  /** Roots, replicas, tokens and revocations, without secrets. Also for readers. */
+  /**
+   * Returns the roots, replicas, tokens and revocations of the certificate authority, without secrets. This method is
+   * for operators and readers.
+   */
   getAuthority(
     request: GetAuthorityRequest,
     callback: (error: ServiceError | null, response: GetAuthorityResponse) => void,

@@ -24,151 +24,166 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/policy.proto";
 
-/** An operator's settings of one service. Each service has at most one. */
+/** An operator's settings for one service. Each service has at most one policy. */
 export interface Policy {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service that it is for. It may come before the service's first instance. */
+  /** The name of the service. The service does not have to exist yet. */
   service: string;
   /**
-   * How agents balance: `adaptive`, `random`, `round_robin`, `weighted_round_robin`, `least_request`,
+   * The load balancing algorithm: `adaptive`, `random`, `round_robin`, `weighted_round_robin`, `least_request`,
    * `least_request_full_scan`, `peak_ewma` or `source_hash`.
    */
   balancing: string;
   /**
-   * Opaque: this state of the policy. In a request, the state that the caller has read: the change happens only while it
-   * is still that one. Empty takes whatever is there, `none` only creates.
+   * An opaque token for optimistic concurrency control. In a request, the change is applied only if the stored etag
+   * matches. An empty value skips the check, and `none` allows creation only.
    */
   etag: string;
-  /** Set by the server: grows with every change. */
+  /** The revision, which the server increases with every change. */
   revision: bigint;
-  /** Set by the server: when it was changed last. */
+  /** The time of the last change, set by the server. */
   changedAt:
     | Date
     | undefined;
-  /** Set by the server: who changed it last, as far as it knew them. */
+  /** The caller that made the last change, if known. The server sets this field. */
   changedBy: string;
 }
 
-/** See PolicyService.ApplyPolicy. */
+/** The request of PolicyService.ApplyPolicy. */
 export interface ApplyPolicyRequest {
-  /** What should hold, with the etag that was read. */
+  /** The policy to store, with the etag that the caller last read. */
   policy:
     | Policy
     | undefined;
-  /** Answers what would happen, errors included, and changes nothing. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** Names this attempt, 1..64 characters: repeated with the same one, it happens once. Empty for none. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See PolicyService.ApplyPolicy. */
+/** The response of PolicyService.ApplyPolicy. */
 export interface ApplyPolicyResponse {
-  /** As stored. A policy that said the same before keeps its revision. */
+  /** The policy as stored. An unchanged policy keeps its revision. */
   policy:
     | Policy
     | undefined;
-  /** What the operator should know of where it is kept, in words; empty when all is well. */
+  /** A warning about a problem or limitation of the resource store, if there is any. */
   warning: string;
 }
 
-/** See PolicyService.GetPolicy. */
+/** The request of PolicyService.GetPolicy. */
 export interface GetPolicyRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
 }
 
-/** See PolicyService.GetPolicy. */
+/** The response of PolicyService.GetPolicy. */
 export interface GetPolicyResponse {
-  /** What holds. */
+  /** The current policy. */
   policy: Policy | undefined;
 }
 
-/** See PolicyService.ListPolicies. */
+/** The request of PolicyService.ListPolicies. */
 export interface ListPoliciesRequest {
-  /** The tenant; all of them when empty. */
+  /** Limits the result to one namespace. An empty value selects all namespaces. */
   namespace: string;
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
-/** See PolicyService.ListPolicies. */
+/** The response of PolicyService.ListPolicies. */
 export interface ListPoliciesResponse {
-  /** This page. */
+  /** The policies on this page. */
   policies: Policy[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
 }
 
-/** See PolicyService.DeletePolicy. */
+/** The request of PolicyService.DeletePolicy. */
 export interface DeletePolicyRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The state that the caller has read; empty takes whatever is there. */
+  /**
+   * The etag that the caller last read. The change is applied only if the stored etag still matches. An empty value
+   * skips the check.
+   */
   etag: string;
-  /** Answers what would happen, errors included, and changes nothing. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** Names this attempt, 1..64 characters: repeated with the same one, it happens once. Empty for none. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See PolicyService.DeletePolicy. */
+/** The response of PolicyService.DeletePolicy. */
 export interface DeletePolicyResponse {
 }
 
-/** See PolicyService.ListPolicyRevisions. */
+/** The request of PolicyService.ListPolicyRevisions. */
 export interface ListPolicyRevisionsRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
 }
 
-/** One decision. */
+/** One revision of a policy. */
 export interface PolicyRevision {
-  /** What it said. Of a deletion: the names, revision, time and author only. */
+  /** The policy at this revision. For a deletion, only the namespace, service, revision, time and author are set. */
   policy:
     | Policy
     | undefined;
-  /** Whether it took the policy away. */
+  /** Whether this revision deleted the policy. */
   deleted: boolean;
 }
 
-/** See PolicyService.ListPolicyRevisions. */
+/** The response of PolicyService.ListPolicyRevisions. */
 export interface ListPolicyRevisionsResponse {
-  /** At most 20, the newest first. */
+  /** Up to 20 revisions, newest first. */
   revisions: PolicyRevision[];
 }
 
-/** See PolicyService.RollbackPolicy. */
+/** The request of PolicyService.RollbackPolicy. */
 export interface RollbackPolicyRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** What it said then becomes the newest revision. */
+  /** The revision to restore. */
   revision: bigint;
-  /** The state that the caller has read; empty takes whatever is there. */
+  /**
+   * The etag that the caller last read. The change is applied only if the stored etag still matches. An empty value
+   * skips the check.
+   */
   etag: string;
-  /** Answers what would happen, errors included, and changes nothing. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** Names this attempt, 1..64 characters: repeated with the same one, it happens once. Empty for none. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See PolicyService.RollbackPolicy. */
+/** The response of PolicyService.RollbackPolicy. */
 export interface RollbackPolicyResponse {
-  /** As stored. */
+  /** The policy as stored. */
   policy:
     | Policy
     | undefined;
-  /** What the operator should know of where it is kept, in words; empty when all is well. */
+  /** A warning about a problem or limitation of the resource store, if there is any. */
   warning: string;
 }
 
@@ -1087,13 +1102,17 @@ export const RollbackPolicyResponse: MessageFns<RollbackPolicyResponse> = {
 };
 
 /**
- * What operators decide of services. It outranks what instances say of their service as a whole, and reaches every agent
- * that watches the service within milliseconds. Writes are consistent first: without a quorum of the store they fail
- * with UNAVAILABLE, while what was decided before stays in force.
+ * Manages the load balancing policies that operators set for services. A policy overrides the defaults that instances
+ * declare. Changes reach the agents that watch the service within milliseconds. If the store has no quorum, writes fail
+ * with UNAVAILABLE and the stored policies stay in effect.
  */
 export type PolicyServiceService = typeof PolicyServiceService;
 export const PolicyServiceService = {
-  /** Creates or replaces the policy of a service. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Creates or replaces the policy of a service.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   applyPolicy: {
     path: "/weir.v1.PolicyService/ApplyPolicy" as const,
     requestStream: false as const,
@@ -1103,7 +1122,11 @@ export const PolicyServiceService = {
     responseSerialize: (value: ApplyPolicyResponse): Buffer => Buffer.from(ApplyPolicyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ApplyPolicyResponse => ApplyPolicyResponse.decode(value),
   },
-  /** The policy of a service. NOT_FOUND with reason POLICY_NOT_FOUND when there is none. */
+  /**
+   * Returns the policy of a service.
+   *
+   * Errors: NOT_FOUND/POLICY_NOT_FOUND if the service has no policy.
+   */
   getPolicy: {
     path: "/weir.v1.PolicyService/GetPolicy" as const,
     requestStream: false as const,
@@ -1113,7 +1136,7 @@ export const PolicyServiceService = {
     responseSerialize: (value: GetPolicyResponse): Buffer => Buffer.from(GetPolicyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetPolicyResponse => GetPolicyResponse.decode(value),
   },
-  /** All policies, ordered by namespace and service. */
+  /** Lists policies, ordered by namespace and service. */
   listPolicies: {
     path: "/weir.v1.PolicyService/ListPolicies" as const,
     requestStream: false as const,
@@ -1124,7 +1147,11 @@ export const PolicyServiceService = {
       Buffer.from(ListPoliciesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListPoliciesResponse => ListPoliciesResponse.decode(value),
   },
-  /** Takes the policy of a service away: what instances say counts again. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Deletes the policy of a service, so that the defaults declared by its instances apply again.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   deletePolicy: {
     path: "/weir.v1.PolicyService/DeletePolicy" as const,
     requestStream: false as const,
@@ -1135,7 +1162,7 @@ export const PolicyServiceService = {
       Buffer.from(DeletePolicyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeletePolicyResponse => DeletePolicyResponse.decode(value),
   },
-  /** The last revisions of a service's policy, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a policy, newest first. The call also works for a deleted policy. */
   listPolicyRevisions: {
     path: "/weir.v1.PolicyService/ListPolicyRevisions" as const,
     requestStream: false as const,
@@ -1147,7 +1174,11 @@ export const PolicyServiceService = {
       Buffer.from(ListPolicyRevisionsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListPolicyRevisionsResponse => ListPolicyRevisionsResponse.decode(value),
   },
-  /** Makes an earlier revision the newest one. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Stores an earlier revision of a policy as a new revision.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   rollbackPolicy: {
     path: "/weir.v1.PolicyService/RollbackPolicy" as const,
     requestStream: false as const,
@@ -1162,22 +1193,42 @@ export const PolicyServiceService = {
 } as const;
 
 export interface PolicyServiceServer extends UntypedServiceImplementation {
-  /** Creates or replaces the policy of a service. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Creates or replaces the policy of a service.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   applyPolicy: handleUnaryCall<ApplyPolicyRequest, ApplyPolicyResponse>;
-  /** The policy of a service. NOT_FOUND with reason POLICY_NOT_FOUND when there is none. */
+  /**
+   * Returns the policy of a service.
+   *
+   * Errors: NOT_FOUND/POLICY_NOT_FOUND if the service has no policy.
+   */
   getPolicy: handleUnaryCall<GetPolicyRequest, GetPolicyResponse>;
-  /** All policies, ordered by namespace and service. */
+  /** Lists policies, ordered by namespace and service. */
   listPolicies: handleUnaryCall<ListPoliciesRequest, ListPoliciesResponse>;
-  /** Takes the policy of a service away: what instances say counts again. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Deletes the policy of a service, so that the defaults declared by its instances apply again.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   deletePolicy: handleUnaryCall<DeletePolicyRequest, DeletePolicyResponse>;
-  /** The last revisions of a service's policy, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a policy, newest first. The call also works for a deleted policy. */
   listPolicyRevisions: handleUnaryCall<ListPolicyRevisionsRequest, ListPolicyRevisionsResponse>;
-  /** Makes an earlier revision the newest one. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Stores an earlier revision of a policy as a new revision.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   rollbackPolicy: handleUnaryCall<RollbackPolicyRequest, RollbackPolicyResponse>;
 }
 
 export interface PolicyServiceClient extends Client {
-  /** Creates or replaces the policy of a service. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Creates or replaces the policy of a service.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   applyPolicy(
     request: ApplyPolicyRequest,
     callback: (error: ServiceError | null, response: ApplyPolicyResponse) => void,
@@ -1193,7 +1244,11 @@ export interface PolicyServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ApplyPolicyResponse) => void,
   ): ClientUnaryCall;
-  /** The policy of a service. NOT_FOUND with reason POLICY_NOT_FOUND when there is none. */
+  /**
+   * Returns the policy of a service.
+   *
+   * Errors: NOT_FOUND/POLICY_NOT_FOUND if the service has no policy.
+   */
   getPolicy(
     request: GetPolicyRequest,
     callback: (error: ServiceError | null, response: GetPolicyResponse) => void,
@@ -1209,7 +1264,7 @@ export interface PolicyServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetPolicyResponse) => void,
   ): ClientUnaryCall;
-  /** All policies, ordered by namespace and service. */
+  /** Lists policies, ordered by namespace and service. */
   listPolicies(
     request: ListPoliciesRequest,
     callback: (error: ServiceError | null, response: ListPoliciesResponse) => void,
@@ -1225,7 +1280,11 @@ export interface PolicyServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListPoliciesResponse) => void,
   ): ClientUnaryCall;
-  /** Takes the policy of a service away: what instances say counts again. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Deletes the policy of a service, so that the defaults declared by its instances apply again.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   deletePolicy(
     request: DeletePolicyRequest,
     callback: (error: ServiceError | null, response: DeletePolicyResponse) => void,
@@ -1241,7 +1300,7 @@ export interface PolicyServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeletePolicyResponse) => void,
   ): ClientUnaryCall;
-  /** The last revisions of a service's policy, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a policy, newest first. The call also works for a deleted policy. */
   listPolicyRevisions(
     request: ListPolicyRevisionsRequest,
     callback: (error: ServiceError | null, response: ListPolicyRevisionsResponse) => void,
@@ -1257,7 +1316,11 @@ export interface PolicyServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListPolicyRevisionsResponse) => void,
   ): ClientUnaryCall;
-  /** Makes an earlier revision the newest one. A wrong etag is ABORTED with reason ETAG_MISMATCH. */
+  /**
+   * Stores an earlier revision of a policy as a new revision.
+   *
+   * Errors: ABORTED/ETAG_MISMATCH if the etag does not match.
+   */
   rollbackPolicy(
     request: RollbackPolicyRequest,
     callback: (error: ServiceError | null, response: RollbackPolicyResponse) => void,

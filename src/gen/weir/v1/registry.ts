@@ -28,17 +28,17 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/registry.proto";
 
-/** What became of one lease. */
+/** The result of an operation on one lease. */
 export const LeaseResult = {
-  /** LEASE_RESULT_UNSPECIFIED - Never sent. */
+  /** LEASE_RESULT_UNSPECIFIED - In DeregisterResults, this value means that the instance was removed. Renew never returns this value. */
   LEASE_RESULT_UNSPECIFIED: 0,
-  /** LEASE_RESULT_RENEWED - Renewed. */
+  /** LEASE_RESULT_RENEWED - The lease was renewed. */
   LEASE_RESULT_RENEWED: 1,
-  /** LEASE_RESULT_NOT_FOUND - Unknown or expired: register again with the next generation. */
+  /** LEASE_RESULT_NOT_FOUND - The lease is unknown or has expired. To restore the instance, register again with the next generation. */
   LEASE_RESULT_NOT_FOUND: 2,
   /**
-   * LEASE_RESULT_SUPERSEDED - Another process holds the id. Registering again is refused until that one is gone; then it gives a new
-   * registration id.
+   * LEASE_RESULT_SUPERSEDED - Another process holds the instance ID. The server rejects a repeated registration until the other process is gone,
+   * and then assigns a new registration ID.
    */
   LEASE_RESULT_SUPERSEDED: 3,
   UNRECOGNIZED: -1,
@@ -54,13 +54,16 @@ export namespace LeaseResult {
   export type UNRECOGNIZED = typeof LeaseResult.UNRECOGNIZED;
 }
 
-/** How a drain ended. */
+/** The outcome of a Drain call. */
 export const DrainOutcome = {
-  /** DRAIN_OUTCOME_UNSPECIFIED - Never sent. */
+  /** DRAIN_OUTCOME_UNSPECIFIED - This value is never sent. */
   DRAIN_OUTCOME_UNSPECIFIED: 0,
-  /** DRAIN_OUTCOME_SAFE - No agent will send it another request and none waits for an answer: the process may be killed. */
+  /** DRAIN_OUTCOME_SAFE - No agent will send new requests to the instance, and no requests are in flight. You can stop the process. */
   DRAIN_OUTCOME_SAFE: 1,
-  /** DRAIN_OUTCOME_DEADLINE - Somebody is pending. The instance stays draining; call again to wait on. */
+  /**
+   * DRAIN_OUTCOME_DEADLINE - The deadline passed while agents or replicas were still pending. The instance keeps draining. Call Drain again to
+   * continue waiting.
+   */
   DRAIN_OUTCOME_DEADLINE: 2,
   UNRECOGNIZED: -1,
 } as const;
@@ -74,23 +77,29 @@ export namespace DrainOutcome {
   export type UNRECOGNIZED = typeof DrainOutcome.UNRECOGNIZED;
 }
 
-/** Why an agent holds a drain up. */
+/** The reason why the server is waiting for an agent or replica. */
 export const PendingReason = {
-  /** PENDING_REASON_UNSPECIFIED - Never sent. */
+  /** PENDING_REASON_UNSPECIFIED - This value is never sent. */
   PENDING_REASON_UNSPECIFIED: 0,
-  /** PENDING_REASON_NOT_ACKNOWLEDGED - It has not acknowledged the draining version. */
+  /** PENDING_REASON_NOT_ACKNOWLEDGED - The agent has not acknowledged the update. */
   PENDING_REASON_NOT_ACKNOWLEDGED: 1,
-  /** PENDING_REASON_IN_FLIGHT - It has requests in flight there. */
+  /** PENDING_REASON_IN_FLIGHT - The agent has requests in flight to the instance. */
   PENDING_REASON_IN_FLIGHT: 2,
-  /** PENDING_REASON_DISCONNECTED - Its stream broke less than 30 s ago; it may still be sending. */
+  /** PENDING_REASON_DISCONNECTED - The agent disconnected less than 30 s ago and may still be sending requests. */
   PENDING_REASON_DISCONNECTED: 3,
-  /** PENDING_REASON_NOT_SETTLED - The server itself is up for too short a time to know all agents. */
+  /** PENDING_REASON_NOT_SETTLED - The replica started too recently to know all agents. */
   PENDING_REASON_NOT_SETTLED: 4,
-  /** PENDING_REASON_LAST_ENDPOINT - No other instance can take its requests, so agents still pick it. */
+  /** PENDING_REASON_LAST_ENDPOINT - No other instance is available, so agents still select the draining instance. */
   PENDING_REASON_LAST_ENDPOINT: 5,
-  /** PENDING_REASON_REPLICA_UNREACHABLE - A replica does not answer, or has not heard of the drain: agents that are connected to it may still be sending. */
+  /**
+   * PENDING_REASON_REPLICA_UNREACHABLE - A replica is not responding or has not received the drain. The agents of that replica may still be sending
+   * requests.
+   */
   PENDING_REASON_REPLICA_UNREACHABLE: 6,
-  /** PENDING_REASON_ASSUMED_IDLE - Holds nothing up: gRPC and Envoy clients chose other instances for 10 s, and do not say whether longer calls still run. */
+  /**
+   * PENDING_REASON_ASSUMED_IDLE - The xDS clients (gRPC and Envoy) have selected other instances for 10 s and are assumed to be idle. xDS clients do
+   * not report whether longer calls are still running. This reason does not block the drain.
+   */
   PENDING_REASON_ASSUMED_IDLE: 7,
   UNRECOGNIZED: -1,
 } as const;
@@ -109,15 +118,15 @@ export namespace PendingReason {
   export type UNRECOGNIZED = typeof PendingReason.UNRECOGNIZED;
 }
 
-/** What happened to an instance of this session. */
+/** The reason why an instance of the session lost its registration. */
 export const NoticeKind = {
-  /** NOTICE_KIND_UNSPECIFIED - Never sent. */
+  /** NOTICE_KIND_UNSPECIFIED - This value is never sent. */
   NOTICE_KIND_UNSPECIFIED: 0,
-  /** NOTICE_KIND_SUPERSEDED - Another process holds the id: stop, do not retry. */
+  /** NOTICE_KIND_SUPERSEDED - Another process holds the instance ID. Do not retry the registration. */
   NOTICE_KIND_SUPERSEDED: 1,
-  /** NOTICE_KIND_REATTACH - The lease is gone: register again with the next generation. */
+  /** NOTICE_KIND_REATTACH - The lease no longer exists. Register again with the next generation. */
   NOTICE_KIND_REATTACH: 2,
-  /** NOTICE_KIND_EVICTED - An operator evicted it, or another client deregistered it: stop, do not retry. */
+  /** NOTICE_KIND_EVICTED - An operator evicted the instance, or another client deregistered the instance. Do not retry the registration. */
   NOTICE_KIND_EVICTED: 3,
   UNRECOGNIZED: -1,
 } as const;
@@ -132,129 +141,130 @@ export namespace NoticeKind {
   export type UNRECOGNIZED = typeof NoticeKind.UNRECOGNIZED;
 }
 
-/** See RegistryService.Register. */
+/** The request of RegistryService.Register. */
 export interface RegisterRequest {
-  /** What registers. */
+  /** The instance to register. */
   instance:
     | Instance
     | undefined;
-  /** What it says of its service. */
+  /** The service-wide defaults that the instance declares. */
   serviceDefaults:
     | ServiceDefaults
     | undefined;
   /**
-   * From an earlier RegisterResponse of the same registration_id; orders it against other processes with the same id
-   * at a replica that has not heard of it.
+   * The lease token from an earlier RegisterResponse for the same `registration_id`. A replica that does not know the
+   * registration uses the token to decide which process with this instance ID is the newest.
    */
   leaseToken: Buffer;
   /**
-   * Without a lease token: how many milliseconds ago this registration_id was first sent, if no response came. A replica may have
-   * accepted it then, so it is ordered by that time.
+   * For a retry without a lease token, the milliseconds since the first unanswered attempt to register this
+   * `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
+   * time.
    */
   unansweredMs?: number | undefined;
 }
 
-/** See RegistryService.Register. */
+/** The response of RegistryService.Register. */
 export interface RegisterResponse {
-  /** Given or derived; name it in Renew and Deregister. */
+  /** The registration ID that the client supplied or the server derived. Pass this ID to Renew and Deregister. */
   registrationId: string;
-  /** The generation that this registration has now. */
+  /** The current generation of the registration. */
   generation: bigint;
-  /** Opaque; present it when registering elsewhere. */
+  /** An opaque token that the client sends when it registers again at another replica. */
   leaseToken: Buffer;
-  /** How long silence is trusted. */
+  /** How long the registration stays valid without a renewal. */
   lease:
     | Duration
     | undefined;
-  /** How often to renew. */
+  /** The interval at which the client should renew the lease. */
   renewInterval: Duration | undefined;
 }
 
-/** Names a lease. */
+/** Identifies the lease of an instance. */
 export interface LeaseKey {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The instance's id. */
+  /** The ID of the instance. */
   instanceId: string;
-  /** Whose lease; when empty, whoever holds the id. */
+  /** The registration that owns the lease. An empty value selects the registration that currently holds the instance ID. */
   registrationId: string;
 }
 
-/** See RegistryService.Renew. */
+/** The request of RegistryService.Renew. */
 export interface RenewRequest {
-  /** At most 1,000. */
+  /** The leases to renew, at most 1,000. */
   leases: LeaseKey[];
 }
 
-/** See RegistryService.Renew. */
+/** The response of RegistryService.Renew. */
 export interface RenewResponse {
-  /** One for each lease of the request, in its order. */
+  /** One result for each lease, in request order. */
   results: LeaseResult[];
 }
 
-/** See RegistryService.Deregister. */
+/** The request of RegistryService.Deregister. */
 export interface DeregisterRequest {
-  /** What leaves. With a registration_id, only that process's registration is removed. */
+  /** The instance to remove. If `registration_id` is set, only the matching registration is removed. */
   lease: LeaseKey | undefined;
 }
 
-/** See RegistryService.Deregister. */
+/** The response of RegistryService.Deregister. */
 export interface DeregisterResponse {
-  /** Whose registration was removed. */
+  /** The ID of the registration that was removed. */
   registrationId: string;
 }
 
-/** See RegistryService.Drain. */
+/** The request of RegistryService.Drain. */
 export interface DrainRequest {
-  /** What drains. */
+  /** The instance to drain. */
   lease:
     | LeaseKey
     | undefined;
-  /** How long to wait for agents, 0..10 min; 30 s when not said, 0 s does not wait. */
+  /** How long to wait for agents, up to 10 minutes. The default is 30 s. With 0 s, the call returns without waiting. */
   deadline: Duration | undefined;
 }
 
-/** An agent that holds a drain up. */
+/** An agent or replica that a Drain or WaitForResource call is waiting for. */
 export interface PendingAgent {
-  /** The agent, or the replica that the reason is about. */
+  /** The ID of the agent, or the ID of the replica if the reason concerns a replica. */
   agentId: string;
-  /** Why. */
+  /** The reason why the server is waiting for an agent or replica. */
   reason: PendingReason;
-  /** In words, with figures. */
+  /** A human-readable explanation. */
   detail: string;
 }
 
-/** See RegistryService.Drain. */
+/** The response of RegistryService.Drain. */
 export interface DrainResponse {
-  /** SAFE or DEADLINE. */
+  /** Whether the drain completed or reached its deadline. */
   outcome: DrainOutcome;
-  /** Agents that hold it up; when SAFE, only what that relies on (ASSUMED_IDLE). */
+  /** The agents and replicas that block the drain. With the outcome SAFE, the list contains only ASSUMED_IDLE entries. */
   pending: PendingAgent[];
   /** How long this call waited. */
   waited:
     | Duration
     | undefined;
-  /** How many agents watch the service. */
+  /** The number of agents that watch the service. */
   agentCount: number;
 }
 
-/** See RegistryService.Undrain. */
+/** The request of RegistryService.Undrain. */
 export interface UndrainRequest {
-  /** What serves again. */
+  /** The instance that should receive requests again. */
   lease: LeaseKey | undefined;
 }
 
-/** See RegistryService.Undrain. */
+/** The response of RegistryService.Undrain. */
 export interface UndrainResponse {
-  /** The new operator revision. */
+  /** The operator revision, which increases each time the instance is drained or undrained. */
   operatorRevision: bigint;
 }
 
-/** A client's message in an Attach session. The first one is `hello`. */
+/** A message from the client in an Attach session. The first message must be `hello`. */
 export interface AttachRequest {
-  /** Exactly one. */
+  /** Exactly one field is set. */
   message:
     | //
     /** Opens the session. */
@@ -263,7 +273,7 @@ export interface AttachRequest {
     /** Registers or replaces instances. */
     { $case: "register"; value: RegisterBatch }
     | //
-    /** Says that the client lives; every message does. */
+    /** A heartbeat that shows that the client is running. Every other message also counts as a heartbeat. */
     { $case: "beat"; value: Beat }
     | //
     /** Changes the health of registered instances. */
@@ -276,195 +286,218 @@ export interface AttachRequest {
 
 /** Opens an Attach session. */
 export interface AttachHello {
-  /** Who attaches, for people: for example an agent's id. */
+  /** A human-readable name for the client, such as an agent ID. */
   clientId: string;
-  /** The client's version. */
+  /** The software version of the client. */
   softwareVersion: string;
 }
 
-/** One instance of a batch. */
+/** One registration in a RegisterBatch. */
 export interface Registration {
-  /** What registers. */
+  /** The instance to register. */
   instance:
     | Instance
     | undefined;
-  /** What it says of its service. */
+  /** The service-wide defaults that the instance declares. */
   serviceDefaults:
     | ServiceDefaults
     | undefined;
-  /** See RegisterRequest.lease_token. */
+  /**
+   * The lease token from an earlier RegisterResponse for the same `registration_id`. A replica that does not know the
+   * registration uses the token to decide which process with this instance ID is the newest.
+   */
   leaseToken: Buffer;
-  /** See RegisterRequest.unanswered_ms. */
+  /**
+   * For a retry without a lease token, the milliseconds since the first unanswered attempt to register this
+   * `registration_id`. A replica may have accepted the first attempt, so the server dates the registration from that
+   * time.
+   */
   unansweredMs?: number | undefined;
 }
 
-/** Up to 1,000 registrations; the server answers with one RegisterResults. */
+/** A batch of up to 1,000 registrations. The server responds with one RegisterResults message. */
 export interface RegisterBatch {
-  /** Chosen by the client, echoed in the answer. */
+  /** A number that the client chooses and the server repeats in its response. */
   requestId: bigint;
-  /** What registers. */
+  /** The instances to register. */
   registrations: Registration[];
 }
 
-/** Says that the sender lives. */
+/** A heartbeat that shows that the sender is running. */
 export interface Beat {
-  /** Counts the sender's beats. */
+  /** The sequence number of the heartbeat. */
   sequence: bigint;
-  /** In the server's answer to a beat: see RegisterResults.unannounced. */
+  /**
+   * Whether other replicas have yet to confirm this session's changes, as in RegisterResults. The server sets this
+   * field when it responds to a heartbeat.
+   */
   unannounced?: boolean | undefined;
 }
 
-/** A new health of an instance that this session registered. */
+/** A health change of an instance that this session registered. */
 export interface HealthReport {
-  /** Which lease. */
+  /** The instance whose health changed. */
   lease:
     | LeaseKey
     | undefined;
-  /** Its health now. */
+  /** The current health of the instance. */
   health: Health;
 }
 
-/** Up to 1,000 reports. */
+/** A batch of up to 1,000 health reports. */
 export interface HealthBatch {
-  /** What changed. */
+  /** The health changes. */
   reports: HealthReport[];
 }
 
-/** Up to 1,000 removals; the server answers with one DeregisterResults. */
+/** A batch of up to 1,000 deregistrations. The server responds with one DeregisterResults message. */
 export interface DeregisterBatch {
-  /** Chosen by the client, echoed in the answer. */
+  /** A number that the client chooses and the server repeats in its response. */
   requestId: bigint;
-  /** What leaves. */
+  /** The instances to remove. */
   leases: LeaseKey[];
 }
 
-/** The server's message in an Attach session. The first one is `welcome`. */
+/** A message from the server in an Attach session. The first message is `welcome`. */
 export interface AttachResponse {
-  /** Exactly one. */
+  /** Exactly one field is set. */
   message:
     | //
-    /** Answers hello. */
+    /** The response to AttachHello. */
     { $case: "welcome"; value: AttachWelcome }
     | //
-    /** Answers a RegisterBatch. */
+    /** The response to a RegisterBatch. */
     { $case: "registered"; value: RegisterResults }
     | //
-    /** Says that the server lives. */
+    /** A heartbeat that shows that the server is running. */
     { $case: "beat"; value: Beat }
     | //
-    /** Answers a DeregisterBatch. */
+    /** The response to a DeregisterBatch. */
     { $case: "deregistered"; value: DeregisterResults }
     | //
-    /** Something happened to an instance of this session. */
+    /** Notifies the client that an instance of this session has lost its registration. */
     { $case: "notice"; value: InstanceNotice }
     | //
-    /** The session is about to end: attach elsewhere, or here again after the delay. */
+    /**
+     * Announces that the server is about to close the session. Attach to another replica, or to the same replica after
+     * `retry_after`.
+     */
     { $case: "drain"; value: SessionDrain }
     | undefined;
 }
 
-/** Answers AttachHello. */
+/** The response to AttachHello. */
 export interface AttachWelcome {
-  /** Names the session in logs. */
+  /** The ID that identifies the session in logs. */
   sessionId: string;
-  /** How often both sides beat. */
+  /** The interval at which the client and the server send heartbeats. */
   renewInterval:
     | Duration
     | undefined;
-  /** The replica that answers. */
+  /** The ID of the replica that responded. */
   replicaId: string;
-  /** The replicas that it knows of, itself included; empty when it does not say. */
+  /** All replicas that the responding replica knows, including itself. The list may be empty. */
   replicas: ReplicaAddress[];
 }
 
-/** What became of one registration of a batch. */
+/** The result of one registration in a batch. */
 export interface RegisterResult {
-  /** Set when it was accepted. */
+  /** The lease details, if the registration was accepted. */
   accepted:
     | RegisterResponse
     | undefined;
-  /** Set when it was refused: a gRPC code, 0 otherwise. */
+  /** The gRPC status code of a rejected registration, or 0 for an accepted registration. */
   code: number;
-  /** Why: an ErrorInfo reason. */
+  /** The `ErrorInfo` reason of a rejected registration. */
   reason: string;
-  /** In words; names the field. */
+  /** A human-readable error message that names any invalid field. */
   message: string;
 }
 
-/** Answers a RegisterBatch. */
+/** The response to a RegisterBatch. */
 export interface RegisterResults {
-  /** Of the batch. */
+  /** The `request_id` of the batch. */
   requestId: bigint;
-  /** One for each registration, in its order. */
+  /** One result for each registration, in request order. */
   results: RegisterResult[];
   /**
-   * The other replicas have not confirmed this session's registrations and health reports yet, so their clients may not know them.
-   * A deploy should wait: beat until the answer no longer says so.
+   * True if other replicas have not yet confirmed this session's registrations and health reports. Clients of those
+   * replicas may not see the changes yet. Before continuing a deployment, send heartbeats until the response has
+   * `unannounced` set to false.
    */
   unannounced: boolean;
 }
 
-/** Answers a DeregisterBatch. */
+/** The response to a DeregisterBatch. */
 export interface DeregisterResults {
-  /** Of the batch. */
+  /** The `request_id` of the batch. */
   requestId: bigint;
-  /** One for each lease, in its order; RENEWED is never used here, UNSPECIFIED means removed. */
+  /**
+   * One result for each lease, in request order. LEASE_RESULT_UNSPECIFIED means that the instance was removed.
+   * LEASE_RESULT_RENEWED does not occur.
+   */
   results: LeaseResult[];
 }
 
-/** Tells the session what happened to one of its instances. */
+/** Notifies the client that an instance of this session has lost its registration. */
 export interface InstanceNotice {
-  /** Which one. */
+  /** The affected instance. */
   lease:
     | LeaseKey
     | undefined;
-  /** What happened. */
+  /** The reason why an instance of the session lost its registration. */
   kind: NoticeKind;
-  /** In words: for example who holds the id. */
+  /** A human-readable explanation, such as which process now holds the instance ID. */
   detail: string;
 }
 
-/** The session is about to end. */
+/**
+ * Announces that the server is about to close the session. Attach to another replica, or to the same replica after
+ * `retry_after`.
+ */
 export interface SessionDrain {
-  /** When this replica expects to be back. */
+  /** The delay after which this replica expects to be available again. */
   retryAfter:
     | Duration
     | undefined;
-  /** The replicas that there are now, also those that joined since the welcome; empty when it does not say. */
+  /** The current replicas, including replicas that joined after the welcome message. The list may be empty. */
   replicas: ReplicaAddress[];
-  /** The id of the replica to try first, which has less than its share of sessions; empty when any will do. */
+  /**
+   * The ID of a replica with fewer sessions than average, which the client should try first. An empty value means any
+   * replica.
+   */
   moveTo: string;
 }
 
-/** See RegistryService.ListServices. */
+/** The request of RegistryService.ListServices. */
 export interface ListServicesRequest {
-  /** Only this tenant; all when empty. */
+  /** Limits the result to one namespace. An empty value selects all namespaces. */
   namespace: string;
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
-/** See RegistryService.ListServices. */
+/** The response of RegistryService.ListServices. */
 export interface ListServicesResponse {
-  /** This page. */
+  /** The services on this page. */
   services: Service[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
 }
 
-/** See RegistryService.ListInstances. */
+/** The request of RegistryService.ListInstances. */
 export interface ListInstancesRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** Only instances whose metadata have all of these pairs. */
+  /** Limits the result to instances whose metadata contains all of these pairs. */
   metadata: Map<string, string>;
-  /** 1..1000; 100 when 0. */
+  /** The maximum number of results per page, from 1 to 1000. The value 0 means 100. */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
@@ -475,41 +508,47 @@ export interface ListInstancesRequest_MetadataEntry {
 
 /** The server's view of an instance. */
 export interface InstanceView {
-  /** As it registered. */
+  /** The instance as it was registered. */
   instance:
     | Instance
     | undefined;
-  /** What agents are told. */
+  /** The endpoint state that agents receive. */
   state: EndpointState;
-  /** Weight that agents are told. */
+  /** The weight that agents receive. */
   effectiveWeight: number;
-  /** True while an operator drains it. */
+  /** True while the instance is draining. */
   draining: boolean;
-  /** Revision of the operator's part. */
+  /** The operator revision, which increases each time the instance is drained or undrained. */
   operatorRevision: bigint;
-  /** Until the lease runs out; negative while expiry is frozen. */
+  /** The time until the lease expires. The value can be negative while self-preservation suspends lease expiry. */
   leaseRemaining:
     | Duration
     | undefined;
-  /** The Attach session that keeps it, if any. */
+  /** The ID of the Attach session that renews the lease, if there is such a session. */
   sessionId: string;
-  /** When this registration_id first registered. */
+  /** The time at which this `registration_id` was first registered. */
   registeredAt:
     | Date
     | undefined;
-  /** What it says of its service, if anything; compare Service.has_conflicting_defaults. */
+  /**
+   * The service-wide defaults that the instance declares. `Service.has_conflicting_defaults` shows whether instances
+   * disagree.
+   */
   serviceDefaults:
     | ServiceDefaults
     | undefined;
-  /** It registered at this replica, and the others have not confirmed that yet: their clients may not know it. */
+  /**
+   * True if the instance registered at this replica and other replicas have not yet confirmed the registration. Clients
+   * of those replicas may not see the instance yet.
+   */
   unannounced: boolean;
 }
 
-/** See RegistryService.ListInstances. */
+/** The response of RegistryService.ListInstances. */
 export interface ListInstancesResponse {
-  /** This page. */
+  /** The instances on this page. */
   instances: InstanceView[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
 }
 
@@ -2812,17 +2851,18 @@ export const ListInstancesResponse: MessageFns<ListInstancesResponse> = {
 };
 
 /**
- * Where services say that they are there, and operators see who is.
+ * Registers, drains and lists service instances.
  *
- * Every error carries `google.rpc.ErrorInfo` with domain `weir.dev` in `grpc-status-details-bin`.
+ * Every error carries a `google.rpc.ErrorInfo` with the domain `weir.dev` in the `grpc-status-details-bin` trailer.
  */
 export type RegistryServiceService = typeof RegistryServiceService;
 export const RegistryServiceService = {
   /**
-   * Creates or replaces one instance. Repeating the same registration changes nothing.
-   * Errors: INVALID_ARGUMENT names each bad field; ABORTED/SUPERSEDED says which process holds the id now;
-   * ABORTED/EVICTED is final;
-   * RESOURCE_EXHAUSTED says which limit was reached.
+   * Creates or replaces one instance. The call is idempotent.
+   *
+   * Errors: INVALID_ARGUMENT names each invalid field. ABORTED/SUPERSEDED names the process that now holds the instance
+   * ID. ABORTED/EVICTED means that the registration was evicted and must not be retried. RESOURCE_EXHAUSTED names the
+   * limit that was reached.
    */
   register: {
     path: "/weir.v1.RegistryService/Register" as const,
@@ -2834,8 +2874,9 @@ export const RegistryServiceService = {
     responseDeserialize: (value: Buffer): RegisterResponse => RegisterResponse.decode(value),
   },
   /**
-   * Keeps up to 1,000 leases alive, at any replica. Each lease has its own result.
-   * Errors: UNAVAILABLE/NOT_SYNCED while a replica has not heard everything and cannot know one of them.
+   * Renews up to 1,000 leases. Any replica accepts the call, and each lease has its own result.
+   *
+   * Errors: UNAVAILABLE/NOT_SYNCED if the replica does not know a lease and has not caught up with the other replicas.
    */
   renew: {
     path: "/weir.v1.RegistryService/Renew" as const,
@@ -2847,8 +2888,10 @@ export const RegistryServiceService = {
     responseDeserialize: (value: Buffer): RenewResponse => RenewResponse.decode(value),
   },
   /**
-   * Removes an instance at once, on every agent.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND; ABORTED/SUPERSEDED when another registration holds the id.
+   * Removes an instance immediately and notifies all agents.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND if the instance is not registered. ABORTED/SUPERSEDED if another registration
+   * holds the instance ID.
    */
   deregister: {
     path: "/weir.v1.RegistryService/Deregister" as const,
@@ -2860,8 +2903,8 @@ export const RegistryServiceService = {
     responseDeserialize: (value: Buffer): DeregisterResponse => DeregisterResponse.decode(value),
   },
   /**
-   * Takes an instance out of new requests and answers when no agent can send it another one and none has anything in
-   * flight there: then the process may be killed. Any replica can be asked; it waits for the agents of all.
+   * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
    */
   drain: {
     path: "/weir.v1.RegistryService/Drain" as const,
@@ -2872,7 +2915,7 @@ export const RegistryServiceService = {
     responseSerialize: (value: DrainResponse): Buffer => Buffer.from(DrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DrainResponse => DrainResponse.decode(value),
   },
-  /** Takes a drain back. */
+  /** Cancels a drain, so that the instance receives requests again. */
   undrain: {
     path: "/weir.v1.RegistryService/Undrain" as const,
     requestStream: false as const,
@@ -2882,7 +2925,10 @@ export const RegistryServiceService = {
     responseSerialize: (value: UndrainResponse): Buffer => Buffer.from(UndrainResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): UndrainResponse => UndrainResponse.decode(value),
   },
-  /** A session for many instances: one beat per session keeps all of their leases. The end of the stream ends no lease. */
+  /**
+   * Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
+   * Closing the stream does not deregister the instances.
+   */
   attach: {
     path: "/weir.v1.RegistryService/Attach" as const,
     requestStream: true as const,
@@ -2903,7 +2949,7 @@ export const RegistryServiceService = {
       Buffer.from(ListServicesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListServicesResponse => ListServicesResponse.decode(value),
   },
-  /** Lists instances, ordered by id, with the server's view of each. */
+  /** Lists the instances of a service with their current state, ordered by ID. */
   listInstances: {
     path: "/weir.v1.RegistryService/ListInstances" as const,
     requestStream: false as const,
@@ -2918,43 +2964,51 @@ export const RegistryServiceService = {
 
 export interface RegistryServiceServer extends UntypedServiceImplementation {
   /**
-   * Creates or replaces one instance. Repeating the same registration changes nothing.
-   * Errors: INVALID_ARGUMENT names each bad field; ABORTED/SUPERSEDED says which process holds the id now;
-   * ABORTED/EVICTED is final;
-   * RESOURCE_EXHAUSTED says which limit was reached.
+   * Creates or replaces one instance. The call is idempotent.
+   *
+   * Errors: INVALID_ARGUMENT names each invalid field. ABORTED/SUPERSEDED names the process that now holds the instance
+   * ID. ABORTED/EVICTED means that the registration was evicted and must not be retried. RESOURCE_EXHAUSTED names the
+   * limit that was reached.
    */
   register: handleUnaryCall<RegisterRequest, RegisterResponse>;
   /**
-   * Keeps up to 1,000 leases alive, at any replica. Each lease has its own result.
-   * Errors: UNAVAILABLE/NOT_SYNCED while a replica has not heard everything and cannot know one of them.
+   * Renews up to 1,000 leases. Any replica accepts the call, and each lease has its own result.
+   *
+   * Errors: UNAVAILABLE/NOT_SYNCED if the replica does not know a lease and has not caught up with the other replicas.
    */
   renew: handleUnaryCall<RenewRequest, RenewResponse>;
   /**
-   * Removes an instance at once, on every agent.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND; ABORTED/SUPERSEDED when another registration holds the id.
+   * Removes an instance immediately and notifies all agents.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND if the instance is not registered. ABORTED/SUPERSEDED if another registration
+   * holds the instance ID.
    */
   deregister: handleUnaryCall<DeregisterRequest, DeregisterResponse>;
   /**
-   * Takes an instance out of new requests and answers when no agent can send it another one and none has anything in
-   * flight there: then the process may be killed. Any replica can be asked; it waits for the agents of all.
+   * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
    */
   drain: handleUnaryCall<DrainRequest, DrainResponse>;
-  /** Takes a drain back. */
+  /** Cancels a drain, so that the instance receives requests again. */
   undrain: handleUnaryCall<UndrainRequest, UndrainResponse>;
-  /** A session for many instances: one beat per session keeps all of their leases. The end of the stream ends no lease. */
+  /**
+   * Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
+   * Closing the stream does not deregister the instances.
+   */
   attach: handleBidiStreamingCall<AttachRequest, AttachResponse>;
   /** Lists services, ordered by namespace and name. */
   listServices: handleUnaryCall<ListServicesRequest, ListServicesResponse>;
-  /** Lists instances, ordered by id, with the server's view of each. */
+  /** Lists the instances of a service with their current state, ordered by ID. */
   listInstances: handleUnaryCall<ListInstancesRequest, ListInstancesResponse>;
 }
 
 export interface RegistryServiceClient extends Client {
   /**
-   * Creates or replaces one instance. Repeating the same registration changes nothing.
-   * Errors: INVALID_ARGUMENT names each bad field; ABORTED/SUPERSEDED says which process holds the id now;
-   * ABORTED/EVICTED is final;
-   * RESOURCE_EXHAUSTED says which limit was reached.
+   * Creates or replaces one instance. The call is idempotent.
+   *
+   * Errors: INVALID_ARGUMENT names each invalid field. ABORTED/SUPERSEDED names the process that now holds the instance
+   * ID. ABORTED/EVICTED means that the registration was evicted and must not be retried. RESOURCE_EXHAUSTED names the
+   * limit that was reached.
    */
   register(
     request: RegisterRequest,
@@ -2972,8 +3026,9 @@ export interface RegistryServiceClient extends Client {
     callback: (error: ServiceError | null, response: RegisterResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Keeps up to 1,000 leases alive, at any replica. Each lease has its own result.
-   * Errors: UNAVAILABLE/NOT_SYNCED while a replica has not heard everything and cannot know one of them.
+   * Renews up to 1,000 leases. Any replica accepts the call, and each lease has its own result.
+   *
+   * Errors: UNAVAILABLE/NOT_SYNCED if the replica does not know a lease and has not caught up with the other replicas.
    */
   renew(
     request: RenewRequest,
@@ -2991,8 +3046,10 @@ export interface RegistryServiceClient extends Client {
     callback: (error: ServiceError | null, response: RenewResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Removes an instance at once, on every agent.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND; ABORTED/SUPERSEDED when another registration holds the id.
+   * Removes an instance immediately and notifies all agents.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND if the instance is not registered. ABORTED/SUPERSEDED if another registration
+   * holds the instance ID.
    */
   deregister(
     request: DeregisterRequest,
@@ -3010,8 +3067,8 @@ export interface RegistryServiceClient extends Client {
     callback: (error: ServiceError | null, response: DeregisterResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Takes an instance out of new requests and answers when no agent can send it another one and none has anything in
-   * flight there: then the process may be killed. Any replica can be asked; it waits for the agents of all.
+   * Stops new requests to an instance and waits for its in-flight requests to finish. After the outcome SAFE, you can
+   * stop the process. Any replica accepts the call and waits for the agents of all replicas.
    */
   drain(
     request: DrainRequest,
@@ -3028,7 +3085,7 @@ export interface RegistryServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DrainResponse) => void,
   ): ClientUnaryCall;
-  /** Takes a drain back. */
+  /** Cancels a drain, so that the instance receives requests again. */
   undrain(
     request: UndrainRequest,
     callback: (error: ServiceError | null, response: UndrainResponse) => void,
@@ -3044,7 +3101,10 @@ export interface RegistryServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: UndrainResponse) => void,
   ): ClientUnaryCall;
-  /** A session for many instances: one beat per session keeps all of their leases. The end of the stream ends no lease. */
+  /**
+   * Opens a session that registers many instances over one stream. One heartbeat renews all leases of the session.
+   * Closing the stream does not deregister the instances.
+   */
   attach(): ClientDuplexStream<AttachRequest, AttachResponse>;
   attach(options: Partial<CallOptions>): ClientDuplexStream<AttachRequest, AttachResponse>;
   attach(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<AttachRequest, AttachResponse>;
@@ -3064,7 +3124,7 @@ export interface RegistryServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListServicesResponse) => void,
   ): ClientUnaryCall;
-  /** Lists instances, ordered by id, with the server's view of each. */
+  /** Lists the instances of a service with their current state, ordered by ID. */
   listInstances(
     request: ListInstancesRequest,
     callback: (error: ServiceError | null, response: ListInstancesResponse) => void,

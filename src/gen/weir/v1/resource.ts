@@ -28,190 +28,217 @@ export const protobufFileName = "weir/v1/resource.proto";
 
 /** Identifies a resource. */
 export interface ResourceName {
-  /** For example `Policy`. Requests may use any case. */
+  /** The kind of the resource, such as `Policy`. In requests, the kind is case-insensitive. */
   kind: string;
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service that the resource configures, which need not exist yet. */
+  /** The name of the service that the resource configures. The service does not have to exist yet. */
   name: string;
 }
 
 /** One revision of a resource. */
 export interface Resource {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name:
     | ResourceName
     | undefined;
-  /** A JSON object of at most 256 KiB that the kind's schema accepts. Empty for a deletion. */
+  /**
+   * The content of the resource, as a JSON object of at most 256 KiB that matches the kind's schema. The spec is empty
+   * for a deletion.
+   */
   spec: string;
   /**
-   * Opaque. In a request, the state that the caller has read: the change happens only while it is still that one.
-   * Empty accepts any state, `none` only creates.
+   * An opaque token for optimistic concurrency control. In a request, the change is applied only if the stored etag
+   * matches. An empty value skips the check, and `none` allows creation only.
    */
   etag: string;
-  /** Set by the server: grows with every change in the store. 0 for a change that was only validated. */
+  /**
+   * The revision, which the server increases with every change in the store. The revision is 0 for a change that was
+   * only validated.
+   */
   revision: bigint;
-  /** Set by the server. */
+  /** The time of the change, set by the server. */
   changedAt:
     | Date
     | undefined;
-  /** Set by the server: the caller, as it was authenticated. */
+  /** The authenticated caller that made the change, set by the server. */
   changedBy: string;
 }
 
-/** See ResourceService.ApplyResources. */
+/** The request of ResourceService.ApplyResources. */
 export interface ApplyResourcesRequest {
-  /** At most 1,000. */
+  /** The resources to apply, at most 1,000. */
   resources: Resource[];
-  /** Returns what would happen, errors included, and changes nothing. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** 1..64 characters: a request that is repeated with the same id is applied once. Empty for none. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
-  /** What error messages call each resource, such as its file. May be empty. */
+  /** An optional label for each resource, such as its file name, for use in error messages. */
   sources: string[];
 }
 
 /** The result of one change. */
 export interface ResourceChange {
-  /** As stored. An unchanged resource keeps its revision. */
+  /** The resource as stored. An unchanged resource keeps its revision. */
   resource:
     | Resource
     | undefined;
-  /** The spec before; empty when the resource did not exist. */
+  /** The spec before the change. The field is empty if the resource did not exist. */
   formerSpec: string;
 }
 
-/** See ResourceService.ApplyResources. */
+/** The response of ResourceService.ApplyResources. */
 export interface ApplyResourcesResponse {
-  /** In the order of the request. */
+  /** One result for each resource, in request order. */
   changes: ResourceChange[];
-  /** A problem or limitation of the store; empty when there is none. */
+  /** A warning about a problem or limitation of the resource store, if there is any. */
   warning: string;
 }
 
-/** See ResourceService.GetResource. */
+/** The request of ResourceService.GetResource. */
 export interface GetResourceRequest {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name: ResourceName | undefined;
 }
 
-/** See ResourceService.GetResource. */
+/** The response of ResourceService.GetResource. */
 export interface GetResourceResponse {
-  /** The revision in force. */
+  /** The current revision of the resource. */
   resource: Resource | undefined;
 }
 
-/** See ResourceService.ListResources. */
+/** The request of ResourceService.ListResources. */
 export interface ListResourcesRequest {
-  /** All kinds when empty. */
+  /** Limits the result to one resource kind. An empty value selects all kinds. */
   kind: string;
-  /** All namespaces when empty. */
+  /** Limits the result to one namespace. An empty value selects all namespaces. */
   namespace: string;
-  /** 1..1000; 100 when 0. A page also ends after about 1 MiB of specs. */
+  /**
+   * The maximum number of results per page, from 1 to 1000. The value 0 means 100. A page is also limited to about 1
+   * MiB of specs.
+   */
   pageSize: number;
-  /** From the page before. */
+  /** The `next_page_token` of the previous response. Leave this field empty for the first page. */
   pageToken: string;
 }
 
-/** See ResourceService.ListResources. */
+/** The response of ResourceService.ListResources. */
 export interface ListResourcesResponse {
-  /** This page. */
+  /** The resources on this page. */
   resources: Resource[];
-  /** Empty on the last page. */
+  /** The token that requests the next page. The token is empty on the last page. */
   nextPageToken: string;
 }
 
-/** See ResourceService.DeleteResource. */
+/** The request of ResourceService.DeleteResource. */
 export interface DeleteResourceRequest {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name:
     | ResourceName
     | undefined;
-  /** As in Resource. */
+  /**
+   * The etag that the caller last read. The change is applied only if the stored etag still matches. An empty value
+   * skips the check.
+   */
   etag: string;
-  /** As in ApplyResourcesRequest. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** As in ApplyResourcesRequest. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See ResourceService.DeleteResource. */
+/** The response of ResourceService.DeleteResource. */
 export interface DeleteResourceResponse {
-  /** The deletion. */
+  /** The revision that records the deletion, with the previous spec. */
   change: ResourceChange | undefined;
 }
 
-/** See ResourceService.ListResourceRevisions. */
+/** The request of ResourceService.ListResourceRevisions. */
 export interface ListResourceRevisionsRequest {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name: ResourceName | undefined;
 }
 
-/** See ResourceService.ListResourceRevisions. */
+/** The response of ResourceService.ListResourceRevisions. */
 export interface ListResourceRevisionsResponse {
-  /** At most 20, the newest first. */
+  /** Up to 20 revisions, newest first. */
   revisions: Resource[];
 }
 
-/** See ResourceService.RollbackResource. */
+/** The request of ResourceService.RollbackResource. */
 export interface RollbackResourceRequest {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name:
     | ResourceName
     | undefined;
   /** The revision to restore. */
   revision: bigint;
-  /** As in Resource. */
+  /**
+   * The etag that the caller last read. The change is applied only if the stored etag still matches. An empty value
+   * skips the check.
+   */
   etag: string;
-  /** As in ApplyResourcesRequest. */
+  /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
-  /** As in ApplyResourcesRequest. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See ResourceService.RollbackResource. */
+/** The response of ResourceService.RollbackResource. */
 export interface RollbackResourceResponse {
   /** The new revision. */
   change: ResourceChange | undefined;
 }
 
-/** See ResourceService.WaitForResource. */
+/** The request of ResourceService.WaitForResource. */
 export interface WaitForResourceRequest {
-  /** Which resource. */
+  /** The kind, namespace and name of the resource. */
   name:
     | ResourceName
     | undefined;
-  /** As a change returned it. */
+  /** The revision to wait for, as returned by the call that made the change. */
   revision: bigint;
-  /** How long to wait: at most 10 minutes, 30 s when unset. */
+  /** How long to wait, up to 10 minutes. The default is 30 s. */
   deadline: Duration | undefined;
 }
 
-/** See ResourceService.WaitForResource. */
+/** The response of ResourceService.WaitForResource. */
 export interface WaitForResourceResponse {
-  /** The agents and replicas that did not have the revision at the deadline; empty when all have it. */
+  /**
+   * The agents and replicas that did not have the revision at the deadline. An empty list means that delivery is
+   * complete.
+   */
   pending: PendingAgent[];
-  /** The agents that use the resource. */
+  /** The number of agents that use the resource. */
   agentCount: number;
 }
 
-/** See ResourceService.ListResourceKinds. */
+/** The request of ResourceService.ListResourceKinds. */
 export interface ListResourceKindsRequest {
 }
 
 /** A kind of resource. */
 export interface ResourceKind {
-  /** For example `Policy`. */
+  /** The name of the kind, such as `Policy`. */
   name: string;
-  /** What it configures. */
+  /** A description of what resources of this kind configure. */
   description: string;
-  /** The JSON Schema of its spec. */
+  /** The JSON Schema for specs of this kind. */
   jsonSchema: string;
 }
 
-/** See ResourceService.ListResourceKinds. */
+/** The response of ResourceService.ListResourceKinds. */
 export interface ListResourceKindsResponse {
-  /** Ordered by name. */
+  /** The resource kinds, ordered by name. */
   kinds: ResourceKind[];
 }
 
@@ -1442,13 +1469,18 @@ export const ListResourceKindsResponse: MessageFns<ListResourceKindsResponse> = 
 };
 
 /**
- * Operators' configuration, of every kind. Without a quorum of the store, writes fail with UNAVAILABLE and the stored
- * resources stay in force. A wrong etag is ABORTED with reason ETAG_MISMATCH; a missing resource is NOT_FOUND with reason
- * RESOURCE_NOT_FOUND.
+ * Manages configuration resources of all kinds, such as Policy and Route. If the store has no quorum, writes fail with
+ * UNAVAILABLE and the stored resources stay in effect.
+ *
+ * Errors: ABORTED/ETAG_MISMATCH if the etag does not match. NOT_FOUND/RESOURCE_NOT_FOUND if the resource does not
+ * exist.
  */
 export type ResourceServiceService = typeof ResourceServiceService;
 export const ResourceServiceService = {
-  /** Creates or replaces resources. All are validated before the first is written; the writes are not atomic together. */
+  /**
+   * Creates or replaces resources. The server validates all resources before the first write. The batch is not written
+   * atomically.
+   */
   applyResources: {
     path: "/weir.v1.ResourceService/ApplyResources" as const,
     requestStream: false as const,
@@ -1460,7 +1492,7 @@ export const ResourceServiceService = {
       Buffer.from(ApplyResourcesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ApplyResourcesResponse => ApplyResourcesResponse.decode(value),
   },
-  /** One resource. */
+  /** Returns one resource. */
   getResource: {
     path: "/weir.v1.ResourceService/GetResource" as const,
     requestStream: false as const,
@@ -1470,7 +1502,7 @@ export const ResourceServiceService = {
     responseSerialize: (value: GetResourceResponse): Buffer => Buffer.from(GetResourceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetResourceResponse => GetResourceResponse.decode(value),
   },
-  /** Resources, ordered by kind, namespace and name. */
+  /** Lists resources, ordered by kind, namespace and name. */
   listResources: {
     path: "/weir.v1.ResourceService/ListResources" as const,
     requestStream: false as const,
@@ -1481,7 +1513,7 @@ export const ResourceServiceService = {
       Buffer.from(ListResourcesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListResourcesResponse => ListResourcesResponse.decode(value),
   },
-  /** Deletes a resource. Its history stays for 30 days. */
+  /** Deletes a resource. The history of a deleted resource is kept for 30 days. */
   deleteResource: {
     path: "/weir.v1.ResourceService/DeleteResource" as const,
     requestStream: false as const,
@@ -1493,7 +1525,7 @@ export const ResourceServiceService = {
       Buffer.from(DeleteResourceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteResourceResponse => DeleteResourceResponse.decode(value),
   },
-  /** The last revisions of a resource, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a resource, newest first. The call also works for a deleted resource. */
   listResourceRevisions: {
     path: "/weir.v1.ResourceService/ListResourceRevisions" as const,
     requestStream: false as const,
@@ -1505,7 +1537,7 @@ export const ResourceServiceService = {
       Buffer.from(ListResourceRevisionsResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListResourceRevisionsResponse => ListResourceRevisionsResponse.decode(value),
   },
-  /** Stores the spec of an earlier revision as a new one. */
+  /** Stores the spec of an earlier revision as a new revision. */
   rollbackResource: {
     path: "/weir.v1.ResourceService/RollbackResource" as const,
     requestStream: false as const,
@@ -1517,7 +1549,10 @@ export const ResourceServiceService = {
       Buffer.from(RollbackResourceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): RollbackResourceResponse => RollbackResourceResponse.decode(value),
   },
-  /** Waits until every agent that uses the resource, at any replica, has acknowledged a revision or a later one. */
+  /**
+   * Waits until every agent that uses a resource has acknowledged at least the given revision. The call covers the
+   * agents of all replicas.
+   */
   waitForResource: {
     path: "/weir.v1.ResourceService/WaitForResource" as const,
     requestStream: false as const,
@@ -1529,7 +1564,7 @@ export const ResourceServiceService = {
       Buffer.from(WaitForResourceResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): WaitForResourceResponse => WaitForResourceResponse.decode(value),
   },
-  /** The kinds that this replica knows, with their schemas. */
+  /** Lists the resource kinds that this replica supports, with their schemas. */
   listResourceKinds: {
     path: "/weir.v1.ResourceService/ListResourceKinds" as const,
     requestStream: false as const,
@@ -1544,26 +1579,35 @@ export const ResourceServiceService = {
 } as const;
 
 export interface ResourceServiceServer extends UntypedServiceImplementation {
-  /** Creates or replaces resources. All are validated before the first is written; the writes are not atomic together. */
+  /**
+   * Creates or replaces resources. The server validates all resources before the first write. The batch is not written
+   * atomically.
+   */
   applyResources: handleUnaryCall<ApplyResourcesRequest, ApplyResourcesResponse>;
-  /** One resource. */
+  /** Returns one resource. */
   getResource: handleUnaryCall<GetResourceRequest, GetResourceResponse>;
-  /** Resources, ordered by kind, namespace and name. */
+  /** Lists resources, ordered by kind, namespace and name. */
   listResources: handleUnaryCall<ListResourcesRequest, ListResourcesResponse>;
-  /** Deletes a resource. Its history stays for 30 days. */
+  /** Deletes a resource. The history of a deleted resource is kept for 30 days. */
   deleteResource: handleUnaryCall<DeleteResourceRequest, DeleteResourceResponse>;
-  /** The last revisions of a resource, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a resource, newest first. The call also works for a deleted resource. */
   listResourceRevisions: handleUnaryCall<ListResourceRevisionsRequest, ListResourceRevisionsResponse>;
-  /** Stores the spec of an earlier revision as a new one. */
+  /** Stores the spec of an earlier revision as a new revision. */
   rollbackResource: handleUnaryCall<RollbackResourceRequest, RollbackResourceResponse>;
-  /** Waits until every agent that uses the resource, at any replica, has acknowledged a revision or a later one. */
+  /**
+   * Waits until every agent that uses a resource has acknowledged at least the given revision. The call covers the
+   * agents of all replicas.
+   */
   waitForResource: handleUnaryCall<WaitForResourceRequest, WaitForResourceResponse>;
-  /** The kinds that this replica knows, with their schemas. */
+  /** Lists the resource kinds that this replica supports, with their schemas. */
   listResourceKinds: handleUnaryCall<ListResourceKindsRequest, ListResourceKindsResponse>;
 }
 
 export interface ResourceServiceClient extends Client {
-  /** Creates or replaces resources. All are validated before the first is written; the writes are not atomic together. */
+  /**
+   * Creates or replaces resources. The server validates all resources before the first write. The batch is not written
+   * atomically.
+   */
   applyResources(
     request: ApplyResourcesRequest,
     callback: (error: ServiceError | null, response: ApplyResourcesResponse) => void,
@@ -1579,7 +1623,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ApplyResourcesResponse) => void,
   ): ClientUnaryCall;
-  /** One resource. */
+  /** Returns one resource. */
   getResource(
     request: GetResourceRequest,
     callback: (error: ServiceError | null, response: GetResourceResponse) => void,
@@ -1595,7 +1639,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetResourceResponse) => void,
   ): ClientUnaryCall;
-  /** Resources, ordered by kind, namespace and name. */
+  /** Lists resources, ordered by kind, namespace and name. */
   listResources(
     request: ListResourcesRequest,
     callback: (error: ServiceError | null, response: ListResourcesResponse) => void,
@@ -1611,7 +1655,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListResourcesResponse) => void,
   ): ClientUnaryCall;
-  /** Deletes a resource. Its history stays for 30 days. */
+  /** Deletes a resource. The history of a deleted resource is kept for 30 days. */
   deleteResource(
     request: DeleteResourceRequest,
     callback: (error: ServiceError | null, response: DeleteResourceResponse) => void,
@@ -1627,7 +1671,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteResourceResponse) => void,
   ): ClientUnaryCall;
-  /** The last revisions of a resource, the newest first; also of one that was deleted. */
+  /** Lists the recent revisions of a resource, newest first. The call also works for a deleted resource. */
   listResourceRevisions(
     request: ListResourceRevisionsRequest,
     callback: (error: ServiceError | null, response: ListResourceRevisionsResponse) => void,
@@ -1643,7 +1687,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ListResourceRevisionsResponse) => void,
   ): ClientUnaryCall;
-  /** Stores the spec of an earlier revision as a new one. */
+  /** Stores the spec of an earlier revision as a new revision. */
   rollbackResource(
     request: RollbackResourceRequest,
     callback: (error: ServiceError | null, response: RollbackResourceResponse) => void,
@@ -1659,7 +1703,10 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: RollbackResourceResponse) => void,
   ): ClientUnaryCall;
-  /** Waits until every agent that uses the resource, at any replica, has acknowledged a revision or a later one. */
+  /**
+   * Waits until every agent that uses a resource has acknowledged at least the given revision. The call covers the
+   * agents of all replicas.
+   */
   waitForResource(
     request: WaitForResourceRequest,
     callback: (error: ServiceError | null, response: WaitForResourceResponse) => void,
@@ -1675,7 +1722,7 @@ export interface ResourceServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: WaitForResourceResponse) => void,
   ): ClientUnaryCall;
-  /** The kinds that this replica knows, with their schemas. */
+  /** Lists the resource kinds that this replica supports, with their schemas. */
   listResourceKinds(
     request: ListResourceKindsRequest,
     callback: (error: ServiceError | null, response: ListResourceKindsResponse) => void,

@@ -23,93 +23,102 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/rights.proto";
 
-/** See RightsService.GetCaller. */
+/** The request of RightsService.GetCaller. */
 export interface GetCallerRequest {
 }
 
-/** See RightsService.GetCaller. */
+/** The response of RightsService.GetCaller. */
 export interface GetCallerResponse {
-  /** A SPIFFE ID, the name of a token's holder or of a certificate, or `anonymous`. */
+  /** The caller's identity: a SPIFFE ID, the name associated with a token or certificate, or `anonymous`. */
   identity: string;
-  /** `service`, `reader`, `operator` or `replica`; empty without an identity of the mesh. */
+  /**
+   * The caller's role: `service`, `reader`, `operator` or `replica`. The field is empty if the caller has no mesh
+   * identity.
+   */
   role: string;
-  /** The join that its certificate stems from; may be empty. */
+  /** The holder ID, which identifies the join that produced the caller's certificate. The field may be empty. */
   holder: string;
-  /** `permissive` or `strict`; empty in a cluster without identities. */
+  /** The security mode: `permissive` or `strict`. The field is empty in a cluster without identities. */
   mode: string;
-  /** What it may do. */
+  /** The caller's permissions. */
   rights: HeldRight[];
-  /** The limits that apply to it. */
+  /** The quotas that apply to the caller. */
   quotas: HeldQuota[];
-  /** The hosts that it may register or have probed; empty for the default. */
+  /**
+   * The hosts that the caller may register or request health checks for. An empty list means that the default
+   * restriction applies.
+   */
   addresses: string[];
 }
 
-/** Verbs and their targets. */
+/** A permission that a caller holds. */
 export interface HeldRight {
-  /** For example `watch, list on shop/*`. */
+  /** The permitted verbs and their targets, such as `watch, list on shop/*`. */
   right: string;
-  /** The role or grant that gives it. */
+  /** The role or grant that provides the permission. */
   rule: string;
 }
 
-/** A limit of one identity. */
+/** A quota of one identity. */
 export interface HeldQuota {
-  /** `instances`, `streams` or `requestsPerSecond`. */
+  /** The name of the quota: `instances`, `streams` or `requestsPerSecond`. */
   name: string;
-  /** The most that it may use. */
+  /** The maximum that the quota allows. */
   limit: number;
-  /** What it uses now; unset for a rate. */
+  /** The current usage. The field is unset for a rate quota. */
   used?: number | undefined;
 }
 
-/** See RightsService.GetVerdict. */
+/** The request of RightsService.GetVerdict. */
 export interface GetVerdictRequest {
-  /** `watch`, `list`, `inspect`, `tap`, `register`, `deregister`, `drain`, `policy`, `admin` or `identity`. */
+  /**
+   * The permission to check: `watch`, `list`, `inspect`, `tap`, `register`, `deregister`, `drain`, `policy`, `admin` or
+   * `identity`.
+   */
   verb: string;
-  /** `NAMESPACE/SERVICE`, a namespace followed by a slash and a star, or a star alone. */
+  /** The target of the permission: `NAMESPACE/SERVICE`, `NAMESPACE/*` or `*`. */
   target: string;
-  /** A SPIFFE ID, or a name as a grant writes it; empty for the caller. */
+  /** The identity to check, as a SPIFFE ID or in the name format that grants use. An empty value means the caller. */
   identity: string;
 }
 
-/** See RightsService.GetVerdict. */
+/** The response of RightsService.GetVerdict. */
 export interface GetVerdictResponse {
-  /** The identity that was judged. */
+  /** The identity that was checked. */
   identity: string;
-  /** Whether it has the right. */
+  /** Whether the identity has the permission. */
   allowed: boolean;
-  /** The rule that allows it, or the text of the refusal. */
+  /** The rule that grants the permission, or the error message if the permission is denied. */
   reason: string;
 }
 
-/** See RightsService.ListUnidentifiedCalls. */
+/** The request of RightsService.ListUnidentifiedCalls. */
 export interface ListUnidentifiedCallsRequest {
-  /** How far to look back; 600 when 0. Open streams are always listed. */
+  /** Limits the result to calls made within this many seconds. The value 0 means 600. Open streams are always listed. */
   withinSeconds: number;
 }
 
-/** See RightsService.ListUnidentifiedCalls. */
+/** The response of RightsService.ListUnidentifiedCalls. */
 export interface ListUnidentifiedCallsResponse {
-  /** The newest first; at most 2,000. */
+  /** Up to 2,000 groups of calls, newest first. */
   calls: UnidentifiedCall[];
-  /** The replica that saw them. */
+  /** The ID of the replica that received the calls. */
   replicaId: string;
 }
 
-/** Calls of one kind that strict mode would refuse. */
+/** A group of similar calls that strict mode would reject. */
 export interface UnidentifiedCall {
-  /** `anonymous`, the name of a token's holder or of a certificate, or the port `dns` or `nacos`. */
+  /** The caller: `anonymous`, the name associated with a token or certificate, or the listener name `dns` or `nacos`. */
   caller: string;
-  /** The address that they came from. */
+  /** The source address of the calls. */
   host: string;
-  /** The right that they need; `connect` for any. */
+  /** The permission that the calls require. The value `connect` records a connection rather than a specific permission. */
   verb: string;
-  /** As in GetVerdictRequest. */
+  /** The target of the permission: `NAMESPACE/SERVICE`, `NAMESPACE/*` or `*`. */
   target: string;
-  /** Since the replica started. */
+  /** The number of calls since the replica started. */
   count: number;
-  /** Since the last one; 0 for an open stream. */
+  /** The time since the latest call. The value is 0 for an open stream. */
   secondsAgo: number;
 }
 
@@ -725,10 +734,13 @@ export const UnidentifiedCall: MessageFns<UnidentifiedCall> = {
   },
 };
 
-/** Explains what callers may do on the control plane. Rights are changed as resources of the kind `Rights`. */
+/**
+ * Explains the permissions that callers have on the control plane. To change permissions, apply a resource of the kind
+ * `Rights`.
+ */
 export type RightsServiceService = typeof RightsServiceService;
 export const RightsServiceService = {
-  /** The caller's own identity and rights. Needs no right. */
+  /** Returns the caller's own identity and permissions. The call requires no permission. */
   getCaller: {
     path: "/weir.v1.RightsService/GetCaller" as const,
     requestStream: false as const,
@@ -738,7 +750,10 @@ export const RightsServiceService = {
     responseSerialize: (value: GetCallerResponse): Buffer => Buffer.from(GetCallerResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetCallerResponse => GetCallerResponse.decode(value),
   },
-  /** Whether an identity has a right. Asking about another identity needs the right `inspect`. */
+  /**
+   * Checks whether an identity has a permission. Checking an identity other than the caller requires the `inspect`
+   * permission.
+   */
   getVerdict: {
     path: "/weir.v1.RightsService/GetVerdict" as const,
     requestStream: false as const,
@@ -748,7 +763,7 @@ export const RightsServiceService = {
     responseSerialize: (value: GetVerdictResponse): Buffer => Buffer.from(GetVerdictResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetVerdictResponse => GetVerdictResponse.decode(value),
   },
-  /** The calls at this replica that only permissive mode allowed. Needs the right `inspect`. */
+  /** Lists the calls to this replica that strict mode would have rejected. The call requires the `inspect` permission. */
   listUnidentifiedCalls: {
     path: "/weir.v1.RightsService/ListUnidentifiedCalls" as const,
     requestStream: false as const,
@@ -763,16 +778,19 @@ export const RightsServiceService = {
 } as const;
 
 export interface RightsServiceServer extends UntypedServiceImplementation {
-  /** The caller's own identity and rights. Needs no right. */
+  /** Returns the caller's own identity and permissions. The call requires no permission. */
   getCaller: handleUnaryCall<GetCallerRequest, GetCallerResponse>;
-  /** Whether an identity has a right. Asking about another identity needs the right `inspect`. */
+  /**
+   * Checks whether an identity has a permission. Checking an identity other than the caller requires the `inspect`
+   * permission.
+   */
   getVerdict: handleUnaryCall<GetVerdictRequest, GetVerdictResponse>;
-  /** The calls at this replica that only permissive mode allowed. Needs the right `inspect`. */
+  /** Lists the calls to this replica that strict mode would have rejected. The call requires the `inspect` permission. */
   listUnidentifiedCalls: handleUnaryCall<ListUnidentifiedCallsRequest, ListUnidentifiedCallsResponse>;
 }
 
 export interface RightsServiceClient extends Client {
-  /** The caller's own identity and rights. Needs no right. */
+  /** Returns the caller's own identity and permissions. The call requires no permission. */
   getCaller(
     request: GetCallerRequest,
     callback: (error: ServiceError | null, response: GetCallerResponse) => void,
@@ -788,7 +806,10 @@ export interface RightsServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetCallerResponse) => void,
   ): ClientUnaryCall;
-  /** Whether an identity has a right. Asking about another identity needs the right `inspect`. */
+  /**
+   * Checks whether an identity has a permission. Checking an identity other than the caller requires the `inspect`
+   * permission.
+   */
   getVerdict(
     request: GetVerdictRequest,
     callback: (error: ServiceError | null, response: GetVerdictResponse) => void,
@@ -804,7 +825,7 @@ export interface RightsServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetVerdictResponse) => void,
   ): ClientUnaryCall;
-  /** The calls at this replica that only permissive mode allowed. Needs the right `inspect`. */
+  /** Lists the calls to this replica that strict mode would have rejected. The call requires the `inspect` permission. */
   listUnidentifiedCalls(
     request: ListUnidentifiedCallsRequest,
     callback: (error: ServiceError | null, response: ListUnidentifiedCallsResponse) => void,

@@ -24,21 +24,21 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/route.proto";
 
-/** See RouteService.ExplainRoute. */
+/** The request of RouteService.ExplainRoute. */
 export interface ExplainRouteRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
   /** The service that is called. */
   service: string;
-  /** GET when empty. */
+  /** The HTTP method. The default is GET. */
   method: string;
-  /** With its query; `/` when empty. */
+  /** The request path, including the query string. The default is `/`. */
   path: string;
-  /** Also `host`, which is the service's name in the mesh when missing. */
+  /** The request headers. The `host` header defaults to the service's name in the mesh. */
   headers: Map<string, string>;
-  /** The calling service, SERVICE or NAMESPACE/SERVICE; empty for none. */
+  /** The calling service, if any, as `SERVICE` or `NAMESPACE/SERVICE`. */
   caller: string;
-  /** For a split that is sticky by `ip`. */
+  /** The client's IP address, for a traffic split that is sticky by `ip`. */
   clientAddress: string;
 }
 
@@ -47,159 +47,195 @@ export interface ExplainRouteRequest_HeadersEntry {
   value: string;
 }
 
-/** A backend of a rule. */
+/** A backend of a routing rule. */
 export interface RouteBackend {
-  /** Such as `version=v2`. */
+  /** The name of the backend, such as `version=v2`. */
   name: string;
-  /** Its share while every backend has healthy instances. */
+  /** The percentage of traffic that the backend receives while every backend has healthy instances. */
   percent: number;
-  /** Its healthy instances. */
+  /** The number of healthy instances in the backend. */
   healthyCount: number;
 }
 
-/** What the rules of one service decide. */
+/** The routing decision for one service. */
 export interface RouteStep {
-  /** NAMESPACE/SERVICE. */
+  /** The service whose rules were evaluated, as `NAMESPACE/SERVICE`. */
   service: string;
-  /** The rule's name; `default` when none matches. */
+  /** The name of the matching rule, or `default` if no rule matches. */
   rule: string;
   /** The rule as JSON. */
   spec: string;
-  /** Empty for a redirect. */
+  /** The backends of the rule. The list is empty for a redirect. */
   backends: RouteBackend[];
-  /** The backend that takes the request; empty when chance decides. */
+  /** The backend that receives the request. The field is empty if the backend is chosen at random. */
   chosen: string;
 }
 
-/** See RouteService.ExplainRoute. */
+/** The response of RouteService.ExplainRoute. */
 export interface ExplainRouteResponse {
-  /** Empty for a service without rules. Several when a backend is another service with rules. */
+  /**
+   * The routing decisions, in order. The list is empty for a service without rules. There are several steps if a
+   * backend is another service that has rules.
+   */
   steps: RouteStep[];
-  /** As the instance gets it. */
+  /** The request path that the instance receives. */
   path: string;
-  /** Status and location; empty when the request is sent. */
+  /** The status and location of a redirect. The field is empty if the request is forwarded. */
   redirect: string;
 }
 
-/** See RouteService.ReviewRoute. */
+/** The request of RouteService.ReviewRoute. */
 export interface ReviewRouteRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
   /** The name of the Route. */
   service: string;
-  /** As in Resource. */
+  /** The spec of the Route, as a JSON object. */
   spec: string;
 }
 
-/** See RouteService.ReviewRoute. */
+/** The response of RouteService.ReviewRoute. */
 export interface ReviewRouteResponse {
-  /** Unreachable rules, empty backends, and what the xDS clients of this replica would ignore; for people. */
+  /**
+   * Human-readable warnings about unreachable rules, empty backends, and settings that this replica's xDS clients would
+   * ignore.
+   */
   warnings: string[];
-  /** HOST:PORT of the replicas that have the other xDS clients. */
+  /** The addresses of the other replicas, each as `HOST:PORT`. Call these replicas for warnings about their xDS clients. */
   otherReplicas: string[];
 }
 
-/** The requests of one version in a step. */
+/** The request statistics of one version during a rollout step. */
 export interface VersionFigures {
-  /** Those that ended. */
+  /** The number of completed requests. */
   requests: number;
-  /** Of those, the failed ones. */
+  /** The number of completed requests that failed. */
   failed: number;
-  /** The median latency, within 10 %; 0 without requests. */
+  /** The median latency, accurate to 10 %. The value is 0 if there were no requests. */
   p50Ms: number;
-  /** Likewise. */
+  /** The 90th percentile latency, accurate to 10 %. The value is 0 if there were no requests. */
   p90Ms: number;
-  /** Of `requests`, those that ended in a client error, such as 404 or UNAUTHENTICATED. */
+  /** The number of completed requests that received a client error, such as 404 or UNAUTHENTICATED. */
   clientErrors: number;
 }
 
-/** The requests of one operation in a step. */
+/** Compares the new and old versions for one operation during a rollout step. */
 export interface OperationComparison {
-  /** Such as `GET /orders/:id` or `shop.v1.Orders/Get`. */
+  /** The name of the operation, such as `GET /orders/:id` or `shop.v1.Orders/Get`. */
   operation: string;
-  /** As in RolloutStatus. */
+  /** The statistics of the new version in the current step. */
   newVersion:
     | VersionFigures
     | undefined;
-  /** Likewise. */
+  /**
+   * The statistics of the old version in the current step. At the 100 % step, the statistics come from the earlier
+   * steps.
+   */
   oldVersion: VersionFigures | undefined;
 }
 
-/** A rollout as one replica sees it. */
+/** The status of a rollout, as seen by the responding replica. */
 export interface RolloutStatus {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
   /** The labels of the new version, such as `version=v2`. */
   to: string;
-  /** delivering, observing, too-few-requests, paused, promoted, rolled-back, aborted or adopted. */
+  /**
+   * The state of the rollout: `delivering`, `observing`, `too-few-requests`, `paused`, `promoted`, `rolled-back`,
+   * `aborted` or `adopted`.
+   */
   state: string;
-  /** What it waits for, or why it is over; for people. */
+  /** A human-readable explanation of what the rollout is waiting for, or of why the rollout finished. */
   detail: string;
-  /** The new version's shares in percent. */
+  /** The percentage of traffic for the new version at each step. */
   steps: number[];
-  /** Index into `steps`. */
+  /** The index of the current step in `steps`. */
   step: number;
-  /** The new version's share now. */
+  /** The percentage of traffic that is currently assigned to the new version. */
   percent: number;
-  /** It is promoted, rolled back, aborted or adopted. */
+  /** True if the state is `promoted`, `rolled-back`, `aborted` or `adopted`. */
   isOver: boolean;
-  /** The step has had no verdict within its timeout. It goes on. */
+  /** True if the current step has neither passed nor failed within its timeout. A stalled rollout keeps running. */
   isStalled: boolean;
-  /** In milliseconds since 1970; identifies the rollout. */
+  /** The start time in Unix milliseconds, which also identifies the rollout. */
   startedAtMs: number;
-  /** When its stored state last changed. */
+  /** The time of the last change to the rollout's stored state, in Unix milliseconds. */
   changedAtMs: number;
-  /** In this step. */
+  /** The statistics of the new version in the current step. */
   newVersion:
     | VersionFigures
     | undefined;
-  /** In this step; at 100 %, in the steps before. */
+  /**
+   * The statistics of the old version in the current step. At the 100 % step, the statistics come from the earlier
+   * steps.
+   */
   oldVersion:
     | VersionFigures
     | undefined;
-  /** Agents that do not go by the present share, each with the reason. */
+  /** The agents that have not applied the current traffic split, each with the reason. */
   waitsFor: string[];
-  /** The share that the new version gets. It differs from `percent` while a version has no healthy instance. */
+  /**
+   * The percentage of traffic that the new version actually receives. The value differs from `percent` while either
+   * version has no healthy instance.
+   */
   servedPercent?:
     | number
     | undefined;
-  /** At most 10: the operation that the verdict depends on, then the busiest. */
+  /**
+   * The comparisons for up to 10 operations. The operation that decides the step's result comes first, followed by the
+   * busiest operations.
+   */
   operations: OperationComparison[];
-  /** Rules whose requests do not follow the share, and versions that wait for their rollout; for people. */
+  /**
+   * Human-readable notes about routing rules that bypass the traffic split, and about versions that are waiting for a
+   * rollout.
+   */
   exceptions: string[];
 }
 
-/** See RolloutService.StartRollout. Unset settings are those of the `rollout` in the service's Policy, if it has them. */
+/**
+ * The request of RolloutService.StartRollout. Unset settings come from the `rollout` section of the service's Policy,
+ * if the Policy defines them.
+ */
 export interface StartRolloutRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The labels of the new version. All other instances are the old one. */
+  /** The labels of the new version. All other instances belong to the old version. */
   to: Map<string, string>;
-  /** Rising shares in percent that end with 100; 1, 10, 50, 100 when empty. */
+  /**
+   * The percentage of traffic for the new version at each step. The percentages must increase and finish at 100. The
+   * default steps are 1, 10, 50 and 100.
+   */
   steps: number[];
-  /** The least time of a step; 1 minute when unset. */
+  /** The minimum duration of a step. The default is 1 minute. */
   stepTime:
     | Duration
     | undefined;
-  /** The time after which a step without a verdict is stalled; 10 minutes when unset. */
+  /** The time after which an undecided step is reported as stalled. The default is 10 minutes. */
   stepTimeout:
     | Duration
     | undefined;
-  /** A rise of the error rate, in percentage points, that must not pass; 3 when unset. */
+  /** The increase in the error rate, in percentage points, that must cause a rollback. The default is 3. */
   errorIncrease?:
     | number
     | undefined;
-  /** By how much the median and the 90th percentile of the latency may grow; 1.5 when unset. */
+  /** The factor by which the median and 90th percentile latency may grow. The default is 1.5. */
   latencyRatio?:
     | number
     | undefined;
-  /** ip, path, header:NAME or cookie:NAME; that of the service's Route takes precedence. */
+  /**
+   * The key that keeps a client on one version: `ip`, `path`, `header:NAME` or `cookie:NAME`. The `sticky` setting of
+   * the service's Route takes precedence.
+   */
   sticky: string;
-  /** 1..64 characters: a request that is repeated with the same id is applied once. Empty for none. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
@@ -208,53 +244,56 @@ export interface StartRolloutRequest_ToEntry {
   value: string;
 }
 
-/** See RolloutService.StartRollout. */
+/** The response of RolloutService.StartRollout. */
 export interface StartRolloutResponse {
-  /** As stored. */
+  /** The rollout as stored. */
   rollout: RolloutStatus | undefined;
 }
 
-/** See RolloutService.ChangeRollout. */
+/** The request of RolloutService.ChangeRollout. */
 export interface ChangeRolloutRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** pause, resume, promote, abort, or undo, which also takes back a promotion. */
+  /** The action: `pause`, `resume`, `promote`, `abort` or `undo`. The action `undo` can also revert a promotion. */
   action: string;
-  /** As in StartRolloutRequest. */
+  /**
+   * An optional idempotency key of 1 to 64 characters. A request that is repeated with the same key is applied only
+   * once.
+   */
   requestId: string;
 }
 
-/** See RolloutService.ChangeRollout. */
+/** The response of RolloutService.ChangeRollout. */
 export interface ChangeRolloutResponse {
-  /** As stored. */
+  /** The rollout as stored. */
   rollout: RolloutStatus | undefined;
 }
 
-/** See RolloutService.GetRollout. */
+/** The request of RolloutService.GetRollout. */
 export interface GetRolloutRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
 }
 
-/** See RolloutService.GetRollout. */
+/** The response of RolloutService.GetRollout. */
 export interface GetRolloutResponse {
-  /** With the figures of its present step. */
+  /** The rollout, with the statistics of its current step. */
   rollout: RolloutStatus | undefined;
 }
 
-/** See RolloutService.ListRollouts. */
+/** The request of RolloutService.ListRollouts. */
 export interface ListRolloutsRequest {
-  /** All namespaces when empty. */
+  /** Limits the result to one namespace. An empty value selects all namespaces. */
   namespace: string;
 }
 
-/** See RolloutService.ListRollouts. */
+/** The response of RolloutService.ListRollouts. */
 export interface ListRolloutsResponse {
-  /** Ordered by namespace and service. */
+  /** The rollouts, ordered by namespace and service. */
   rollouts: RolloutStatus[];
 }
 
@@ -1801,10 +1840,10 @@ export const ListRolloutsResponse: MessageFns<ListRolloutsResponse> = {
   },
 };
 
-/** What the rules of a service do. They are stored as resources of the kind Route. */
+/** Explains and checks the routing rules of a service. The rules are stored in resources of the kind `Route`. */
 export type RouteServiceService = typeof RouteServiceService;
 export const RouteServiceService = {
-  /** The rule that takes a request. */
+  /** Returns the routing rule and backends that would handle a given request. */
   explainRoute: {
     path: "/weir.v1.RouteService/ExplainRoute" as const,
     requestStream: false as const,
@@ -1815,7 +1854,7 @@ export const RouteServiceService = {
       Buffer.from(ExplainRouteResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ExplainRouteResponse => ExplainRouteResponse.decode(value),
   },
-  /** What is valid in a Route but probably not meant. Changes nothing. */
+  /** Checks a Route for settings that are valid but probably unintended. The call changes nothing. */
   reviewRoute: {
     path: "/weir.v1.RouteService/ReviewRoute" as const,
     requestStream: false as const,
@@ -1828,14 +1867,14 @@ export const RouteServiceService = {
 } as const;
 
 export interface RouteServiceServer extends UntypedServiceImplementation {
-  /** The rule that takes a request. */
+  /** Returns the routing rule and backends that would handle a given request. */
   explainRoute: handleUnaryCall<ExplainRouteRequest, ExplainRouteResponse>;
-  /** What is valid in a Route but probably not meant. Changes nothing. */
+  /** Checks a Route for settings that are valid but probably unintended. The call changes nothing. */
   reviewRoute: handleUnaryCall<ReviewRouteRequest, ReviewRouteResponse>;
 }
 
 export interface RouteServiceClient extends Client {
-  /** The rule that takes a request. */
+  /** Returns the routing rule and backends that would handle a given request. */
   explainRoute(
     request: ExplainRouteRequest,
     callback: (error: ServiceError | null, response: ExplainRouteResponse) => void,
@@ -1851,7 +1890,7 @@ export interface RouteServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ExplainRouteResponse) => void,
   ): ClientUnaryCall;
-  /** What is valid in a Route but probably not meant. Changes nothing. */
+  /** Checks a Route for settings that are valid but probably unintended. The call changes nothing. */
   reviewRoute(
     request: ReviewRouteRequest,
     callback: (error: ServiceError | null, response: ReviewRouteResponse) => void,
@@ -1879,12 +1918,13 @@ export const RouteServiceClient = makeGenericClientConstructor(
 };
 
 /**
- * Moves a service's traffic to a new version in steps, and back if that is worse. A change that does not fit the rollout's
- * state is FAILED_PRECONDITION with reason ROLLOUT_CONFLICT.
+ * Shifts a service's traffic to a new version in steps, and rolls back if the new version performs worse.
+ *
+ * Errors: FAILED_PRECONDITION/ROLLOUT_CONFLICT if the rollout's current state does not allow a change.
  */
 export type RolloutServiceService = typeof RolloutServiceService;
 export const RolloutServiceService = {
-  /** Begins the first step. The new version needs no instance yet. */
+  /** Starts a rollout at its first step. The new version does not need to have instances yet. */
   startRollout: {
     path: "/weir.v1.RolloutService/StartRollout" as const,
     requestStream: false as const,
@@ -1895,7 +1935,7 @@ export const RolloutServiceService = {
       Buffer.from(StartRolloutResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): StartRolloutResponse => StartRolloutResponse.decode(value),
   },
-  /** Pauses, resumes, promotes or aborts it. */
+  /** Pauses, resumes, promotes, aborts or undoes a rollout. */
   changeRollout: {
     path: "/weir.v1.RolloutService/ChangeRollout" as const,
     requestStream: false as const,
@@ -1906,7 +1946,7 @@ export const RolloutServiceService = {
       Buffer.from(ChangeRolloutResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeRolloutResponse => ChangeRolloutResponse.decode(value),
   },
-  /** The last rollout of a service. */
+  /** Returns the latest rollout of a service. */
   getRollout: {
     path: "/weir.v1.RolloutService/GetRollout" as const,
     requestStream: false as const,
@@ -1916,7 +1956,7 @@ export const RolloutServiceService = {
     responseSerialize: (value: GetRolloutResponse): Buffer => Buffer.from(GetRolloutResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): GetRolloutResponse => GetRolloutResponse.decode(value),
   },
-  /** The last rollout of each service, without `waits_for`. */
+  /** Lists the latest rollout of each service. The results omit `waits_for`. */
   listRollouts: {
     path: "/weir.v1.RolloutService/ListRollouts" as const,
     requestStream: false as const,
@@ -1930,18 +1970,18 @@ export const RolloutServiceService = {
 } as const;
 
 export interface RolloutServiceServer extends UntypedServiceImplementation {
-  /** Begins the first step. The new version needs no instance yet. */
+  /** Starts a rollout at its first step. The new version does not need to have instances yet. */
   startRollout: handleUnaryCall<StartRolloutRequest, StartRolloutResponse>;
-  /** Pauses, resumes, promotes or aborts it. */
+  /** Pauses, resumes, promotes, aborts or undoes a rollout. */
   changeRollout: handleUnaryCall<ChangeRolloutRequest, ChangeRolloutResponse>;
-  /** The last rollout of a service. */
+  /** Returns the latest rollout of a service. */
   getRollout: handleUnaryCall<GetRolloutRequest, GetRolloutResponse>;
-  /** The last rollout of each service, without `waits_for`. */
+  /** Lists the latest rollout of each service. The results omit `waits_for`. */
   listRollouts: handleUnaryCall<ListRolloutsRequest, ListRolloutsResponse>;
 }
 
 export interface RolloutServiceClient extends Client {
-  /** Begins the first step. The new version needs no instance yet. */
+  /** Starts a rollout at its first step. The new version does not need to have instances yet. */
   startRollout(
     request: StartRolloutRequest,
     callback: (error: ServiceError | null, response: StartRolloutResponse) => void,
@@ -1957,7 +1997,7 @@ export interface RolloutServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: StartRolloutResponse) => void,
   ): ClientUnaryCall;
-  /** Pauses, resumes, promotes or aborts it. */
+  /** Pauses, resumes, promotes, aborts or undoes a rollout. */
   changeRollout(
     request: ChangeRolloutRequest,
     callback: (error: ServiceError | null, response: ChangeRolloutResponse) => void,
@@ -1973,7 +2013,7 @@ export interface RolloutServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ChangeRolloutResponse) => void,
   ): ClientUnaryCall;
-  /** The last rollout of a service. */
+  /** Returns the latest rollout of a service. */
   getRollout(
     request: GetRolloutRequest,
     callback: (error: ServiceError | null, response: GetRolloutResponse) => void,
@@ -1989,7 +2029,7 @@ export interface RolloutServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: GetRolloutResponse) => void,
   ): ClientUnaryCall;
-  /** The last rollout of each service, without `waits_for`. */
+  /** Lists the latest rollout of each service. The results omit `waits_for`. */
   listRollouts(
     request: ListRolloutsRequest,
     callback: (error: ServiceError | null, response: ListRolloutsResponse) => void,

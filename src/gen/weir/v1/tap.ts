@@ -23,145 +23,151 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/tap.proto";
 
-/** See TapService.Tap. */
+/** The request of TapService.Tap. */
 export interface TapRequest {
-  /** Chosen by the client, new for each tap: 1..128 of letters, digits and . _ : @ - */
+  /**
+   * A unique ID that the client chooses for each tap. The ID consists of 1 to 128 letters, digits and the characters
+   * `._:@-`.
+   */
   tapId: string;
-  /** The tenant; `default` when empty. With `counts` and without a service, empty stands for all. */
+  /**
+   * The namespace of the service. An empty value means `default`. If `counts` is set and `service` is empty, an empty
+   * namespace selects all namespaces.
+   */
   namespace: string;
-  /** The service; with `counts` it may be empty, for all. */
+  /** The name of the service. If `counts` is set, an empty value selects all services. */
   service: string;
-  /** Only this agent is asked; all that use or serve the service when empty. */
+  /** Limits the tap to one agent. An empty value selects all agents that call or serve the service. */
   agentId: string;
-  /** Only requests that failed. */
+  /** If true, only failed requests are returned. */
   onlyFailed: boolean;
-  /** Counts the attempts of the next second, in place of listing the requests since the last look. */
+  /** If true, the call counts attempts during the next second instead of listing the requests since the previous poll. */
   counts: boolean;
 }
 
-/** See TapService.Tap. */
+/** The response of TapService.Tap. */
 export interface TapResponse {
-  /** At most 200, the oldest first. The first look has none. */
+  /** Up to 200 requests, oldest first. The first poll of a tap returns no requests. */
   requests: TappedRequest[];
-  /** With `counts`: the sums of all agents that answered, with at most 2,000 services and endpoints. */
+  /** If `counts` was set, the totals from all responding agents, for at most 2,000 services and endpoints. */
   services: TappedService[];
-  /** Requests, or busy services and endpoints, that did not fit. */
+  /** The number of requests, or of active services and endpoints, that were omitted because of the size limit. */
   leftOut: number;
-  /** The agents that answered, of those that call or serve the service. */
+  /** The agents that call or serve the service and responded to the poll. */
   agentIds: string[];
-  /** What was not seen. Unless it is empty, there may be more traffic than this response shows. */
+  /** The agents whose traffic could not be observed. If the list is not empty, the response may be incomplete. */
   gaps: TapGap[];
 }
 
 /** An agent, or the agents of a replica, whose traffic is missing. */
 export interface TapGap {
-  /** Empty when it is about several agents of the replica. */
+  /** The ID of the agent. The field is empty if the gap concerns several agents of the replica. */
   agentId: string;
-  /** Where they are connected. */
+  /** The ID of the replica to which the affected agents are connected. */
   replicaId: string;
-  /** A sentence for people, which names them. */
+  /** A human-readable explanation that names the affected agents. */
   message: string;
 }
 
-/** A request that has ended, without query, headers and bodies. */
+/** A completed request, without its query string, headers and bodies. */
 export interface TappedRequest {
-  /** When it ended, in milliseconds since 1970 by its agent's clock. */
+  /** The completion time in Unix milliseconds, according to the agent's clock. */
   atMs: number;
-  /** `in` when the agent received it for a local instance, `out` when it balanced it. */
+  /** The direction: `in` for an inbound request to a local instance, or `out` for an outbound request. */
   direction: string;
-  /** Of HTTP. */
+  /** The HTTP method. */
   method: string;
-  /** At most 512 characters. */
+  /** The request path, limited to 512 characters. */
   path: string;
-  /** The id of the last instance that was tried; empty when none was. */
+  /** The ID of the instance that received the last attempt. The field is empty if no attempt was made. */
   endpoint: string;
-  /** Of HTTP; 0 when the client left before the response. */
+  /** The HTTP status, or 0 if the client disconnected before the response. */
   status: number;
-  /** Until its end. */
+  /** The total duration of the request. */
   durationMs: number;
-  /** More than one after a retry. */
+  /** The number of attempts, including retries. */
   attempts: number;
-  /** As in the access log, separated by commas. */
+  /** The request's access log flags, separated by commas. */
   flags: string;
-  /** Whether it counts as failed. */
+  /** Whether the request counts as failed. */
   isFailed: boolean;
-  /** The agent's id; its replica sets it. */
+  /** The ID of the agent that handled the request. The agent's replica sets this field. */
   agent: string;
-  /** The name of a gRPC call's status; empty for other requests. */
+  /** The name of the gRPC status. The field is empty for requests that are not gRPC calls. */
   grpcCode: string;
-  /** How it ended for its caller, as in the access log; empty where the agent does not say. */
+  /** The outcome for the caller, as written in the access log. The field is empty if the agent does not report outcomes. */
   outcome: string;
-  /** What refused it, where the mesh did. */
+  /** The mechanism that rejected the request, if the mesh rejected the request. */
   refusedBy: string;
 }
 
-/** The attempts of one second. */
+/** The statistics of attempts during a one-second sample. */
 export interface TappedAttempts {
-  /** At the end of that second. */
+  /** The number of attempts in flight at the end of the sample. */
   inFlight: number;
-  /** Scaled to exactly one second. */
+  /** The number of attempts started, scaled to exactly one second. */
   begun: number;
-  /** Of those that ended. */
+  /** The number of completed attempts that succeeded. */
   succeeded: number;
-  /** Of those that ended. */
+  /** The number of completed attempts that failed. */
   failed: number;
-  /** By the buckets of an agent's latency histogram; empty ones at the end may be left out. */
+  /** The count for each bucket of the agent's latency histogram. Trailing empty buckets may be omitted. */
   latencyCounts: number[];
-  /** Of those, the ones in the lower half of their bucket. */
+  /** For each bucket of `latency_counts`, the number of attempts in the lower half of the bucket. */
   latencyLowerCounts: number[];
 }
 
-/** What was sent to one service. */
+/** The sampled traffic to one service. */
 export interface TappedService {
-  /** `NAMESPACE/SERVICE`. */
+  /** The service, as `NAMESPACE/SERVICE`. */
   service: string;
-  /** Of all its endpoints, also those that are not listed. */
+  /** The totals for all endpoints of the service, including endpoints that are not listed. */
   attempts:
     | TappedAttempts
     | undefined;
-  /** Since the start of the agents. */
+  /** The number of endpoint ejections since the agents started. */
   ejections: number;
-  /** Its processes. */
+  /** The statistics of each endpoint. */
   endpoints: TappedEndpoint[];
 }
 
-/** What was sent to one process. */
+/** The sampled traffic to one endpoint. */
 export interface TappedEndpoint {
-  /** The instance's id. */
+  /** The ID of the instance. */
   id: string;
-  /** Which process. */
+  /** The registration ID, which identifies one process of the instance. */
   registrationId: string;
-  /** As agents are told of it. */
+  /** The effective weight that agents receive. */
   weight: number;
-  /** Why an agent has ejected it; empty when none has. */
+  /** The reason why an agent has ejected the endpoint. The field is empty if the endpoint is not ejected. */
   ejected: string;
-  /** Of this process. */
+  /** The statistics of the attempts sent to this endpoint. */
   attempts: TappedAttempts | undefined;
 }
 
-/** A replica's question on the Watch stream of an agent with the capability `tap`. */
+/** A request for tap data, which a replica sends on the Watch stream of an agent with the capability `tap`. */
 export interface TapQuestion {
-  /** Repeated in the answer. */
+  /** A correlation number that the agent repeats in its TapAnswer. */
   number: number;
-  /** What the client asked for. */
+  /** The original request of the tap client. */
   request:
     | TapRequest
     | undefined;
-  /** The most requests, or services and endpoints, that the answer may have. */
+  /** The maximum number of requests, or of services and endpoints, that the agent may return. */
   limit: number;
 }
 
-/** Answers a TapQuestion. */
+/** An agent's response to a TapQuestion. */
 export interface TapAnswer {
-  /** Of the question. */
+  /** The `number` of the TapQuestion. */
   number: number;
-  /** As in TapResponse. */
+  /** The requests that completed since the previous poll. */
   requests: TappedRequest[];
-  /** As in TapResponse. */
+  /** If `counts` was set, the agent's statistics for each service. */
   services: TappedService[];
-  /** As in TapResponse. */
+  /** The number of requests, or of active services and endpoints, that were omitted because of the size limit. */
   leftOut: number;
-  /** Why the agent refuses, for people; empty when it does not. */
+  /** A human-readable reason if the agent rejects the tap. */
   problem: string;
 }
 
@@ -1084,13 +1090,16 @@ export const TapAnswer: MessageFns<TapAnswer> = {
   },
 };
 
-/** Shows what passes the agents of all replicas. It needs the right `tap`. */
+/** Samples live traffic from the agents of all replicas. The caller needs the `tap` permission. */
 export type TapServiceService = typeof TapServiceService;
 export const TapServiceService = {
   /**
-   * One look. A client repeats it with the same `tap_id`, at any replica; agents end a tap 5 s after its last look.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service and no agent asks for it;
-   * RESOURCE_EXHAUSTED/LIMIT_REACHED when the replica has 20 other taps, or the last look of this one has not ended.
+   * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
+   * at any replica. Agents stop a tap 5 s after the last poll.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
+   * still running.
    */
   tap: {
     path: "/weir.v1.TapService/Tap" as const,
@@ -1105,18 +1114,24 @@ export const TapServiceService = {
 
 export interface TapServiceServer extends UntypedServiceImplementation {
   /**
-   * One look. A client repeats it with the same `tap_id`, at any replica; agents end a tap 5 s after its last look.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service and no agent asks for it;
-   * RESOURCE_EXHAUSTED/LIMIT_REACHED when the replica has 20 other taps, or the last look of this one has not ended.
+   * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
+   * at any replica. Agents stop a tap 5 s after the last poll.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
+   * still running.
    */
   tap: handleUnaryCall<TapRequest, TapResponse>;
 }
 
 export interface TapServiceClient extends Client {
   /**
-   * One look. A client repeats it with the same `tap_id`, at any replica; agents end a tap 5 s after its last look.
-   * Errors: NOT_FOUND/SERVICE_NOT_FOUND when no instance ever registered for the service and no agent asks for it;
-   * RESOURCE_EXHAUSTED/LIMIT_REACHED when the replica has 20 other taps, or the last look of this one has not ended.
+   * Polls for one batch of live requests or traffic counts. To continue the tap, repeat the call with the same `tap_id`
+   * at any replica. Agents stop a tap 5 s after the last poll.
+   *
+   * Errors: NOT_FOUND/SERVICE_NOT_FOUND if no instance has ever registered for the service and no agent watches the
+   * service. RESOURCE_EXHAUSTED/LIMIT_REACHED if the replica has 20 other taps, or if the previous poll of this tap is
+   * still running.
    */
   tap(request: TapRequest, callback: (error: ServiceError | null, response: TapResponse) => void): ClientUnaryCall;
   tap(

@@ -11,21 +11,21 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/traffic.proto";
 
-/** How a request ended for its caller, after all retries. */
+/** The final outcome of a request from the caller's perspective, after all retries. */
 export const RequestOutcome = {
-  /** REQUEST_OUTCOME_UNSPECIFIED - Never sent. */
+  /** REQUEST_OUTCOME_UNSPECIFIED - This value is never sent. */
   REQUEST_OUTCOME_UNSPECIFIED: 0,
-  /** REQUEST_OUTCOME_SUCCESS - A status below 400, or OK. */
+  /** REQUEST_OUTCOME_SUCCESS - The response had an HTTP status below 400, or the gRPC status OK. */
   REQUEST_OUTCOME_SUCCESS: 1,
-  /** REQUEST_OUTCOME_CLIENT_ERROR - A 4xx status or its gRPC equivalent. */
+  /** REQUEST_OUTCOME_CLIENT_ERROR - The response had a 4xx status or its gRPC equivalent. */
   REQUEST_OUTCOME_CLIENT_ERROR: 2,
-  /** REQUEST_OUTCOME_SERVER_ERROR - A 5xx status of the service, or its gRPC equivalent. */
+  /** REQUEST_OUTCOME_SERVER_ERROR - The service returned a 5xx status or its gRPC equivalent. */
   REQUEST_OUTCOME_SERVER_ERROR: 3,
-  /** REQUEST_OUTCOME_REFUSED - The mesh refused it. */
+  /** REQUEST_OUTCOME_REFUSED - The mesh rejected the request. */
   REQUEST_OUTCOME_REFUSED: 4,
-  /** REQUEST_OUTCOME_ABANDONED - The caller left before the response. */
+  /** REQUEST_OUTCOME_ABANDONED - The caller cancelled the request before the response arrived. */
   REQUEST_OUTCOME_ABANDONED: 5,
-  /** REQUEST_OUTCOME_NO_RESPONSE - No instance, no connection, a broken one, or a timeout. */
+  /** REQUEST_OUTCOME_NO_RESPONSE - No instance was available, the connection failed, or the request timed out. */
   REQUEST_OUTCOME_NO_RESPONSE: 6,
   UNRECOGNIZED: -1,
 } as const;
@@ -43,123 +43,142 @@ export namespace RequestOutcome {
   export type UNRECOGNIZED = typeof RequestOutcome.UNRECOGNIZED;
 }
 
-/** What agents saw of the requests that they sent, since they last said so. Sums of several agents have the same form. */
+/**
+ * The traffic statistics that an agent has collected since its previous report. Totals of several agents use the same
+ * message.
+ */
 export interface TrafficReport {
-  /** Services with requests since then, or in flight. */
+  /** The outbound traffic to each service that had new or in-flight requests. */
   services: ServiceTraffic[];
-  /** What instances served, for all of their callers, as counted beside them. Without a source. */
+  /** The inbound traffic from all callers, as measured at the serving instances. These entries have no `source`. */
   served: ServiceTraffic[];
 }
 
-/** What one service got from another one. */
+/** The traffic from one service to another service. */
 export interface ServiceTraffic {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service that was asked. */
+  /** The name of the called service. */
   service: string;
-  /** The service that asked, as NAMESPACE/SERVICE; empty when the agent serves none, or several. */
+  /** The calling service, as `NAMESPACE/SERVICE`. The field is empty if the agent serves no service or several services. */
   source: string;
-  /** By endpoint. */
+  /** The attempts for each endpoint. */
   endpoints: EndpointTraffic[];
-  /** Attempts beyond the first of a request. */
+  /** The number of retries. */
   retries: number;
-  /** Requests that no endpoint could take. */
+  /** The number of requests for which no endpoint was available. */
   unavailable: number;
-  /** In `served`: the callers that inbound ports with mutual TLS saw. */
+  /** The callers that inbound listeners with mutual TLS observed. This field is used only in `TrafficReport.served`. */
   callers: CallerTraffic[];
-  /** In `served`: programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
+  /**
+   * The application ports that other machines can reach without passing the inbound listener, each as
+   * `ID at HOST:PORT`. This field is used only in `TrafficReport.served`.
+   */
   openPorts: string[];
-  /** Whether the source reaches all endpoints by TLS. */
+  /** Whether the caller uses TLS for all endpoints of the service. */
   isEncrypted: boolean;
-  /** By rule and backend, for a service with rules. */
+  /** The attempts for each routing rule and backend, if the service has routing rules. */
   routes: RouteTraffic[];
-  /** Each request once, whatever its attempts. */
+  /** The request counts by result. Each request counts once, regardless of retries. */
   requests: RequestCount[];
-  /** Whether `requests` is filled in. Otherwise the attempts in `endpoints` stand in for them. */
+  /** Whether the agent fills in `requests`. If the value is false, the server uses the attempts in `endpoints` instead. */
   countsRequests: boolean;
-  /** The source has sent requests to instances of this service before, so its name is no mistake. */
+  /**
+   * True if the caller has previously sent requests to instances of this service, which shows that the service name is
+   * not a typo.
+   */
   hadInstances: boolean;
 }
 
-/** Requests with the same result. */
+/** A count of requests that had the same result. */
 export interface RequestCount {
-  /** Such as `GET /orders/:id` or `shop.v1.Orders/Get`; `other` beyond the limit; empty when it is not known. */
+  /**
+   * The operation, such as `GET /orders/:id` or `shop.v1.Orders/Get`. Operations beyond the limit are grouped as
+   * `other`. The field is empty if the operation is unknown.
+   */
   operation: string;
-  /** The instance that had their last attempt; empty without one. */
+  /** The ID of the instance that received the last attempt. The field is empty if no attempt was made. */
   endpoint: string;
-  /** How they ended. */
+  /** The outcome of the requests. */
   outcome: RequestOutcome;
   /**
-   * Of an error, its HTTP status or gRPC code. Of a refusal, `access`, `overload`, `limit:NAME` or `rule:NAME`. Without a
-   * response, a word such as `timeout`.
+   * The specific cause of the outcome. For an error response, the cause is the HTTP status or gRPC code. For a
+   * rejection by the mesh, the cause is `access`, `overload`, `limit:NAME` or `rule:NAME`. For a missing response, the
+   * cause is a keyword such as `timeout`.
    */
   cause: string;
-  /** How many. */
+  /** The number of requests. */
   count: number;
   /**
-   * How long successes took, as counts by bucket: the first one ends at 0.25 ms, each next one at 1.19 times as much, and the
-   * 73rd has no end. Empty ones at the end are left out.
+   * A latency histogram of the successful requests. The first bucket's upper bound is 0.25 ms, and each further bound
+   * is 1.19 times the previous bound. The 73rd bucket is unbounded. Trailing empty buckets are omitted.
    */
   latency: number[];
-  /** The sum of their times in milliseconds. */
+  /** The total latency of the successful requests, in milliseconds. */
   latencySumMs: number;
 }
 
-/** The ended attempts of one rule at one of its backends. */
+/** The completed attempts for one routing rule and backend. */
 export interface RouteTraffic {
-  /** The rule's name; `default` for requests that no rule matches. */
+  /** The name of the rule, or `default` for requests that match no rule. */
   rule: string;
-  /** Such as `version=v2`. */
+  /** The name of the backend, such as `version=v2`. */
   backend: string;
-  /** As in EndpointTraffic. */
+  /** The number of attempts that succeeded, including attempts that received a client error. */
   succeeded: number;
-  /** Also those that no endpoint could take, and injected faults. */
+  /** The number of attempts that failed, including injected faults and requests for which no endpoint was available. */
   failed: number;
-  /** The sum of their times in milliseconds. */
+  /** The total latency of the successful and failed attempts, in milliseconds. */
   latencySumMs: number;
 }
 
-/** What one endpoint got. */
+/** The attempts that were sent to one endpoint. */
 export interface EndpointTraffic {
-  /** The instance's id. */
+  /** The ID of the instance. */
   id: string;
-  /** Requests that ended well. */
+  /** The number of attempts that succeeded, including attempts that received a client error. */
   succeeded: number;
-  /** Requests that the endpoint failed: a 5xx, a broken connection, no answer in time. */
+  /** The number of attempts that failed with a 5xx status, a broken connection or a timeout. */
   failed: number;
-  /** Requests that their client gave up. */
+  /** The number of attempts that the client cancelled. */
   cancelled: number;
   /**
-   * How long those that succeeded or failed took, as counts by bucket: the first one ends at 0.25 ms, each next one at 1.41 times
-   * as much, and the 37th has no end. Empty ones at the end are left out.
+   * A latency histogram of the successful and failed attempts. The first bucket's upper bound is 0.25 ms, and each
+   * further bound is 1.41 times the previous bound. The 37th bucket is unbounded. Trailing empty buckets are omitted.
    */
   latency: number[];
-  /** The sum of their times in milliseconds. */
+  /** The total latency of the successful and failed attempts, in milliseconds. */
   latencySumMs: number;
-  /** Now. */
+  /** The number of attempts in flight at the time of the report. */
   inFlight: number;
-  /** How many agents leave it out now, because they cannot connect to it, or because it fails. */
+  /** The number of agents that currently eject the endpoint because of failed connections or requests. */
   ejectedBy: number;
-  /** Of those that succeeded, the ones with a 4xx status or its gRPC equivalent. */
+  /** The number of attempts in `succeeded` that received a 4xx status or its gRPC equivalent. */
   refused: number;
-  /** Of each bucket in `latency`, those that took at most 0.84 times its upper bound: its lower half, on the logarithmic scale. */
+  /**
+   * For each bucket of `latency`, the number of attempts that took at most 0.84 times the bucket's upper bound. This
+   * range is the lower half of the bucket on a logarithmic scale.
+   */
   latencyLower: number[];
 }
 
 /**
- * One caller of a service, as an inbound port counted it. A TCP connection counts as one request. Without counts, the caller
- * has open connections.
+ * The traffic from one caller, as counted by an inbound listener. A TCP connection counts as one request. An entry
+ * whose counts are all 0 means that the caller has open connections.
  */
 export interface CallerTraffic {
-  /** Its SPIFFE ID; empty without one. */
+  /** The SPIFFE ID of the caller. The field is empty if the caller has no identity. */
   id: string;
-  /** The IP address of a caller without an identity; empty for further ones when there are too many. */
+  /**
+   * The IP address of a caller that has no identity. If there are too many such callers, the remaining callers share an
+   * entry with an empty address.
+   */
   address: string;
-  /** Requests that reached the program. */
+  /** The number of requests that reached the application. */
   allowed: number;
-  /** Requests that did not. */
+  /** The number of requests that were denied. */
   refused: number;
-  /** Of those that were allowed, the ones that only audit mode let pass. */
+  /** The number of allowed requests that would have been denied without audit mode. */
   audited: number;
 }
 

@@ -12,9 +12,9 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/types.proto";
 
-/** What is spoken on a port. */
+/** The application protocol of a port. */
 export const Protocol = {
-  /** PROTOCOL_UNSPECIFIED - Not said: agents assume HTTP/1.1. */
+  /** PROTOCOL_UNSPECIFIED - No protocol was specified. Agents assume HTTP/1.1. */
   PROTOCOL_UNSPECIFIED: 0,
   /** PROTOCOL_HTTP1 - HTTP/1.1. */
   PROTOCOL_HTTP1: 1,
@@ -22,7 +22,7 @@ export const Protocol = {
   PROTOCOL_HTTP2: 2,
   /** PROTOCOL_GRPC - gRPC. */
   PROTOCOL_GRPC: 3,
-  /** PROTOCOL_TCP - Bytes. */
+  /** PROTOCOL_TCP - An opaque TCP byte stream. */
   PROTOCOL_TCP: 4,
   UNRECOGNIZED: -1,
 } as const;
@@ -38,13 +38,13 @@ export namespace Protocol {
   export type UNRECOGNIZED = typeof Protocol.UNRECOGNIZED;
 }
 
-/** What an instance, or the agent that probes it, says of its health. */
+/** The health of an instance, as reported by the instance or by the agent that runs its health checks. */
 export const Health = {
-  /** HEALTH_UNSPECIFIED - Not said: taken as healthy. */
+  /** HEALTH_UNSPECIFIED - No health was reported. The instance is treated as healthy. */
   HEALTH_UNSPECIFIED: 0,
-  /** HEALTH_HEALTHY - Fit to serve. */
+  /** HEALTH_HEALTHY - The instance can serve requests. */
   HEALTH_HEALTHY: 1,
-  /** HEALTH_UNHEALTHY - Not fit to serve: agents do not pick it. */
+  /** HEALTH_UNHEALTHY - The instance cannot serve requests, so agents do not select it. */
   HEALTH_UNHEALTHY: 2,
   UNRECOGNIZED: -1,
 } as const;
@@ -58,17 +58,23 @@ export namespace Health {
   export type UNRECOGNIZED = typeof Health.UNRECOGNIZED;
 }
 
-/** What an agent should make of an endpoint. */
+/** The state that determines whether agents send requests to an endpoint. */
 export const EndpointState = {
-  /** ENDPOINT_STATE_UNSPECIFIED - Never sent. */
+  /** ENDPOINT_STATE_UNSPECIFIED - This value is never sent. */
   ENDPOINT_STATE_UNSPECIFIED: 0,
-  /** ENDPOINT_STATE_HEALTHY - May be picked. */
+  /** ENDPOINT_STATE_HEALTHY - Agents may select the endpoint. */
   ENDPOINT_STATE_HEALTHY: 1,
-  /** ENDPOINT_STATE_UNHEALTHY - Reported unfit: not picked. */
+  /** ENDPOINT_STATE_UNHEALTHY - The endpoint was reported unhealthy, so agents do not select it. */
   ENDPOINT_STATE_UNHEALTHY: 2,
-  /** ENDPOINT_STATE_SUSPECT - Silent for longer than its lease while expiry is frozen: still picked. */
+  /**
+   * ENDPOINT_STATE_SUSPECT - The endpoint's lease has run out, but self-preservation has suspended lease expiry. Agents still select the
+   * endpoint.
+   */
   ENDPOINT_STATE_SUSPECT: 3,
-  /** ENDPOINT_STATE_DRAINING - Finishes what is in flight; picked only when nothing else exists. */
+  /**
+   * ENDPOINT_STATE_DRAINING - The endpoint is finishing its in-flight requests. Agents select a draining endpoint only if no other endpoint is
+   * available.
+   */
   ENDPOINT_STATE_DRAINING: 4,
   UNRECOGNIZED: -1,
 } as const;
@@ -84,17 +90,17 @@ export namespace EndpointState {
   export type UNRECOGNIZED = typeof EndpointState.UNRECOGNIZED;
 }
 
-/** Why an endpoint left. */
+/** The reason why an endpoint was removed. */
 export const RemovalReason = {
-  /** REMOVAL_REASON_UNSPECIFIED - Never sent. */
+  /** REMOVAL_REASON_UNSPECIFIED - This value is never sent. */
   REMOVAL_REASON_UNSPECIFIED: 0,
-  /** REMOVAL_REASON_DEREGISTERED - Its client said goodbye. */
+  /** REMOVAL_REASON_DEREGISTERED - A client deregistered the instance. */
   REMOVAL_REASON_DEREGISTERED: 1,
-  /** REMOVAL_REASON_EXPIRED - It was silent for longer than its lease. */
+  /** REMOVAL_REASON_EXPIRED - The lease was not renewed in time. */
   REMOVAL_REASON_EXPIRED: 2,
-  /** REMOVAL_REASON_SUPERSEDED - Another process registered its id. */
+  /** REMOVAL_REASON_SUPERSEDED - Another process registered the same instance ID. */
   REMOVAL_REASON_SUPERSEDED: 3,
-  /** REMOVAL_REASON_EVICTED - An operator removed it. */
+  /** REMOVAL_REASON_EVICTED - An operator evicted the instance. */
   REMOVAL_REASON_EVICTED: 4,
   /** REMOVAL_REASON_FILTERED - The endpoint no longer matches the metadata filter of a WatchEndpoints call. The instance is still registered. */
   REMOVAL_REASON_FILTERED: 5,
@@ -113,15 +119,15 @@ export namespace RemovalReason {
   export type UNRECOGNIZED = typeof RemovalReason.UNRECOGNIZED;
 }
 
-/** Where an instance can be dialled. Exactly one target is set. */
+/** The network address of an instance. */
 export interface Address {
-  /** Exactly one kind of address. */
+  /** Exactly one kind of address is set. */
   target:
     | //
     /** A literal IPv4 or IPv6 address, without brackets. */
     { $case: "ip"; value: string }
     | //
-    /** A DNS name. The agent that sends the request resolves it. */
+    /** A DNS name. The agent that sends a request resolves the name. */
     { $case: "hostname"; value: string }
     | //
     /** The absolute path of a unix socket on the agent's machine. */
@@ -131,67 +137,77 @@ export interface Address {
 
 /** A port that an instance listens on. */
 export interface Port {
-  /** Unique among the instance's ports; the first port is the default one. `http` when not said. */
+  /** The name of the port, which must be unique within the instance. The default is `http`. */
   name: string;
-  /** 1..65535; 0 only for a unix socket. */
+  /** The port number, from 1 to 65535. The value 0 is allowed only for a Unix socket. */
   port: number;
-  /** What is spoken there. */
+  /** The protocol that the port serves. */
   protocol: Protocol;
 }
 
-/** Where an instance or an agent runs, from large to small. Empty parts are unknown. */
+/** The location of an instance or agent. An empty field means that this part of the location is unknown. */
 export interface Locality {
-  /** For example a cloud region. */
+  /** The largest unit of location, such as a cloud region. */
   region: string;
-  /** For example an availability zone. */
+  /** A part of the region, such as an availability zone. */
   zone: string;
-  /** For example a rack. */
+  /** A part of the zone, such as a rack. */
   subZone: string;
 }
 
-/** One running copy of a service, as it registers itself. */
+/** One running copy of a service, as described in its registration. */
 export interface Instance {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service that this is a copy of. */
+  /** The name of the service that the instance belongs to. */
   service: string;
-  /** Unique within the service. A second process with the same id supersedes the first. */
+  /**
+   * The ID of the instance, unique within the service. A second process that registers the same ID supersedes
+   * (replaces) the first process.
+   */
   id: string;
-  /** Where it can be dialled. */
+  /** The address at which clients connect to the instance. */
   address:
     | Address
     | undefined;
-  /** The ports it listens on, 1 to 16 of them. */
+  /** The 1 to 16 ports that the instance listens on. The first port is the default port. */
   ports: Port[];
-  /** Share of traffic relative to the other instances, 0..10000; 100 when not said, 0 takes no new requests. */
+  /**
+   * The instance's share of traffic relative to other instances, from 0 to 10000. The default is 100. An instance with
+   * weight 0 receives no new requests.
+   */
   weight?:
     | number
     | undefined;
-  /** 0 serves first (master); larger numbers serve only while no smaller one can (backup). 0..127. */
+  /**
+   * The failover priority, from 0 to 127. An instance receives traffic only while no instance with a lower number is
+   * available.
+   */
   priority: number;
-  /** Where it runs. */
+  /** The location of the instance. */
   locality:
     | Locality
     | undefined;
-  /** Free labels for filters: at most 32 pairs and 4 KiB in all. */
+  /** Arbitrary labels for filtering. The limits are 32 pairs and 4 KiB in total. */
   metadata: Map<string, string>;
-  /** Its own verdict, or its agent's. */
+  /** The health that the instance or its agent reports. */
   health: Health;
   /**
-   * New at each start of the process, 1..64 characters. When empty, it is derived from key, address and ports, so that
-   * a registration repeated by hand is the same registration.
+   * An ID of 1 to 64 characters that the process chooses anew at each start. If the field is empty, the server derives
+   * the ID from the namespace, service, instance ID, address and ports. Repeating a manual registration therefore
+   * refers to the same registration.
    */
   registrationId: string;
   /**
-   * Counts the attachments of this registration_id, kept by the client: +1 whenever it attaches anew. 0 lets the server
-   * count.
+   * A counter that the client increments each time it registers this `registration_id` again. With the value 0, the
+   * server maintains the counter.
    */
   generation: bigint;
-  /** How long the server trusts silence, 3 s..300 s; 15 s when not said. */
+  /** How long the registration stays valid without a renewal, from 3 s to 300 s. The default is 15 s. */
   lease:
     | Duration
     | undefined;
-  /** Set by the server in a cluster with identities: the identity that registered it, and that it belongs to. */
+  /** The identity that registered and owns the instance. The server sets this field in a cluster with identities. */
   registeredBy?: string | undefined;
 }
 
@@ -201,93 +217,112 @@ export interface Instance_MetadataEntry {
 }
 
 /**
- * What an instance says of its service as a whole. Of several answers the one of the oldest registration counts; the
- * others are reported as conflicts and change nothing.
+ * Service-wide defaults that an instance declares. If instances disagree, the oldest registration wins. Differing
+ * defaults are reported as conflicts and have no effect.
  */
 export interface ServiceDefaults {
-  /** What the service speaks. */
+  /** The protocol of the service. */
   protocol: Protocol;
   /**
-   * How agents balance: `adaptive`, `random`, `round_robin`, `weighted_round_robin`, `least_request`,
-   * `least_request_full_scan`, `peak_ewma` or `source_hash`; parameters follow as in a URL: `adaptive?session=cookie:cart`.
-   * Agents use their default for what they do not know, and say so in their acknowledgement.
+   * The load balancing policy: `adaptive`, `random`, `round_robin`, `weighted_round_robin`, `least_request`,
+   * `least_request_full_scan`, `peak_ewma` or `source_hash`. Parameters use URL query syntax, as in
+   * `adaptive?session=cookie:cart`. An agent that does not recognise the policy uses its own default and reports the
+   * problem in its acknowledgement.
    */
   policy: string;
 }
 
-/** A service as agents and operators see it. */
+/** The summary and configuration of a service. */
 export interface Service {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service's name. */
+  /** The name of the service. */
   name: string;
-  /** What its oldest registration with defaults said. */
+  /** The defaults from the oldest registration that declares any. */
   defaults:
     | ServiceDefaults
     | undefined;
-  /** How many instances it has. */
+  /** The number of registered instances. */
   instanceCount: number;
-  /** How many of them are healthy. */
+  /** The number of healthy instances. */
   healthyCount: number;
   /** True while instances disagree about the defaults. */
   hasConflictingDefaults: boolean;
-  /** What the default ports of its instances speak, the most frequent first. */
+  /** The protocols of the instances' default ports, most frequent first. */
   portProtocols: Protocol[];
-  /** The resources that its agents use, all of them each time. Set in Watch only. */
+  /**
+   * The complete set of configuration resources that agents apply to the service. This field is set only in watch
+   * streams.
+   */
   resources: ServiceResource[];
-  /** How new `resources` are. Set by replicas of a cluster, once the service has had any. */
+  /** The store revision of `resources`. Replicas of a cluster set this field once the service has had a resource. */
   resourcesPosition: ResourcesPosition | undefined;
 }
 
-/** Lets an agent see that a replica has older resources than its former one. */
+/**
+ * A position in the resource store. An agent uses the position to detect that its current replica has older resources
+ * than its previous replica.
+ */
 export interface ResourcesPosition {
-  /** Identifies the store; revisions of different stores cannot be compared. */
+  /** The ID of the store. Revisions from different stores cannot be compared. */
   store: bigint;
-  /** Of the last change of any of them, which may be a deletion. */
+  /** The revision of the latest change to the service's resources, including deletions. */
   revision: bigint;
 }
 
-/** A resource as agents receive it: see ResourceService. */
+/** A configuration resource in the form that agents receive. ResourceService manages resources. */
 export interface ServiceResource {
-  /** For example `Policy`. */
+  /** The kind of the resource, such as `Policy`. */
   kind: string;
-  /** A JSON object. */
+  /** The content of the resource, as a JSON object. */
   spec: string;
-  /** In the store. */
+  /** The revision of the resource in the store. */
   revision: bigint;
 }
 
-/** An instance as agents see it. */
+/** An instance in the form that agents use for load balancing. */
 export interface Endpoint {
-  /** The instance's id. */
+  /** The ID of the instance. */
   id: string;
-  /** Which process: balancing state is kept per (id, registration_id). */
+  /**
+   * The registration ID, which identifies one process of the instance. Agents keep load balancing state for each pair
+   * of `id` and `registration_id`.
+   */
   registrationId: string;
-  /** Where to dial. */
+  /** The address at which clients connect to the instance. */
   address:
     | Address
     | undefined;
-  /** The first one is the default. */
+  /** The ports of the instance. The first port is the default port. */
   ports: Port[];
-  /** 0..10000: as registered or as an operator set it, adjusted by load and slow start. */
+  /**
+   * The effective weight, from 0 to 10000. The server adjusts the registered or operator-defined weight for load and
+   * slow start.
+   */
   weight: number;
-  /** 0 serves first. */
+  /**
+   * The failover priority, from 0 to 127. An instance receives traffic only while no instance with a lower number is
+   * available.
+   */
   priority: number;
-  /** Where it runs. */
+  /** The location of the instance. */
   locality:
     | Locality
     | undefined;
-  /** Whether it may be picked. */
+  /** The state that determines whether agents send requests to an endpoint. */
   state: EndpointState;
-  /** Labels. */
+  /** The labels of the instance. */
   metadata: Map<string, string>;
-  /** The server's hash of everything above. Agents add hashes up, they never compute one. */
+  /**
+   * The server's hash of the preceding fields. Agents add up these hashes to verify a Digest, and never compute a hash
+   * themselves.
+   */
   hash: bigint;
-  /** Revision of the operator's part (drain, undrain); grows with every change of it. */
+  /** The operator revision, which increases each time the instance is drained or undrained. */
   operatorRevision: bigint;
   /**
-   * Orders the processes of one id, on whatever replica they registered: the newer one has the larger number. 0 when the
-   * server does not say.
+   * Orders the processes that have used this instance ID, across all replicas. A newer process has a larger number. The
+   * value 0 means unknown.
    */
   firstRegistered: bigint;
 }
@@ -299,9 +334,9 @@ export interface Endpoint_MetadataEntry {
 
 /** A replica of the control plane. */
 export interface ReplicaAddress {
-  /** Its name among the replicas. */
+  /** The ID of the replica, unique within the cluster. */
   replicaId: string;
-  /** Where clients reach it, as HOST:PORT; TLS certificates name that host. */
+  /** The address at which clients reach the replica, as `HOST:PORT`. The replica's TLS certificate names this host. */
   address: string;
 }
 

@@ -23,17 +23,23 @@ export const protobufPackage = "weir.v1";
 
 export const protobufFileName = "weir/v1/weight.proto";
 
-/** See WeightService.SetWeight. It has either `instance_id` or `labels`. */
+/** The request of WeightService.SetWeight. Set either `instance_id` or `labels`. */
 export interface SetWeightRequest {
-  /** The tenant; `default` when empty. */
+  /** The namespace of the service. An empty value means `default`. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The instance, also after it restarts. Takes precedence over labels. */
+  /**
+   * Selects one instance by ID. The override survives restarts of the instance and takes precedence over label
+   * overrides.
+   */
   instanceId: string;
-  /** The instances whose metadata has all of these pairs, also later ones. Of several rules the newest counts. */
+  /**
+   * Selects all current and future instances whose metadata contains all of these pairs. If several label overrides
+   * match, the newest override applies.
+   */
   labels: Map<string, string>;
-  /** 0..10000; unset removes the entry. */
+  /** The weight, from 0 to 10000. Leave this field unset to remove the override. */
   weight?: number | undefined;
 }
 
@@ -42,15 +48,18 @@ export interface SetWeightRequest_LabelsEntry {
   value: string;
 }
 
-/** See WeightService.SetWeight. */
+/** The response of WeightService.SetWeight. */
 export interface SetWeightResponse {
-  /** Of the `Weights` resource, for WaitForResource; 0 when there was nothing to remove. */
+  /**
+   * The revision of the `Weights` resource, which you can pass to WaitForResource. The revision is 0 if there was no
+   * override to remove.
+   */
   revision: bigint;
-  /** Whether anything was stored. */
+  /** Whether the call changed the stored overrides. */
   changed: boolean;
-  /** How many registered instances the id or the labels select now. */
+  /** The number of registered instances that currently match the ID or labels. */
   instanceCount: number;
-  /** What limits the effect, for people. */
+  /** Human-readable warnings about conditions that limit the effect of the override. */
   warnings: string[];
 }
 
@@ -286,12 +295,17 @@ export const SetWeightResponse: MessageFns<SetWeightResponse> = {
   },
 };
 
-/** Weights that operators set. They are entries of the service's `Weights` resource, which ResourceService lists and rolls back. */
+/**
+ * Lets operators override the weights of instances. Each override is an entry in the service's `Weights` resource,
+ * which you can list and roll back with ResourceService.
+ */
 export type WeightServiceService = typeof WeightServiceService;
 export const WeightServiceService = {
   /**
-   * Sets or removes one entry, and leaves the others as they are. Repeating it changes nothing.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND for a weight of an id that is neither registered nor has one; those of ApplyResources.
+   * Sets or removes one weight override. Other overrides are unchanged, and the call is idempotent.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND when setting a weight for an instance ID that has neither a registration nor
+   * an override. The errors of ResourceService.ApplyResources also apply.
    */
   setWeight: {
     path: "/weir.v1.WeightService/SetWeight" as const,
@@ -306,16 +320,20 @@ export const WeightServiceService = {
 
 export interface WeightServiceServer extends UntypedServiceImplementation {
   /**
-   * Sets or removes one entry, and leaves the others as they are. Repeating it changes nothing.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND for a weight of an id that is neither registered nor has one; those of ApplyResources.
+   * Sets or removes one weight override. Other overrides are unchanged, and the call is idempotent.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND when setting a weight for an instance ID that has neither a registration nor
+   * an override. The errors of ResourceService.ApplyResources also apply.
    */
   setWeight: handleUnaryCall<SetWeightRequest, SetWeightResponse>;
 }
 
 export interface WeightServiceClient extends Client {
   /**
-   * Sets or removes one entry, and leaves the others as they are. Repeating it changes nothing.
-   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND for a weight of an id that is neither registered nor has one; those of ApplyResources.
+   * Sets or removes one weight override. Other overrides are unchanged, and the call is idempotent.
+   *
+   * Errors: NOT_FOUND/INSTANCE_NOT_FOUND when setting a weight for an instance ID that has neither a registration nor
+   * an override. The errors of ResourceService.ApplyResources also apply.
    */
   setWeight(
     request: SetWeightRequest,

@@ -13,17 +13,17 @@ export const protobufPackage = "weir.replication.v1";
 
 export const protobufFileName = "weir/replication/v1/replication.proto";
 
-/** Whether a pull was answered. */
+/** The result of a PullRequest. */
 export const PullStatus = {
-  /** PULL_STATUS_UNSPECIFIED - Never sent. */
+  /** PULL_STATUS_UNSPECIFIED - This value is never sent. */
   PULL_STATUS_UNSPECIFIED: 0,
-  /** PULL_STATUS_OK - It was. */
+  /** PULL_STATUS_OK - The request succeeded. */
   PULL_STATUS_OK: 1,
-  /** PULL_STATUS_TOO_OLD - The changes after that sequence are not kept any more. */
+  /** PULL_STATUS_TOO_OLD - The replica no longer retains the changes after the requested sequence number. */
   PULL_STATUS_TOO_OLD: 2,
-  /** PULL_STATUS_OTHER_EPOCH - The replica has started anew. */
+  /** PULL_STATUS_OTHER_EPOCH - The replica has restarted and has a different epoch. */
   PULL_STATUS_OTHER_EPOCH: 3,
-  /** PULL_STATUS_UNKNOWN_SESSION - The replica forgot the session. */
+  /** PULL_STATUS_UNKNOWN_SESSION - The replica no longer has the session. */
   PULL_STATUS_UNKNOWN_SESSION: 4,
   UNRECOGNIZED: -1,
 } as const;
@@ -39,11 +39,11 @@ export namespace PullStatus {
   export type UNRECOGNIZED = typeof PullStatus.UNRECOGNIZED;
 }
 
-/** What is said once. */
+/** The kind of announcement. */
 export const ControlKind = {
-  /** CONTROL_KIND_UNSPECIFIED - Never sent. */
+  /** CONTROL_KIND_UNSPECIFIED - This value is never sent. */
   CONTROL_KIND_UNSPECIFIED: 0,
-  /** CONTROL_KIND_LEAVE - The replica goes; its clients were handed over. */
+  /** CONTROL_KIND_LEAVE - The replica has handed over its clients and is shutting down. */
   CONTROL_KIND_LEAVE: 1,
   UNRECOGNIZED: -1,
 } as const;
@@ -56,17 +56,17 @@ export namespace ControlKind {
   export type UNRECOGNIZED = typeof ControlKind.UNRECOGNIZED;
 }
 
-/** What a lease came to. */
+/** The result of renewing one lease. */
 export const LeaseOutcome = {
-  /** LEASE_OUTCOME_UNSPECIFIED - Never sent. */
+  /** LEASE_OUTCOME_UNSPECIFIED - This value is never sent. */
   LEASE_OUTCOME_UNSPECIFIED: 0,
-  /** LEASE_OUTCOME_DONE - It was done. */
+  /** LEASE_OUTCOME_DONE - The lease was renewed. */
   LEASE_OUTCOME_DONE: 1,
-  /** LEASE_OUTCOME_NOT_FOUND - Nobody holds it. */
+  /** LEASE_OUTCOME_NOT_FOUND - The lease does not exist. */
   LEASE_OUTCOME_NOT_FOUND: 2,
-  /** LEASE_OUTCOME_SUPERSEDED - Another process holds the id, or this one ended for good. */
+  /** LEASE_OUTCOME_SUPERSEDED - Another process holds the instance ID, or the registration was removed permanently. */
   LEASE_OUTCOME_SUPERSEDED: 3,
-  /** LEASE_OUTCOME_NOT_OWNER - Another replica keeps it by now. */
+  /** LEASE_OUTCOME_NOT_OWNER - Another replica now owns the lease. */
   LEASE_OUTCOME_NOT_OWNER: 4,
   UNRECOGNIZED: -1,
 } as const;
@@ -82,372 +82,408 @@ export namespace LeaseOutcome {
   export type UNRECOGNIZED = typeof LeaseOutcome.UNRECOGNIZED;
 }
 
-/** Every message on the bus is one of these. */
+/** The wrapper of every replication message. */
 export interface Envelope {
-  /** The cluster that it belongs to; others ignore it. */
+  /** The name of the cluster. Replicas ignore messages from other clusters. */
   cluster: string;
   /**
-   * Version of this protocol, 2. Replicas ignore messages of other versions, and report their senders. Additions are
-   * announced as capabilities and keep the version.
+   * The protocol version, currently 2. Replicas ignore messages of other versions and report the senders. Additions to
+   * the protocol are announced as capabilities and do not change the version.
    */
   protocolVersion: number;
-  /** Exactly one; receivers ignore kinds that they do not know. */
+  /** Exactly one field is set. Receivers ignore unknown kinds of message. */
   message:
     | //
     /** Instances that a replica changed. */
     { $case: "changes"; value: ChangeBatch }
     | //
-    /** How a replica stands. */
+    /** The periodic status of a replica. */
     { $case: "heartbeat"; value: Heartbeat }
     | //
-    /** Asks for instances. */
+    /** A request for instance state. */
     { $case: "pullRequest"; value: PullRequest }
     | //
-    /** Answers with instances. */
+    /** One chunk of the response to a PullRequest. */
     { $case: "pullChunk"; value: PullChunk }
     | //
-    /** Something that is said once. */
+    /** A one-time announcement about the sending replica. */
     { $case: "control"; value: Control }
     | //
-    /** Asks a replica to do something, or what only it knows. */
+    /** A remote procedure call to one replica. */
     { $case: "call"; value: Call }
     | //
-    /** Answers a call. */
+    /** The response to a Call. */
     { $case: "callReply"; value: CallReply }
     | undefined;
 }
 
 /** The part of an Envelope that is the same in every version of this protocol. */
 export interface AnyVersionEnvelope {
-  /** As in Envelope. */
+  /** The name of the cluster. Replicas ignore messages from other clusters. */
   cluster: string;
-  /** As in Envelope. */
+  /** The protocol version that the sender uses. */
   protocolVersion: number;
-  /** Set for a heartbeat. */
+  /** The heartbeat, if the message is a heartbeat. */
   heartbeat: AnyVersionHeartbeat | undefined;
 }
 
 /** The part of a Heartbeat that is the same in every version of this protocol. */
 export interface AnyVersionHeartbeat {
-  /** The replica that sends it. */
+  /** The sending replica. */
   origin: Origin | undefined;
 }
 
-/** One run of a replica. */
+/** Identifies one run of a replica, from start to shutdown. */
 export interface Origin {
-  /** The replica's id. */
+  /** The ID of the replica. */
   replicaId: string;
-  /** Higher at each start. */
+  /** A number that increases at each start of the replica. */
   epoch: bigint;
 }
 
 /** Instances that a replica changed, in order. */
 export interface ChangeBatch {
-  /** The replica that changed them. */
+  /** The replica that made the changes. */
   origin:
     | Origin
     | undefined;
-  /** Sequence before the first entry. */
+  /** The sequence number that precedes the first entry. */
   prevSeq: bigint;
-  /** Sequence of the last entry: each entry counts one. */
+  /** The sequence number of the last entry. Each entry increments the sequence number by one. */
   seq: bigint;
-  /** The instances, as they are after the change. */
+  /** The state of each instance after the change. */
   entries: StateEntry[];
 }
 
-/** All that a replica knows of one instance. States are merged: the order and number of messages do not matter. */
+/**
+ * A replica's complete state for one instance. Receivers merge states, so reordered or duplicated messages do not
+ * affect the result.
+ */
 export interface StateEntry {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The instance. */
+  /** The ID of the instance. */
   instanceId: string;
-  /** Its processes, the newest first. */
+  /** The processes that have registered this instance ID, newest first. */
   processes: ProcessState[];
 }
 
 /** One process of an instance. */
 export interface ProcessState {
-  /** Identifies it. */
+  /** The registration ID, which identifies one process of the instance. */
   registrationId: string;
-  /** Hybrid logical time of its first registration at any replica; 0 when only its end is known. */
+  /**
+   * The hybrid logical time at which the process first registered at any replica. The value is 0 if only the removal is
+   * known.
+   */
   firstRegisteredHlc: bigint;
-  /** The latest attachment; not set when that is over. */
+  /** The latest attachment (lease) of the process. The field is unset if the attachment was removed. */
   attachment:
     | Attachment
     | undefined;
-  /** How often operators decided about it. */
+  /** The operator revision, which increases each time the instance is drained or undrained. */
   operatorRevision: bigint;
-  /** Whether the last decision drains it. */
+  /** Whether the latest operator action was a drain. */
   draining: boolean;
-  /** Up to where its attachments are over; not set when none is. */
+  /** The tombstone for the removed attachments of the process. The field is unset if no attachment was removed. */
   end: End | undefined;
 }
 
-/** A client's lease at one replica, the only one that writes it. */
+/** A client's lease at one replica. Only the owning replica modifies the attachment. */
 export interface Attachment {
-  /** What the client registered. */
+  /** The instance that the client registered. */
   instance:
     | Instance
     | undefined;
-  /** What it says of its service. */
+  /** The service-wide defaults that the instance declares. */
   defaults:
     | ServiceDefaults
     | undefined;
-  /** How often a replica took it over from another one. */
+  /** The number of times that a replica has taken over the lease from another replica. */
   adoption: bigint;
-  /** The replica that keeps the lease. */
+  /** The replica that owns the lease. */
   owner:
     | Origin
     | undefined;
-  /** Counts the owner's changes. */
+  /** A counter of the owner's changes to the attachment. */
   revision: bigint;
-  /** Whether the lease ran out and self-preservation keeps it. */
+  /** True if the lease has run out but self-preservation keeps the instance registered. */
   suspect: boolean;
-  /** What a client of another registry registered, for that registry's clients: its name, a colon, and JSON. Mostly empty. */
+  /**
+   * The original registration, if the client used another registry's API. The format is the registry's name, a colon
+   * and JSON. Weir returns this data to clients of the same API.
+   */
   native: string;
-  /** Whether the owner renews it in place of a client that may be speaking to another replica. A replica that hears the client outranks it. */
+  /**
+   * True if the owner renews the lease on behalf of a client that may be connected to another replica. A replica that
+   * is in contact with the client takes precedence.
+   */
   provisional: boolean;
 }
 
-/** The end of attachments, which keeps them from coming back. */
+/** A tombstone that prevents removed attachments from reappearing. */
 export interface End {
-  /** The last generation that is over; when not set, the process ended for good. */
+  /** The last generation that was removed. If the field is unset, the process was removed permanently. */
   generation?:
     | bigint
     | undefined;
-  /** The last adoption of that generation. */
+  /** The last adoption count of the removed generation. */
   adoption: bigint;
-  /** Why. */
+  /** The reason for the removal. */
   reason: RemovalReason;
-  /** When, in hybrid logical time. */
+  /** The hybrid logical time of the removal. */
   hlc: bigint;
 }
 
-/** Sent by every replica each second. */
+/** The status message that every replica sends once per second. */
 export interface Heartbeat {
-  /** The replica that sends it. */
+  /** The sending replica. */
   origin:
     | Origin
     | undefined;
-  /** Sequence of its last change. */
+  /** The sequence number of the sender's latest change. */
   seq: bigint;
-  /** Its wall clock in milliseconds since 1970. */
+  /** The sender's wall clock time, in Unix milliseconds. */
   wallMs: bigint;
-  /** How far it has received the changes of others. */
+  /** The sender's replication position for each peer. */
   received: ReceivedPosition[];
-  /** Where clients and agents reach it, as HOST:PORT. */
+  /** The address at which clients and agents reach the sender, as `HOST:PORT`. */
   address: string;
-  /** Its version. */
+  /** The software version of the sender. */
   softwareVersion: string;
-  /** It hands its clients over and will go. */
+  /** Whether the sender is handing over its clients before shutting down. */
   leaving: boolean;
-  /** It hears too few others to declare any of them dead. */
+  /** Whether the sender reaches too few peers to declare any peer dead. */
   isolated: boolean;
-  /** Its answers are complete. */
+  /** Whether the replica is settled, which means that it considers its instance list complete. */
   settled: boolean;
-  /** What it can do beyond release 0.1. A feature that needs all replicas waits until each one lists its capability. */
+  /**
+   * The optional protocol features that the sender supports. A cluster-wide feature stays disabled until every replica
+   * lists the required capability.
+   */
   capabilities: string[];
-  /** Its clients, so that replicas with more than their share can send it some. Release 0.1 does not say. */
+  /** The sender's client counts, which replicas use to rebalance clients. Release 0.1 does not set this field. */
   streams:
     | StreamCounts
     | undefined;
-  /** Its monotonic clock in milliseconds, which others return in ReceivedPosition.echo_ms. */
+  /** The sender's monotonic clock in milliseconds. Peers return the value in `ReceivedPosition.echo_ms`. */
   sentMs?: bigint | undefined;
 }
 
-/** The clients of a replica that could move to another one. */
+/** Counts the clients of a replica that could move to another replica. */
 export interface StreamCounts {
-  /** Watch streams. */
+  /** The number of Watch streams. */
   watch: number;
-  /** Attach sessions. */
+  /** The number of Attach sessions. */
   attach: number;
-  /** Connections of xDS clients. */
+  /** The number of xDS client connections. */
   xds: number;
 }
 
-/** How far a replica has received the changes of another one. */
+/** The sender's progress in receiving the changes of one peer. */
 export interface ReceivedPosition {
-  /** The other one. */
+  /** The peer that made the changes. */
   origin:
     | Origin
     | undefined;
-  /** Up to which change. */
+  /** The sequence number of the last change received. */
   seq: bigint;
-  /** For how many milliseconds nothing was heard of that replica. */
+  /** The milliseconds since the last message from the peer. */
   silentMs: bigint;
-  /** The latest epoch of that replica that was heard of, received or not: it must begin above. */
+  /**
+   * The highest known epoch of the peer, even if no changes from that epoch were received. After a restart, the peer
+   * must use a higher epoch.
+   */
   heardEpoch: bigint;
-  /** Heartbeat.sent_ms of that replica's last heartbeat, plus the time since it arrived. It tells a delay from a difference of clocks. */
+  /**
+   * The `sent_ms` of the peer's last heartbeat, plus the time since the heartbeat arrived. The peer uses this value to
+   * distinguish network delay from clock skew.
+   */
   echoMs?: bigint | undefined;
 }
 
-/** Asks for one chunk of instances. The first chunk opens a session; all chunks of it are of one moment. */
+/**
+ * Requests one chunk of instance state. The request for the first chunk opens a session. All chunks of a session come
+ * from the same snapshot.
+ */
 export interface PullRequest {
-  /** The replica that is asked. */
+  /** The replica to which the request is addressed. */
   origin:
     | Origin
     | undefined;
-  /** The replica that asks. */
+  /** The ID of the requesting replica. */
   requester: string;
-  /** Unique among its sessions. */
+  /** A session number that is unique for the requesting replica. */
   session: bigint;
-  /** Which chunk, from 0. */
+  /** The zero-based index of the requested chunk. */
   chunk: number;
-  /** Exactly one in the request for chunk 0. */
+  /** Exactly one field is set in the request for chunk 0. */
   want:
     | //
-    /** The changes after this sequence. */
+    /** Requests the changes after this sequence number. */
     { $case: "afterSeq"; value: bigint }
     | //
-    /** Two 32-bit sums for each of 1,024 buckets, little-endian: all instances of the buckets whose sums differ. */
+    /**
+     * Requests all instances in the buckets whose checksums differ. The value contains two little-endian 32-bit sums
+     * for each of 1,024 buckets.
+     */
     { $case: "bucketSums"; value: Buffer }
     | undefined;
 }
 
-/** One chunk of an answer. */
+/** One chunk of the response to a PullRequest. */
 export interface PullChunk {
-  /** The replica that answers. */
+  /** The responding replica. */
   origin:
     | Origin
     | undefined;
-  /** As in the request. */
+  /** The session number from the request. */
   session: bigint;
-  /** Whether there is an answer. */
+  /** The result of a PullRequest. */
   status: PullStatus;
-  /** As in the request. */
+  /** The zero-based index of the requested chunk. */
   chunk: number;
-  /** How many there are. */
+  /** The total number of chunks in the session. */
   chunkCount: number;
-  /** The instances. */
+  /** The instance states in this chunk. */
   entries: StateEntry[];
-  /** How far the replica had received each one's changes, its own included, when the session began. */
+  /** The responder's replication position for every replica, including itself, at the start of the session. */
   known: KnownPosition[];
 }
 
-/** How far a replica has received the changes of one. */
+/** The last change that was received from one replica. */
 export interface KnownPosition {
-  /** That one. */
+  /** The replica that made the change. */
   origin:
     | Origin
     | undefined;
-  /** Its last change that was received. */
+  /** The sequence number of the last change received. */
   seq: bigint;
 }
 
-/** Said once, by a replica of itself. */
+/** A one-time announcement about the sending replica. */
 export interface Control {
-  /** Who says it. */
+  /** The sending replica. */
   origin:
     | Origin
     | undefined;
-  /** What. */
+  /** The kind of announcement. */
   kind: ControlKind;
 }
 
-/** Asks one replica. Whoever does not know the kind does not answer. */
+/** A remote procedure call to one replica. A replica does not respond to an unknown kind of call. */
 export interface Call {
-  /** Who asks. */
+  /** The sending replica. */
   origin:
     | Origin
     | undefined;
-  /** Exactly one. Whether the caller may ask for it was checked where the client asked. */
+  /**
+   * Exactly one field is set. The replica that received the client's request has already checked the client's
+   * permissions.
+   */
   call:
     | //
-    /** Renews leases of clients that reached another replica than the one that keeps them. */
+    /** Forwards lease renewals to the replica that owns the leases. */
     { $case: "renew"; value: RenewCall }
     | //
-    /** Who of this replica's agents holds a drain up. */
+    /** Asks which of the receiver's agents block a drain or lack a resource revision. */
     { $case: "pending"; value: PendingCall }
     | undefined;
 }
 
-/** Names a registration. */
+/** Identifies a registration. */
 export interface LeaseName {
-  /** The tenant. */
+  /** The namespace of the service. */
   namespace: string;
-  /** The service. */
+  /** The name of the service. */
   service: string;
-  /** The instance. */
+  /** The ID of the instance. */
   instanceId: string;
-  /** The process, or empty for whoever holds the id. */
+  /** The registration ID. An empty value selects the registration that currently holds the instance ID. */
   registrationId: string;
 }
 
-/** Renews leases. */
+/** Forwards lease renewals to the replica that owns the leases. */
 export interface RenewCall {
-  /** At most 500. */
+  /** The leases to renew, at most 500. */
   leases: LeaseName[];
 }
 
 /** Asks for the agents of a replica that may still use a draining instance. */
 export interface PendingCall {
-  /** Which one, with its registration. */
+  /** The draining instance, including its registration ID. */
   lease:
     | LeaseName
     | undefined;
-  /** The operator's revision that drained it. */
+  /** The operator revision that started the drain. */
   operatorRevision: bigint;
-  /** Agents whose streams to other replicas broke, at most 1,000: is any of them back here? */
+  /**
+   * Up to 1,000 agents that disconnected from other replicas. The receiver reports which of these agents have
+   * reconnected to it.
+   */
   lostAgentIds: string[];
-  /** In place of a lease: `Kind/namespace/name` of a resource. Sent only to replicas with the capability `resources`. */
+  /**
+   * A resource to wait for instead of a drain, as `Kind/namespace/name`. This field is sent only to replicas with the
+   * capability `resources`.
+   */
   resource: string;
-  /** The revision of that resource which agents must have. */
+  /** The revision of `resource` that agents must have. */
   resourceRevision: bigint;
 }
 
-/** Answers a call. Kinds are those of calls. */
+/** The response to a Call. The kind of reply matches the kind of call, unless the call failed. */
 export interface CallReply {
-  /** Who answers. */
+  /** The responding replica. */
   origin:
     | Origin
     | undefined;
-  /** Exactly one. */
+  /** Exactly one field is set. */
   reply:
     | //
-    /** One outcome for each lease, in order. */
+    /** The response to a RenewCall. */
     { $case: "renew"; value: RenewReply }
     | //
-    /** Who is pending. */
+    /** The response to a PendingCall. */
     { $case: "pending"; value: PendingReply }
     | //
-    /** It could not be done. */
+    /** The error for a call that the replica recognised but could not perform. */
     { $case: "failure"; value: CallFailure }
     | undefined;
 }
 
-/** See RenewCall. */
+/** The response to a RenewCall. */
 export interface RenewReply {
-  /** As many as leases. */
+  /** One outcome for each lease, in request order. */
   outcomes: LeaseOutcome[];
 }
 
-/** See PendingCall. */
+/** The response to a PendingCall. */
 export interface PendingReply {
-  /** The first 1,000 that are pending. */
+  /** The first 1,000 pending agents. */
   pending: PendingEntry[];
-  /** How many more there are. */
+  /** The number of pending agents that are not listed. */
   moreCount: number;
-  /** How many agents watch the service here, those included that were lost a moment ago. */
+  /** The number of agents that watch the service at this replica, including recently disconnected agents. */
   agentCount: number;
-  /** Of the agents that were asked for, those that watch the service here. */
+  /** The agents from `lost_agent_ids` that now watch the service at this replica. */
   backAgentIds: string[];
 }
 
-/** Who holds a drain up at the replica that answers. */
+/** An agent or replica that blocks a drain or lacks a resource revision. */
 export interface PendingEntry {
-  /** The agent, or the replica itself. */
+  /** The ID of the agent, or of the responding replica itself. */
   agentId: string;
-  /** Why. */
+  /** The reason why the agent or replica is pending. */
   reason: PendingReason;
-  /** In words. */
+  /** A human-readable explanation. */
   detail: string;
 }
 
-/** Why a call was not done, though it was understood. */
+/** The error for a call that the replica recognised but could not perform. */
 export interface CallFailure {
-  /** For people. */
+  /** A human-readable error message. */
   message: string;
 }
 
