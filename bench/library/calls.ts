@@ -13,7 +13,7 @@ const CONNECTIONS = { connections: 256, pipelining: 1 };
 
 const PATH = "/item";
 
-export const callOf: Readonly<Record<Way, (around: Surroundings) => Promise<Call>>> = {
+export const callOf: Readonly<Record<Way, (context: Surroundings) => Promise<Call>>> = {
   direct_request: async ({ servers }) => requests(inTurn(servers), new Agent(CONNECTIONS)),
   haproxy_request: async ({ haproxy }) => requests(inTurn([haproxy]), new Agent(CONNECTIONS)),
   weir_request: async ({ controlPlane }) => {

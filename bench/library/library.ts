@@ -66,8 +66,8 @@ export async function library({ rounds, only, say }: LibraryOptions): Promise<Be
     await registerServers(server.address, GRPC_SERVICE, "grpc", grpc);
     for (const way of WAYS.filter((name) => name.includes(only))) {
       const servers = way.endsWith("grpc") ? grpc : backends.addresses;
-      const around = { way, servers, controlPlane: server.address, haproxy: balancer.address };
-      contestants.push({ way, child: await prepared(around), spans: [] });
+      const context = { way, servers, controlPlane: server.address, haproxy: balancer.address };
+      contestants.push({ way, child: await prepared(context), spans: [] });
     }
     for (let i = -WARM_UP_ROUNDS; i < rounds; i++) await oneRound(contestants, i, say);
     return resultOf(contestants);

@@ -17,9 +17,9 @@ export async function certificates(home: string): Promise<Figures> {
   try {
     const text = await operate("token", "create", "--service", "echo", "--uses", String(MACHINES));
     const token = tokenCredential(readJoinToken(text));
-    const around = { addresses: [address], clock, log: pinoLog("warn", "bench") };
-    const fleet = await timed(Array(MACHINES).fill(token), (one) => joined(one, around));
-    const again = await timed(fleet.results, (saved) => renewed(saved, around));
+    const deps = { addresses: [address], clock, log: pinoLog("warn", "bench") };
+    const fleet = await timed(Array(MACHINES).fill(token), (one) => joined(one, deps));
+    const again = await timed(fleet.results, (saved) => renewed(saved, deps));
     return { seconds_1000_certificates: fleet.seconds, seconds_1000_renewals: again.seconds };
   } finally {
     await server.stop();

@@ -25,7 +25,7 @@ export interface DrainedPlane {
   instances(): readonly RegistrationView[];
 }
 
-export type DrainWorld = Pick<ClientDependencies, "clock" | "openApi">;
+export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
 
 /**
  * Stops new requests to a local instance, and waits until no client uses it any more or `budgetMs` is over.
@@ -35,7 +35,7 @@ export type DrainWorld = Pick<ClientDependencies, "clock" | "openApi">;
 export async function drainInstance(
   plane: DrainedPlane,
   local: LocalInstance,
-  { clock, openApi }: DrainWorld,
+  { clock, openApi }: DrainDependencies,
   budgetMs: number,
 ): Promise<DrainReport | undefined> {
   const deadlineMs = clock.nowMs() + budgetMs;

@@ -42,14 +42,14 @@ async function flush(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
-interface World {
+interface Fixture {
   clock: FakeClock;
   prober: ManualProber;
   monitor: HealthMonitor;
   changes: string[];
 }
 
-function newWorld(draw = 0.5): World {
+function newFixture(draw = 0.5): Fixture {
   const clock = new FakeClock();
   const prober = new ManualProber();
   const changes: string[] = [];
@@ -63,7 +63,7 @@ function newWorld(draw = 0.5): World {
 }
 
 /** One probe for each character: `.` success, `x` failure. */
-async function play({ clock, prober }: World, probes: string): Promise<void> {
+async function play({ clock, prober }: Fixture, probes: string): Promise<void> {
   for (const probe of probes) {
     await prober.answer(probe === ".");
     clock.advance(1_000);
@@ -71,7 +71,7 @@ async function play({ clock, prober }: World, probes: string): Promise<void> {
 }
 
 test("probes at once, and reports nothing before the first result", async () => {
-  const { prober, monitor, changes } = newWorld();
+  const { prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   expect(prober.asked.map(({ target, timeoutMs }) => [target, timeoutMs])).toEqual([
     [PLAN.target, 500],
@@ -84,14 +84,14 @@ test("probes at once, and reports nothing before the first result", async () => 
 });
 
 test("reports the first failure of a starting instance and its first success, and no repeated results", async () => {
-  const world = newWorld();
-  world.monitor.add("a", PLAN);
-  await play(world, "xxx..");
-  expect(world.changes).toEqual(["a unhealthy: down", "a healthy: fine"]);
+  const fixture = newFixture();
+  fixture.monitor.add("a", PLAN);
+  await play(fixture, "xxx..");
+  expect(fixture.changes).toEqual(["a unhealthy: down", "a healthy: fine"]);
 });
 
 test("a starting instance that refuses connections is not reported, and is probed often", async () => {
-  const { clock, prober, monitor, changes } = newWorld();
+  const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   for (let i = 0; i < 8; i++) {
     await prober.refuse();
@@ -106,7 +106,7 @@ test("a starting instance that refuses connections is not reported, and is probe
 });
 
 test("an instance that refuses connections for half a minute is unhealthy", async () => {
-  const { clock, prober, monitor, changes } = newWorld();
+  const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   clock.advance(30_000);
   await prober.refuse();
@@ -114,12 +114,12 @@ test("an instance that refuses connections for half a minute is unhealthy", asyn
 });
 
 test("follows rise and fall", async () => {
-  const world = newWorld();
-  world.monitor.add("a", PLAN);
-  await play(world, ".xx.xxx.");
-  expect(world.changes).toEqual(["a healthy: fine", "a unhealthy: down"]);
-  await play(world, ".");
-  expect(world.changes.at(-1)).toBe("a healthy: fine");
+  const fixture = newFixture();
+  fixture.monitor.add("a", PLAN);
+  await play(fixture, ".xx.xxx.");
+  expect(fixture.changes).toEqual(["a healthy: fine", "a unhealthy: down"]);
+  await play(fixture, ".");
+  expect(fixture.changes.at(-1)).toBe("a healthy: fine");
 });
 
 test.each([
@@ -127,7 +127,7 @@ test.each([
   { draw: 0.5, earliestMs: 1_000 },
   { draw: 0.999, earliestMs: 1_100 },
 ])("waits about $earliestMs ms from the start of a probe", async ({ draw, earliestMs }) => {
-  const { clock, prober, monitor } = newWorld(draw);
+  const { clock, prober, monitor } = newFixture(draw);
   monitor.add("a", PLAN);
   // The answer takes 300 ms; the interval counts from the start of the probe.
   clock.advance(300);
@@ -139,7 +139,7 @@ test.each([
 });
 
 test("never runs two probes of one instance at once", async () => {
-  const { clock, prober, monitor } = newWorld();
+  const { clock, prober, monitor } = newFixture();
   monitor.add("a", PLAN);
   clock.advance(5_000);
   expect(prober.asked.length).toBe(1);
@@ -149,7 +149,7 @@ test("never runs two probes of one instance at once", async () => {
 });
 
 test("removing an instance cancels its running probe and ignores the result", async () => {
-  const { clock, prober, monitor, changes } = newWorld();
+  const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   monitor.remove("a");
   expect(prober.asked[0]?.signal.aborted).toBe(true);
@@ -160,7 +160,7 @@ test("removing an instance cancels its running probe and ignores the result", as
 });
 
 test("adding an instance again starts over with the new plan", async () => {
-  const { prober, monitor, changes } = newWorld();
+  const { prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   await prober.answer(true);
   monitor.add("a", { ...PLAN, timeoutMs: 77 });
@@ -171,7 +171,7 @@ test("adding an instance again starts over with the new plan", async () => {
 });
 
 test("a stop ends all probes", async () => {
-  const { clock, prober, monitor } = newWorld();
+  const { clock, prober, monitor } = newFixture();
   monitor.add("a", PLAN);
   monitor.add("b", PLAN);
   await prober.answer(true);
@@ -181,7 +181,7 @@ test("a stop ends all probes", async () => {
 });
 
 test("a prober that rejects counts as a failure and is called again", async () => {
-  const { clock, prober, monitor, changes } = newWorld();
+  const { clock, prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   await prober.reject();
   expect(changes).toEqual(["a unhealthy: Error: broken prober"]);

@@ -13,7 +13,7 @@ import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { routeTable } from "../core/routing/match.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
-import type { FilterWorld } from "../ports/filter-world.ts";
+import type { FilterDependencies } from "../ports/filter-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
@@ -42,7 +42,7 @@ import { SessionDrains } from "./upstream/session-drains.ts";
 const TRAFFIC_MS = 1_000;
 
 /** Everything outside the data plane that it uses. */
-export interface DataPlaneWorld extends StreamDependencies {
+export interface DataPlaneDependencies extends StreamDependencies {
   /** Without it, addresses that settings leave open are 127.0.0.1. */
   readonly network?: LocalNetwork;
   /** Default: the program has not joined, and speaks no mutual TLS. */
@@ -56,7 +56,7 @@ export interface DataPlaneWorld extends StreamDependencies {
   /** Makes the tokens of sessions. Default: there are no sessions. */
   readonly signer?: Signer;
   /** Default: no filters are applied, and guarded rules fail. */
-  readonly filters?: FilterWorld;
+  readonly filters?: FilterDependencies;
   /** Closes the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
   readonly cutPool: CutPool;
@@ -78,7 +78,7 @@ export class DataPlane {
   #configured: ReadonlySet<ServiceKey> = new Set();
   /** Newer than those that the instances were added with. */
   readonly #labels = new Map<string, InstanceLabels>();
-  readonly #world: DataPlaneWorld;
+  readonly #deps: DataPlaneDependencies;
   readonly #saver: StateSaver;
   readonly #monitor: HealthMonitor;
   readonly #locator: InstanceLocator | undefined;
@@ -98,26 +98,26 @@ export class DataPlane {
 
   /** The service that this process calls others as, `NAMESPACE/SERVICE`; `""` when it is not known. */
   readonly caller = (): string => {
-    const id = this.#caller === undefined ? this.#world.identity?.svids()[0].id : undefined;
+    const id = this.#caller === undefined ? this.#deps.identity?.svids()[0].id : undefined;
     const own = id === undefined ? undefined : parseSpiffeId(id);
     this.#caller ??= own?.role === "service" ? own.name : this.#source();
     return this.#caller;
   };
 
-  constructor(options: DataPlaneOptions, world: DataPlaneWorld) {
-    const { clock, random, log, prober, lastKnownGood, retirePool } = world;
+  constructor(options: DataPlaneOptions, deps: DataPlaneDependencies) {
+    const { clock, random, log, prober, lastKnownGood, retirePool } = deps;
     const { config, routes, routeHosts, trustForwardedFor = [], passesOutside } = options;
     const { accessLog = new AccessLog(log) } = options;
     this.#options = options;
-    this.#world = world;
-    this.#client = new ControlPlaneClient(config.controlPlane, world);
-    this.#sockets = new AllowedSockets(config.unixSockets, world.network?.machine);
+    this.#deps = deps;
+    this.#client = new ControlPlaneClient(config.controlPlane, deps);
+    this.#sockets = new AllowedSockets(config.unixSockets, deps.network?.machine);
     const locating = { controlPlanes: config.controlPlane, prober, clock, log };
-    this.#locator = world.network && new InstanceLocator({ ...locating, network: world.network });
-    this.#sessionDrains = world.signer && new SessionDrains(clock);
-    this.#longConnections = new LongConnections(world);
+    this.#locator = deps.network && new InstanceLocator({ ...locating, network: deps.network });
+    this.#sessionDrains = deps.signer && new SessionDrains(clock);
+    this.#longConnections = new LongConnections(deps);
     this.table = this.#newTable();
-    const { identity, network } = world;
+    const { identity, network } = deps;
     this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
@@ -134,10 +134,10 @@ export class DataPlane {
       ejections: this.#ejections,
       trustedProxies: new TrustedProxies(trustForwardedFor),
       outside: passesOutside ? new OutsideHosts() : undefined,
-      undeclared: passesOutside ? undeclaredNames(this.table, options, world) : undefined,
-      sessions: world.signer && new Sessions(world.signer),
+      undeclared: passesOutside ? undeclaredNames(this.table, options, deps) : undefined,
+      sessions: deps.signer && new Sessions(deps.signer),
       tracing: options.tracing,
-      filters: world.filters && { world: world.filters, log, newId: world.newId },
+      filters: deps.filters && { deps: deps.filters, log, newId: deps.newId },
       maxInFlight: options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT,
     });
     this.#monitor = new HealthMonitor({
@@ -168,12 +168,12 @@ export class DataPlane {
   start(): void {
     const { config, id, onConnection, onRegistration, metrics, gatewayRoute = "" } = this.#options;
     const { taps } = this.#options;
-    const { clock, newId } = this.#world;
+    const { clock, newId } = this.#deps;
     const about = { locality: config.locality, ...metrics?.(), gatewayRoute };
     const limits = new SharedLimits(this.table, clock);
     const hello = { agentId: id(), runId: newId(), isDataPlane: true, ...about };
     const tappable = { ...hello, taps: taps && { served: taps.served() } };
-    this.#watch = (this.#world.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
+    this.#watch = (this.#deps.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
       this.#client.watch(tappable, {
         ...parts,
         seen: this.#seen,
@@ -299,7 +299,7 @@ export class DataPlane {
 
   /** The service that the requests come from, if the local instances are all of one. */
   #source(): string {
-    if (this.#world.source !== undefined) return this.#world.source();
+    if (this.#deps.source !== undefined) return this.#deps.source();
     const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));
     const [first = ""] = services;
     return services.size === 1 ? first : "";
@@ -313,7 +313,7 @@ export class DataPlane {
 
   #newTable(): ServiceTable {
     const { config } = this.#options;
-    const { clock, log, random, retirePool } = this.#world;
+    const { clock, log, random, retirePool } = this.#deps;
     const seed = config.pool.maxEndpoints === undefined ? 0 : random() * 2 ** 32;
     return new ServiceTable({
       clock,
@@ -321,7 +321,7 @@ export class DataPlane {
       wantsAll: config.subscribeAll,
       settingsOf: (key) => settingsFor(this.#options.config, key, seed),
       sockets: this.#sockets,
-      modeOf: () => this.#world.identity?.trust().mode,
+      modeOf: () => this.#deps.identity?.trust().mode,
       sessionDrains: this.#sessionDrains,
       longConnections: this.#longConnections,
       isPolicyFixed: (key) => this.#options.config.services.get(key)?.policy !== undefined,
@@ -337,7 +337,7 @@ export class DataPlane {
   }
 
   #restore(): void {
-    const { lastKnownGood, clock, log } = this.#world;
+    const { lastKnownGood, clock, log } = this.#deps;
     const saved = lastKnownGood.load();
     if (saved === undefined) return;
     const ageMs = clock.wallMs() - saved.savedAtWallMs;
@@ -351,7 +351,7 @@ export class DataPlane {
 function undeclaredNames(
   table: ServiceTable,
   { config: { namespace }, isInPod = false }: DataPlaneOptions,
-  { clock, log, nameResolver: resolver }: DataPlaneWorld,
+  { clock, log, nameResolver: resolver }: DataPlaneDependencies,
 ): UndeclaredNames | undefined {
   const services = servicesIn(table, SERVICE_WAIT_MS);
   return resolver && new UndeclaredNames({ ...services, clock, log, resolver, namespace, isInPod });

@@ -33,16 +33,16 @@ export interface InboundSurroundings {
  */
 export async function withInboundAddress(
   local: InboundInstance,
-  around: InboundSurroundings,
+  context: InboundSurroundings,
 ): Promise<InboundInstance> {
   const { inbound, isDirect, instance } = local;
   // A program with the mark in its own metadata takes mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
-  if (inbound === AUTO) placed = await atOwnAddress(local, around);
-  else if (inbound === undefined && around.isJoined && !staysDirect)
-    placed = await byDefault(local, around);
-  if (!around.isJoined || placed.inbound === undefined) return placed;
+  if (inbound === AUTO) placed = await atOwnAddress(local, context);
+  else if (inbound === undefined && context.isJoined && !staysDirect)
+    placed = await byDefault(local, context);
+  if (!context.isJoined || placed.inbound === undefined) return placed;
   const metadata = withMeshTlsMark(instance.metadata);
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
@@ -50,17 +50,17 @@ export async function withInboundAddress(
 /** The program stays where its settings say, which may be another host. */
 async function byDefault(
   local: InboundInstance,
-  around: InboundSurroundings,
+  context: InboundSurroundings,
 ): Promise<InboundInstance> {
   const { address } = local.instance;
-  const isElsewhere = local.addressChoice === undefined && !isOwn(address, around.network);
+  const isElsewhere = local.addressChoice === undefined && !isOwn(address, context.network);
   const behind: InboundInstance = {
     ...local,
     programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
     ...(isElsewhere && { addressChoice: "default" }),
   };
   // Without a route the address is chosen later, as for an instance without an inbound port.
-  return atOwnAddress(behind, around).catch(() => ({
+  return atOwnAddress(behind, context).catch(() => ({
     ...behind,
     inbound: "0.0.0.0:0",
   }));

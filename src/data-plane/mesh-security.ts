@@ -5,20 +5,20 @@ import { type ServiceKey, splitServiceKey } from "../core/model/names.ts";
 import { SERVED_NOTHING, type ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import { openPortsOf } from "./open-ports.ts";
-import { AccessGate, type AccessGateWorld } from "./request/access-gate.ts";
+import { AccessGate, type AccessGateDependencies } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
 /** Seconds between two looks at where the programs listen. */
 const PORT_CHECK_SECONDS = 5;
 
-interface World extends AccessGateWorld {
+interface Dependencies extends AccessGateDependencies {
   readonly network: LocalNetwork | undefined;
 }
 
 /** Applies trust and access rules in a program that has an identity. */
 export class MeshSecurity {
   readonly #table: ServiceTable;
-  readonly #world: World;
+  readonly #deps: Dependencies;
   /** By key: the programs behind inbound ports. */
   readonly #programs = new Map<string, LocalInstance>();
   readonly #openPorts: ServiceTraffic[] = [];
@@ -26,9 +26,9 @@ export class MeshSecurity {
   readonly #gates = new Map<ServiceKey, AccessGate>();
   #unsubscribe: (() => void) | undefined;
 
-  constructor(table: ServiceTable, world: World) {
+  constructor(table: ServiceTable, deps: Dependencies) {
     this.#table = table;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   start(): void {
@@ -36,7 +36,7 @@ export class MeshSecurity {
       this.#table.modeChanged();
       for (const gate of this.#gates.values()) gate.review();
     };
-    this.#unsubscribe = this.#world.identity.onChange(apply);
+    this.#unsubscribe = this.#deps.identity.onChange(apply);
     apply();
   }
 
@@ -48,7 +48,7 @@ export class MeshSecurity {
   gateOf(service: ServiceKey): AccessGate {
     const known = this.#gates.get(service);
     if (known !== undefined) return known;
-    const gate = new AccessGate(service, this.#world);
+    const gate = new AccessGate(service, this.#deps);
     this.#gates.set(service, gate);
     const name = splitServiceKey(service);
     const entry = this.#table.subscribe(name.namespace, name.service);
@@ -85,7 +85,7 @@ export class MeshSecurity {
   }
 
   async #checkPorts(): Promise<void> {
-    const { network } = this.#world;
+    const { network } = this.#deps;
     if (network === undefined) return;
     for (const program of this.#programs.values()) {
       const openPorts = await openPortsOf(program, network);

@@ -48,8 +48,8 @@ async function policies() {
 async function leader() {
   const nats = await natsWith("f609d6c", LEADERS);
   const dial = { servers: [nats.server.url], name: "test", inboxPrefix: INBOX_PREFIX };
-  const around = { clock: systemClock, random: Math.random };
-  const cell = natsLeaseCell({ ...dial, ...around, bucket: LEADERS, job: "policies", replicas: 1 });
+  const deps = { clock: systemClock, random: Math.random };
+  const cell = natsLeaseCell({ ...dial, ...deps, bucket: LEADERS, job: "policies", replicas: 1 });
   onTestFinished(() => cell.close());
   await waitUntil("the cell answers", LIMIT_MS, () => cell.read());
   return { ...nats, cell };

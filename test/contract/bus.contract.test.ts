@@ -2,24 +2,24 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { BusRequestError } from "../../src/core/replication/bus-request-error.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
 import type { Bus, BusChange, BusMessage } from "../../src/ports/bus.ts";
-import { BUS_WORLDS, type BusWorld, LIMIT_MS } from "../support/bus-worlds.ts";
+import { BUS_FIXTURES, type BusFixture, LIMIT_MS } from "../support/bus-fixtures.ts";
 
 const subjects = new ClusterSubjects("contract");
 
 const text = (payload: Uint8Array): string => Buffer.from(payload).toString();
 const bytes = (content: string): Uint8Array => Buffer.from(content);
 
-for (const { name, start, isHere } of BUS_WORLDS)
+for (const { name, start, isHere } of BUS_FIXTURES)
   describe.skipIf(!isHere)(`a bus over ${name}`, () => {
-    let world: BusWorld;
+    let fixture: BusFixture;
     beforeEach(async () => {
-      world = await start();
+      fixture = await start();
     }, LIMIT_MS);
-    afterEach(() => world.end(), LIMIT_MS);
+    afterEach(() => fixture.end(), LIMIT_MS);
 
     async function joined(...names: string[]): Promise<Bus[]> {
-      const buses = names.map((name) => world.join(name));
-      await world.until("all are connected", () => buses.every(({ state }) => state.isConnected));
+      const buses = names.map((name) => fixture.join(name));
+      await fixture.until("all are connected", () => buses.every(({ state }) => state.isConnected));
       return buses;
     }
 
@@ -38,7 +38,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
 
     /** Published until one of it arrives: a subscription is made without waiting. */
     async function reaches(from: Bus, subject: string, got: readonly string[]): Promise<void> {
-      await world.until("the subscription stands", () => {
+      await fixture.until("the subscription stands", () => {
         if (got.length === 0) from.publish(subject, bytes("probe"));
         return got.length > 0;
       });
@@ -55,18 +55,18 @@ for (const { name, start, isHere } of BUS_WORLDS)
           reason = error instanceof BusRequestError ? error.reason : String(error);
         },
       );
-      await world.until("the request ends", () => reason !== undefined);
+      await fixture.until("the request ends", () => reason !== undefined);
       return reason ?? "";
     }
 
     test("begins disconnected, sends nothing then, and tells when it is connected", async () => {
-      const bus = world.join("a");
+      const bus = fixture.join("a");
       const changes: BusChange[] = [];
       bus.onState((change) => changes.push(change));
       expect(bus.state).toMatchObject({ isConnected: false, server: "", rttMs: undefined });
       expect(bus.publish("x.y", bytes("early"))).toBe(false);
       expect(await failure(bus.request("x.y", bytes("early"), 1_000))).toBe("disconnected");
-      await world.until("it is connected", () => bus.state.isConnected);
+      await fixture.until("it is connected", () => bus.state.isConnected);
       expect(changes.map(({ kind }) => kind)).toEqual(["connected"]);
       expect(bus.state).toMatchObject({
         maxPayloadBytes: 4096,
@@ -86,7 +86,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
       others.length = 0;
       const sent = Array.from({ length: 500 }, (_, i) => `${i}\r\nPUB ${subject} 0\r\n`);
       for (const payload of ["", ...sent]) expect(a.publish(subject, bytes(payload))).toBe(true);
-      await world.until("all arrived", () => others.at(-1) === sent.at(-1));
+      await fixture.until("all arrived", () => others.at(-1) === sent.at(-1));
       expect(others.filter((payload) => payload !== "probe")).toEqual(["", ...sent]);
       expect(own).toEqual([]);
       expect(elsewhere).toEqual([]);
@@ -94,16 +94,16 @@ for (const { name, start, isHere } of BUS_WORLDS)
 
     test("a subscription that stands when the bus connects misses nothing from then on", async () => {
       const [a] = await joined("a");
-      const b = world.join("b");
+      const b = fixture.join("b");
       const got: string[] = [];
       b.subscribe("x.>", ({ payload }) => got.push(text(payload)));
       await new Promise<void>((resolve, reject) => {
         b.onState(({ kind }) => {
           if (kind === "connected" && a?.publish("x.y.z", bytes("at once")) === true) resolve();
         });
-        world.until("the message arrives", () => got.length > 0).catch(reject);
+        fixture.until("the message arrives", () => got.length > 0).catch(reject);
       });
-      await world.until("the message arrives", () => got.length > 0);
+      await fixture.until("the message arrives", () => got.length > 0);
       expect(got).toEqual(["at once"]);
     });
 
@@ -113,7 +113,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
       // Its own listener is no one to ask.
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       let answer: string | undefined;
-      await world.until("somebody listens and answers", () => {
+      await fixture.until("somebody listens and answers", () => {
         a.request("x.ask", bytes("who"), 5_000).then(
           (payload) => {
             answer = text(payload);
@@ -138,7 +138,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
       const [a, b] = await pair();
       const replies: boolean[] = [];
       b.subscribe("x.y", (message) => replies.push(message.reply(bytes("what?"))));
-      await world.until("it is heard", () => {
+      await fixture.until("it is heard", () => {
         a.publish("x.y", bytes("statement"));
         return replies.length > 0;
       });
@@ -170,7 +170,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
       const before = b.state.listenerErrorCount;
       expect(before).toBeGreaterThan(0);
       expect(a.publish("x.y", bytes("after"))).toBe(true);
-      await world.until("the next one arrives", () => got.includes("after"));
+      await fixture.until("the next one arrives", () => got.includes("after"));
       expect(b.state.listenerErrorCount).toBeGreaterThan(before);
     });
 
@@ -183,7 +183,7 @@ for (const { name, start, isHere } of BUS_WORLDS)
       subscription.close();
       closed.length = 0;
       a.publish("x.y", bytes("last"));
-      await world.until("the other one hears it", () => open.includes("last"));
+      await fixture.until("the other one hears it", () => open.includes("last"));
       expect(closed).toEqual([]);
     });
 
@@ -194,18 +194,18 @@ for (const { name, start, isHere } of BUS_WORLDS)
       const changes: string[] = [];
       b.onState(({ kind }) => changes.push(kind));
       const pending = failure(a.request("x.y", bytes("under way"), 600_000));
-      await world.outage();
-      await world.until("both notice", () => !a.state.isConnected && !b.state.isConnected);
+      await fixture.outage();
+      await fixture.until("both notice", () => !a.state.isConnected && !b.state.isConnected);
       expect(await pending).toBe("disconnected");
       expect(a.state.lastProblem?.kind).toBe("unreachable");
       expect(a.publish("x.y", bytes("lost"))).toBe(false);
       expect(await failure(a.request("x.y", bytes(""), 600_000))).toBe("disconnected");
       expect(a.state).toMatchObject({ rttMs: undefined, maxPayloadBytes: 4096 });
-      await world.restore();
-      await world.until("both are back", () => a.state.isConnected && b.state.isConnected);
+      await fixture.restore();
+      await fixture.until("both are back", () => a.state.isConnected && b.state.isConnected);
       expect(changes.filter((kind) => kind !== "problem")).toEqual(["disconnected", "connected"]);
       expect(a.publish("x.y", bytes("after"))).toBe(true);
-      await world.until("messages arrive again", () => got.includes("after"));
+      await fixture.until("messages arrive again", () => got.includes("after"));
       expect(got).not.toContain("lost");
       expect(a.state.reconnectCount).toBe(1);
     });
@@ -217,12 +217,12 @@ for (const { name, start, isHere } of BUS_WORLDS)
       b.subscribe("x.y", listen);
       const changes: string[] = [];
       b.onState(({ kind }) => changes.push(kind));
-      const witness = heard(world.join("c"), "x.y");
+      const witness = heard(fixture.join("c"), "x.y");
       await reaches(a, "x.y", witness);
       await Promise.all([b.close(), b.close()]);
       got.length = 0;
       a.publish("x.y", bytes("last"));
-      await world.until("the witness hears it", () => witness.includes("last"));
+      await fixture.until("the witness hears it", () => witness.includes("last"));
       expect(b.publish("x.y", bytes(""))).toBe(false);
       expect(await failure(b.request("x.y", bytes(""), 1_000))).toBe("disconnected");
       expect({ got, changes }).toEqual({ got: [], changes: [] });

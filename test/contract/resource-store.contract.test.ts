@@ -4,12 +4,12 @@ import type { ResourceStore } from "../../src/apps/control-plane/resources/ports
 import { serviceKey } from "../../src/core/model/names.ts";
 import { resourceKey } from "../../src/core/resources/resource.ts";
 import { balancingIn, policiesIn, policyChange, policyOf } from "../support/policy-changes.ts";
-import { POLICY_STORE_WORLDS } from "../support/resource-stores.ts";
+import { POLICY_STORE_FIXTURES } from "../support/resource-stores.ts";
 
 const orders = serviceKey("default", "orders");
 const carts = serviceKey("shop", "carts");
 
-for (const { name, start, isHere } of POLICY_STORE_WORLDS)
+for (const { name, start, isHere } of POLICY_STORE_FIXTURES)
   describe.skipIf(!isHere)(`a resource store in ${name}`, () => {
     let store: ResourceStore;
     let again: (() => Promise<ResourceStore>) | undefined;

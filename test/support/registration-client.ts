@@ -59,8 +59,8 @@ export function registered(source: FakeAttachSource) {
 
 /** The same, with a session in which all instances are registered. */
 export function aRegisteredClient(instances?: LocalInstance[]) {
-  const world = aRegistrationClient(instances);
-  world.source.last.welcome();
-  world.source.last.accept();
-  return world;
+  const fixture = aRegistrationClient(instances);
+  fixture.source.last.welcome();
+  fixture.source.last.accept();
+  return fixture;
 }

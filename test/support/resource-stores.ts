@@ -18,14 +18,14 @@ import { scratchFolder } from "./scratch-folder.ts";
 import { waitUntil } from "./wait-until.ts";
 
 /** One kind of store, for the tests that all kinds must pass. */
-export interface PolicyStoreWorld {
+export interface PolicyStoreFixture {
   readonly name: string;
   readonly isHere: boolean;
   /** An empty store. After it was closed, `again` reopens its content. */
   start(): Promise<{ store: ResourceStore; again: (() => Promise<ResourceStore>) | undefined }>;
 }
 
-export const POLICY_STORE_WORLDS: readonly PolicyStoreWorld[] = [
+export const POLICY_STORE_FIXTURES: readonly PolicyStoreFixture[] = [
   {
     name: "memory",
     isHere: true,

@@ -58,8 +58,8 @@ export async function secureCluster(
   const operatorFolder = join(folder, "operator");
   await local.certifyOperator("admin", operatorFolder);
   const replica = await replicaIn(join(folder, "replica"), flags);
-  const around = { addresses: [replica.address], clock, log: QUIET };
-  const operator = await loadIdentity({ ...around, folder: operatorFolder });
+  const deps = { addresses: [replica.address], clock, log: QUIET };
+  const operator = await loadIdentity({ ...deps, folder: operatorFolder });
   /** On a new connection, which has the operator's present certificate. */
   const api = () => apiAt(replica.address, { member: operator });
   /** @param names `default/orders` for a service */
@@ -69,16 +69,16 @@ export async function secureCluster(
   };
   /** Joins in a new folder. The identity is renewed only when the test says so. */
   const joinWith = (text: string, at = join(folder, crypto.randomUUID())) =>
-    loadIdentity({ ...around, folder: at, join: text });
-  const identityIn = (at: string, addresses = around.addresses) =>
-    loadIdentity({ ...around, addresses, folder: at });
+    loadIdentity({ ...deps, folder: at, join: text });
+  const identityIn = (at: string, addresses = deps.addresses) =>
+    loadIdentity({ ...deps, addresses, folder: at });
   const member = async (role: string, ...names: string[]) => joinWith(await token(role, names));
   return {
     ...replica,
     folder,
     operatorFolder,
     local,
-    around,
+    deps,
     operator,
     api,
     token,

@@ -8,7 +8,7 @@ export async function withInboundAddresses(
   network: LocalNetwork,
   isJoined = false,
 ): Promise<AgentConfig> {
-  const around = { controlPlanes: config.controlPlane, network, isJoined };
-  const instances = config.instances.map((local) => withInboundAddress(local, around));
+  const context = { controlPlanes: config.controlPlane, network, isJoined };
+  const instances = config.instances.map((local) => withInboundAddress(local, context));
   return { ...config, instances: await Promise.all(instances) };
 }

@@ -22,8 +22,8 @@ import type { KeptCertificates } from "./certificates/main.ts";
 import type { AgentConfig } from "./config.ts";
 import { withInboundAddresses } from "./inbound-auto.ts";
 import { startAdminPorts } from "./io/admin-ports.ts";
+import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
 import { closeRequestPorts, openRequestPorts } from "./io/request-ports.ts";
-import { PROBERS, requestWorld } from "./io/request-world.ts";
 import { metricsAddress } from "./metrics-address.ts";
 import { planAgentReload, refuseOtherForm } from "./reload.ts";
 import { assembleAgent } from "./start.ts";
@@ -206,7 +206,10 @@ interface Start extends StartedFor {
 async function assembled(config: AgentConfig, start: Start) {
   const { softwareVersion, hasCommand = false, log, member, program } = start;
   const workers = config.workers === 1 ? undefined : await newWorkers(start);
-  const { pools, ...sending } = await requestWorld(config, { ...start, identity: start.identity });
+  const { pools, ...sending } = await requestDependencies(config, {
+    ...start,
+    identity: start.identity,
+  });
   const client = clientDependencies(accessOf(config, member), softwareVersion, log);
   const agent = assembleAgent(config, hasCommand, {
     ...client,

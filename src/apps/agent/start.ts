@@ -1,11 +1,11 @@
-import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
+import { type DrainDependencies, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { Reloaded } from "../../config/reload.ts";
 import { withoutPort } from "../../core/model/host-port.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import { ANY_HOST } from "../../core/routing/match.ts";
-import { DataPlane, type DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import { DataPlane, type DataPlaneDependencies } from "../../data-plane/data-plane.ts";
 import type { DataPlaneOptions } from "../../data-plane/data-plane-options.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import { TrustedProxies } from "../../data-plane/request/client-address.ts";
@@ -27,7 +27,7 @@ import { TapAnswers, type TappedWorkers } from "./tap-answers.ts";
 import { perProcess } from "./workers/settings.ts";
 
 /** What an agent needs from outside. */
-export interface AgentWorld extends DataPlaneWorld, DrainWorld {
+export interface AgentDependencies extends DataPlaneDependencies, DrainDependencies {
   readonly processFigures: () => ProcessFigures;
   /** Takes the spans of requests; `undefined` for none. */
   readonly spans: SpanWriter | undefined;
@@ -85,15 +85,15 @@ export interface Agent {
 export function assembleAgent(
   first: AgentConfig,
   passesOutside: boolean,
-  world: AgentWorld,
+  deps: AgentDependencies,
 ): Agent {
-  const { clock, log } = world;
+  const { clock, log } = deps;
   let config = first;
   let [agentId, isLeaving] = ["", false];
   let bound: BoundPorts = { admin: "", inbound: [] };
   const tap = new RequestTap(clock);
-  const accessLog = new AccessLog(log, config.accessLog, world.tap ?? tap);
-  const tracing = tracingOf(config, world);
+  const accessLog = new AccessLog(log, config.accessLog, deps.tap ?? tap);
+  const tracing = tracingOf(config, deps);
   const options = {
     id: () => agentId,
     metrics: () => ({ metricsAddress: bound.admin, meshMetricsAddress: bound.metrics ?? "" }),
@@ -103,16 +103,16 @@ export function assembleAgent(
     tracing,
   };
   const takeServed = () => inbound.flatMap((ports) => ports.takeServed());
-  const taps = tapsOf(tap, world, () => ({ plane, entrances }));
-  const plane: DataPlane = new DataPlane({ ...options, takeServed, taps }, world);
+  const taps = tapsOf(tap, deps, () => ({ plane, entrances }));
+  const plane: DataPlane = new DataPlane({ ...options, takeServed, taps }, deps);
   const serving = { clock, accessLog, tracing, connectTimeoutMs: config.timeouts.connect };
   const inbound: InboundPorts[] = config.instances.map(
     (local) => new InboundPorts(local, { ...serving, ...limitingOf(plane) }, plane.security),
   );
   const entrances: InboundPorts["entrances"] = inbound.flatMap((ports) => ports.entrances);
   const pages = adminPages({
-    ...figuresOf(plane, entrances, () => bound, world),
-    whyNotReady: () => whyNotReady(plane, config, bound, world),
+    ...figuresOf(plane, entrances, () => bound, deps),
+    whyNotReady: () => whyNotReady(plane, config, bound, deps),
     agentId: () => agentId,
     config: () => config.sources,
     tap,
@@ -140,15 +140,15 @@ export function assembleAgent(
       config = settings;
       accessLog.mode = config.accessLog;
       plane.reconfigure(routingOf(config));
-      await changeInstances(plane, former, config, world);
+      await changeInstances(plane, former, config, deps);
       return reloaded;
     },
     async leave(drainMs = config.drainDeadline) {
       isLeaving = true;
-      await Promise.all(config.instances.map((local) => drain(plane, local, world, drainMs)));
+      await Promise.all(config.instances.map((local) => drain(plane, local, deps, drainMs)));
       await plane.deregister();
     },
-    stop: () => Promise.all([plane.stop(), world.spans?.stop()]).then(() => undefined),
+    stop: () => Promise.all([plane.stop(), deps.spans?.stop()]).then(() => undefined),
   };
 }
 
@@ -159,7 +159,7 @@ function limitingOf({ limitsOf, path }: DataPlane) {
 /** @param parts are made after the data plane's options */
 function tapsOf(
   tap: RequestTap,
-  { clock, workers }: AgentWorld,
+  { clock, workers }: AgentDependencies,
   parts: () => { readonly plane: DataPlane; readonly entrances: readonly InboundEntrance[] },
 ): NonNullable<DataPlaneOptions["taps"]> {
   const services = () => parts().plane.table.entries();
@@ -181,11 +181,16 @@ function addInstances(
     plane.add(ports.registered(rest.splice(0, ports.entrances.length)), (at) => ports.located(at));
 }
 
-function whyNotReady(plane: DataPlane, config: AgentConfig, bound: BoundPorts, world: AgentWorld) {
+function whyNotReady(
+  plane: DataPlane,
+  config: AgentConfig,
+  bound: BoundPorts,
+  deps: AgentDependencies,
+) {
   return [
     ...plane.whyNotReady(),
     ...whyNoRoute(plane, config.gateway),
-    ...whyShutOut(world),
+    ...whyShutOut(deps),
     ...(bound.whyNotReady?.() ?? []),
   ];
 }
@@ -215,7 +220,7 @@ function figuresOf(
   plane: DataPlane,
   entrances: InboundPorts["entrances"],
   bound: () => BoundPorts,
-  { clock, softwareVersion: version, processFigures, identity }: AgentWorld,
+  { clock, softwareVersion: version, processFigures, identity }: AgentDependencies,
 ) {
   return {
     version,
@@ -264,14 +269,14 @@ async function changeInstances(
   plane: DataPlane,
   former: AgentConfig["instances"],
   { instances, drainDeadline }: AgentConfig,
-  world: AgentWorld,
+  deps: AgentDependencies,
 ): Promise<void> {
   const { started, relabelled, removed } = instanceChanges(former, instances);
   for (const local of started) plane.add(local);
   for (const local of relabelled) plane.relabel(local.key, local);
   await Promise.all(
     removed.map((local) =>
-      drain(plane, local, world, drainDeadline).then(() => plane.remove(local.key)),
+      drain(plane, local, deps, drainDeadline).then(() => plane.remove(local.key)),
     ),
   );
 }
@@ -280,11 +285,11 @@ async function changeInstances(
 async function drain(
   plane: DataPlane,
   local: LocalInstance,
-  world: AgentWorld,
+  deps: AgentDependencies,
   drainMs: number,
 ): Promise<void> {
-  const { log } = world;
-  const report = await drainInstance(plane, local, world, drainMs);
+  const { log } = deps;
+  const report = await drainInstance(plane, local, deps, drainMs);
   if (report === undefined) return;
   const fields = { instance: local.key, waitedMs: Math.round(report.waitedMs) };
   const pending = report.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`);
@@ -297,7 +302,7 @@ async function drain(
     );
 }
 
-function tracingOf({ traceRate: rate }: AgentConfig, { spans, clock, random }: AgentWorld) {
+function tracingOf({ traceRate: rate }: AgentConfig, { spans, clock, random }: AgentDependencies) {
   return spans && new Tracing({ writer: spans, clock, random, rate });
 }
 
@@ -306,7 +311,7 @@ function routeHostsOf({ tls, routeHosts, listen }: AgentConfig): readonly string
   return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
 }
 
-function whyShutOut({ identity }: AgentWorld): string[] {
+function whyShutOut({ identity }: AgentDependencies): string[] {
   const why = identity?.whyUnusable?.();
   return why === undefined ? [] : [why];
 }

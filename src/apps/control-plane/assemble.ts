@@ -110,10 +110,9 @@ export function assemble(
   const known = options.cluster && { others: othersIn(() => cluster) };
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
-  const around = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
+  const deps = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
   const cluster: Cluster | undefined =
-    options.cluster &&
-    new Cluster(options.cluster, { ...around, store, clusterClock: sharedClock });
+    options.cluster && new Cluster(options.cluster, { ...deps, store, clusterClock: sharedClock });
   // After the cluster, so that changes which it applies at the end of a batch are published with that batch.
   registry.observe(discovery);
   const events = new MeshEvents(clock);

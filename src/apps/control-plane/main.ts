@@ -132,8 +132,8 @@ function clusterOf(
 ): ClusterBus | undefined {
   const { nats = own && [], replicaId } = config;
   if (nats === undefined) return undefined;
-  const around = { clock: systemClock, random: Math.random, log };
-  const opened = openClusterBus({ ...config, nats, own: own?.access }, replicaId, around);
+  const baseDeps = { clock: systemClock, random: Math.random, log };
+  const opened = openClusterBus({ ...config, nats, own: own?.access }, replicaId, baseDeps);
   const policies = { ...opened.policies, signer: ca?.valueSigner ?? unjoined };
   return { ...opened, policies, bus: authenticated(opened.bus, ca, log) };
 }
@@ -188,12 +188,12 @@ function startPlane(
   const host = new NodeServerHost(stateDir, { ...facts, redundancy: nats?.redundancy });
   const unjoined = ca === undefined ? new Unjoined() : undefined;
   const cluster = clusterOf(config, log, security, unjoined);
-  const around = { replicaId, clock: systemClock, log };
+  const baseDeps = { replicaId, clock: systemClock, log };
   const lead = cluster && {
-    leadership: new LeaderLease({ ...around, cell: cluster.leaseCell }),
+    leadership: new LeaderLease({ ...baseDeps, cell: cluster.leaseCell }),
   };
   const plane = startControlPlane({
-    ...{ ...around, softwareVersion, store, host },
+    ...{ ...baseDeps, softwareVersion, store, host },
     ...storageOf(config, cluster, stateFiles, log),
     encoder: updateEncoder,
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
@@ -243,9 +243,9 @@ function replicasOf({ admin, watches }: ControlPlane) {
 function alarmsOf(config: ServerConfig, stateFiles: StateFiles | undefined, log: Log) {
   let file = readAlarms(config);
   const memory = stateFiles?.document("alarms", ALARMS_FILE);
-  const around = { memory, log, clock: systemClock, name: config.cluster };
+  const baseDeps = { memory, log, clock: systemClock, name: config.cluster };
   return (plane: ControlPlane, peers: AlarmsOptions["peers"], security: OpenListenerSecurity) => {
-    const alarms = new Alarms({ ...file.watch, ...around, plane, peers });
+    const alarms = new Alarms({ ...file.watch, ...baseDeps, plane, peers });
     const reload = (wanted = config): Reloaded => {
       const next = readAlarms(wanted);
       security.reload();
@@ -331,8 +331,8 @@ async function startServer(
     open.push(admin);
     const grpc = await startGrpcServer(config.listen, services, security, calls);
     open.push(grpc);
-    const world = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
-    const doors = await openDoors(config, { ...world, ...registryOf(plane) });
+    const deps = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
+    const doors = await openDoors(config, { ...deps, ...registryOf(plane) });
     const isTls = (security.certificates ?? security.ca) !== undefined;
     const addresses = { grpc: grpc.address, admin: admin.address, ...doors.addresses };
     for (const [name, address] of Object.entries(addresses)) {

@@ -11,7 +11,7 @@ import type { ServingEndpoint } from "./core/serving-endpoints.ts";
 /** A name server that is slower must not hold up the other servers; a later look has its answer. */
 const LOOKUP_MS = 200;
 
-export interface ServerWorld {
+export interface ServerDependencies {
   readonly clock: Clock;
   readonly nameResolver: NameResolver;
   /** The `LocalNetwork.machine` of the HAProxies. Default: unknown. */
@@ -22,7 +22,7 @@ export interface ServerWorld {
 export function whyNoServer(
   endpoint: Endpoint,
   port: string | undefined,
-  { machine = "" }: ServerWorld,
+  { machine = "" }: ServerDependencies,
 ): string | undefined {
   const { address, ports } = endpoint;
   if (isForeignLoopback(endpoint, machine)) return `it is at ${address.value} of another machine`;
@@ -35,18 +35,18 @@ export function whyNoServer(
 export async function serverOf(
   { endpoint, weight }: ServingEndpoint,
   port: string | undefined,
-  world: ServerWorld,
+  deps: ServerDependencies,
 ): Promise<HaproxyServer> {
   return {
     name: serverName(endpoint),
-    address: await resolve(endpoint.address, world),
+    address: await resolve(endpoint.address, deps),
     port: choosePort(endpoint.ports, "http", port)?.port ?? 0,
     weight,
   };
 }
 
 /** HAProxy does not resolve the names of added servers. IPv6 addresses have many forms, and a lookup returns HAProxy's. */
-async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerWorld) {
+async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
   // The same one each time, whatever order a name server returns.
   const lookup = nameResolver.addresses(value).then(

@@ -7,7 +7,7 @@ import type { Log } from "../../ports/log.ts";
 import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
 import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
-import { type ServerWorld, serverOf, whyNoServer } from "./endpoint-server.ts";
+import { type ServerDependencies, serverOf, whyNoServer } from "./endpoint-server.ts";
 import type { Haproxy } from "./ports/haproxy.ts";
 
 /** A service, and the backend that gets its instances as servers. */
@@ -24,7 +24,7 @@ export interface ServedServiceOptions extends ServedBackend {
   readonly onLook: () => void;
 }
 
-export interface ServedServiceWorld extends ServerWorld {
+export interface ServedServiceDependencies extends ServerDependencies {
   readonly haproxies: readonly Haproxy[];
   readonly log: Log;
 }
@@ -34,20 +34,20 @@ export class ServedService {
   readonly namespace: string;
   readonly service: string;
   readonly #options: ServedServiceOptions;
-  readonly #world: ServedServiceWorld;
+  readonly #deps: ServedServiceDependencies;
   readonly #keepers: readonly BackendKeeper[];
   #cached: CachedService | undefined;
   #rules: ServiceRules | undefined;
 
-  constructor(options: ServedServiceOptions, world: ServedServiceWorld) {
+  constructor(options: ServedServiceOptions, deps: ServedServiceDependencies) {
     const { namespace, service, backend, onLook } = options;
-    const { clock, log } = world;
+    const { clock, log } = deps;
     this.namespace = namespace;
     this.service = service;
     this.#options = options;
-    this.#world = world;
+    this.#deps = deps;
     const wanted = () => this.#wanted();
-    this.#keepers = world.haproxies.map(
+    this.#keepers = deps.haproxies.map(
       (haproxy) => new BackendKeeper({ haproxy, backend, wanted, clock, log, onLook }),
     );
   }
@@ -66,7 +66,7 @@ export class ServedService {
     this.#cached = cached;
     for (const keeper of this.#keepers) keeper.changed();
     return updated.flatMap((endpoint) => {
-      const reason = whyNoServer(endpoint, this.#options.port, this.#world);
+      const reason = whyNoServer(endpoint, this.#options.port, this.#deps);
       return reason === undefined ? [] : [{ id: endpoint.id, reason }];
     });
   }
@@ -75,7 +75,7 @@ export class ServedService {
   resourcesChanged(cached: CachedService): void {
     const rules = readRollout(cached.key, cached.resources);
     if (typeof rules !== "string") this.#rules = rules;
-    else this.#world.log.warn({ service: cached.key, reason: rules }, "the rollout cannot be read");
+    else this.#deps.log.warn({ service: cached.key, reason: rules }, "the rollout cannot be read");
     if (this.#cached !== undefined) for (const keeper of this.#keepers) keeper.changed();
   }
 
@@ -95,10 +95,10 @@ export class ServedService {
     const endpoints = this.#cached?.set.endpoints() ?? [];
     const isComplete = this.#cached?.isComplete ?? false;
     const usable = endpoints.filter(
-      (endpoint) => whyNoServer(endpoint, port, this.#world) === undefined,
+      (endpoint) => whyNoServer(endpoint, port, this.#deps) === undefined,
     );
     const serving = servingEndpoints(usable, this.#rules);
-    const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#world)));
+    const servers = await Promise.all(serving.map((one) => serverOf(one, port, this.#deps)));
     const listed = new Set(endpoints.map(serverName));
     return { servers, mayRemove: (name) => isComplete || listed.has(name) };
   }

@@ -4,7 +4,11 @@ import type { Requests } from "../../client/endpoint-watch.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey } from "../../core/model/names.ts";
 import type { StreamDependencies } from "../../ports/client-dependencies.ts";
-import { type ServedBackend, ServedService, type ServedServiceWorld } from "./served-service.ts";
+import {
+  type ServedBackend,
+  ServedService,
+  type ServedServiceDependencies,
+} from "./served-service.ts";
 
 export interface HaproxyOptions {
   /** `host:port` of replicas of the control plane. */
@@ -14,14 +18,14 @@ export interface HaproxyOptions {
   readonly port: string | undefined;
 }
 
-export type HaproxyWorld = ServedServiceWorld &
+export type HaproxyDependencies = ServedServiceDependencies &
   StreamDependencies & {
     /** Stays the same after a restart. */
     readonly agentId: string;
   };
 
 /** Keeps the servers of all backends equal to the instances of their services. @returns a function that stops it */
-export function followServices(options: HaproxyOptions, world: HaproxyWorld): () => void {
+export function followServices(options: HaproxyOptions, deps: HaproxyDependencies): () => void {
   /** Draining endpoints that were reported with requests, by registration id. They stay here after they have left. */
   const busy = new Map<string, { readonly key: ServiceKey; readonly endpoint: Endpoint }>();
   const reportIdle = (): void => {
@@ -32,7 +36,7 @@ export function followServices(options: HaproxyOptions, world: HaproxyWorld): ()
     }
   };
   const served = options.backends.map(
-    (backend) => new ServedService({ ...backend, port: options.port, onLook: reportIdle }, world),
+    (backend) => new ServedService({ ...backend, port: options.port, onLook: reportIdle }, deps),
   );
   const byKey = Map.groupBy(served, ({ namespace, service }) => serviceKey(namespace, service));
   const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];
@@ -54,8 +58,8 @@ export function followServices(options: HaproxyOptions, world: HaproxyWorld): ()
       return count;
     },
   };
-  const watch = new ControlPlaneClient(options.controlPlane, world).watch(
-    { agentId: world.agentId, runId: world.newId(), isDataPlane: true },
+  const watch = new ControlPlaneClient(options.controlPlane, deps).watch(
+    { agentId: deps.agentId, runId: deps.newId(), isDataPlane: true },
     { services, requests },
   );
   for (const service of served) service.start();

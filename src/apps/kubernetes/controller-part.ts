@@ -5,7 +5,7 @@ import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 
 /** What the controller needs from outside. */
-export interface ControllerWorld extends ClientDependencies {
+export interface ControllerDependencies extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
   /** The pin changes with each rotation of the root; former ones stay usable. */
   readonly ofPods: () => ControlPlaneOfPods;

@@ -1,7 +1,7 @@
 import { METRICS_CONTENT_TYPE, MetricsText } from "../../core/model/metrics-text.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { ControllerConfig } from "./config.ts";
-import type { ControllerPart, ControllerWorld } from "./controller-part.ts";
+import type { ControllerDependencies, ControllerPart } from "./controller-part.ts";
 import { startGateways } from "./gateways/start.ts";
 import { startServices } from "./services/start.ts";
 
@@ -12,11 +12,14 @@ export interface Controller {
 }
 
 /** Starts the parts that the settings ask for. They connect by themselves, again and again. */
-export function startController(config: ControllerConfig, world: ControllerWorld): Controller {
-  const services = startServices(config, world, { awaitsRequired: config.gatewayApi });
+export function startController(
+  config: ControllerConfig,
+  deps: ControllerDependencies,
+): Controller {
+  const services = startServices(config, deps, { awaitsRequired: config.gatewayApi });
   const parts: ControllerPart[] = [
     services,
-    ...(config.gatewayApi ? [startGateways(config, world, (keys) => services.require(keys))] : []),
+    ...(config.gatewayApi ? [startGateways(config, deps, (keys) => services.require(keys))] : []),
   ];
   const ready = () => {
     const missing = parts.flatMap((part) => part.whyNotReady());

@@ -28,7 +28,7 @@ import { MeshDispatcher } from "./io/http/mesh-dispatcher.ts";
 import { type MeshFetch, meshFetch } from "./io/http/mesh-fetch.ts";
 import { reportLoadOf } from "./io/http/report-load.ts";
 import { UpstreamPools } from "./io/http/upstream-pools.ts";
-import { type HttpClients, type MeshWorld, OpenMesh } from "./mesh.ts";
+import { type HttpClients, type MeshDependencies, OpenMesh } from "./mesh.ts";
 import { type MeshConfig, type MeshSettings, meshConfigFrom } from "./options.ts";
 import { ServedPorts } from "./served-ports.ts";
 
@@ -72,8 +72,8 @@ export const Mesh = {
     const ownLog = log ?? pinoLog(level, "weir-mesh");
     const joined = await joinedIdentity(given, ownLog, timeoutMs);
     const config = { ...given, controlPlane: joined?.controlPlane ?? given.controlPlane };
-    const world = meshWorld(config, ownLog, joined);
-    const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, world);
+    const deps = meshDependencies(config, ownLog, joined);
+    const mesh = new OpenMesh(config, config.id === "" ? newId() : config.id, deps);
     await mesh.open(timeoutMs, signal);
     return mesh;
   },
@@ -96,11 +96,11 @@ export function reportLoadInterceptor(): ServerInterceptor {
   return reportLoadInterceptorOn(systemClock, servedPorts.counterAt);
 }
 
-function meshWorld(
+function meshDependencies(
   config: MeshConfig,
   log: Log,
   joined: OpenIdentity | undefined,
-): MeshWorld<MeshFetch> {
+): MeshDependencies<MeshFetch> {
   const { tls, token, tokenFile, insecure } = config;
   const member = joined?.identity;
   const access = { ...tls, token, tokenFile, insecure, member, program: "library" } as const;

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { Dispatcher } from "undici";
 import type { ConnectionNews } from "../../client/connection-loop.ts";
-import type { DrainWorld } from "../../client/drain-instance.ts";
+import type { DrainDependencies } from "../../client/drain-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { DataPlane } from "../../data-plane/data-plane.ts";
@@ -15,7 +15,7 @@ import { Picker, type PickOptions } from "./picker.ts";
 import { whenReady } from "./ready.ts";
 import type { Registration } from "./registration.ts";
 import { Registrations } from "./registrations.ts";
-import { type ServingWorld, serve } from "./served-instance.ts";
+import { type ServingDependencies, serve } from "./served-instance.ts";
 import type { ServedPorts } from "./served-ports.ts";
 
 /** How long `close` waits for drains, and then again for requests in flight. */
@@ -35,7 +35,7 @@ export interface HttpClients<Fetch> {
 }
 
 /** What a mesh needs from outside. */
-export interface MeshWorld<Fetch> extends ServingWorld, DrainWorld {
+export interface MeshDependencies<Fetch> extends ServingDependencies, DrainDependencies {
   readonly hostName: string;
   readonly servedPorts: ServedPorts;
   /** Called when the mesh has closed. */
@@ -71,7 +71,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   /** Works like the global `fetch`; the mesh balances `http://SERVICE.weir`. */
   readonly fetch: Fetch;
   readonly #config: MeshConfig;
-  readonly #world: MeshWorld<Fetch>;
+  readonly #deps: MeshDependencies<Fetch>;
   readonly #plane: DataPlane;
   readonly #picker: Picker;
   readonly #registrations: Registrations;
@@ -80,29 +80,29 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   #news: ((news: ConnectionNews) => void) | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor(config: MeshConfig, id: string, world: MeshWorld<Fetch>) {
+  constructor(config: MeshConfig, id: string, deps: MeshDependencies<Fetch>) {
     super();
     this.id = id;
     this.#config = config;
-    this.#world = world;
+    this.#deps = deps;
     this.#plane = new DataPlane(
       {
         id: () => id,
         config,
         routes: [],
-        takeServed: () => this.#registrations.takeServed(world.servedPorts),
+        takeServed: () => this.#registrations.takeServed(deps.servedPorts),
         onRegistration: (view) => this.#registrationChanged(view),
         onConnection: (news) => this.#connectionChanged(news),
       },
-      world,
+      deps,
     );
     const { table, path, caller } = this.#plane;
-    this.#picker = new Picker(table, world.clock, world.random, id, caller);
-    this.#registrations = new Registrations(this.#plane, world);
-    this.#http = world.openHttp(path, id);
+    this.#picker = new Picker(table, deps.clock, deps.random, id, caller);
+    this.#registrations = new Registrations(this.#plane, deps);
+    this.#http = deps.openHttp(path, id);
     this.dispatcher = this.#http.dispatcher;
     this.fetch = this.#http.fetch;
-    this.#closeGrpc = world.openGrpc(config.name, table, config.namespace, caller);
+    this.#closeGrpc = deps.openGrpc(config.name, table, config.namespace, caller);
   }
 
   /** Resolves when the endpoints of every service in `subscribe` are known. */
@@ -113,7 +113,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     const ready = whenReady({
       plane: this.#plane,
       config: this.#config,
-      clock: this.#world.clock,
+      clock: this.#deps.clock,
       follow,
       timeoutMs,
       signal,
@@ -153,11 +153,11 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   ): Promise<Registration> {
     this.#mustBeOpen("register");
     const { namespace, locality } = this.#config;
-    const { hostName } = this.#world;
+    const { hostName } = this.#deps;
     const local = localInstanceFrom(options, { namespace, locality, hostName });
-    if (this.#registrations.instances().length === 0) this.#world.servedPorts.reset();
-    const isDirect = local.inbound === undefined && this.#world.identity === undefined;
-    const served = () => serve(local, this.#config, this.#plane, this.#world);
+    if (this.#registrations.instances().length === 0) this.#deps.servedPorts.reset();
+    const isDirect = local.inbound === undefined && this.#deps.identity === undefined;
+    const served = () => serve(local, this.#config, this.#plane, this.#deps);
     return this.#registrations.add(local, signal, isDirect ? undefined : served);
   }
 
@@ -191,7 +191,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
    *   gets requests.
    */
   closeOnSignal(afterwards: () => unknown): void {
-    const stopped = this.#world.stopSignal().then(() => this.close());
+    const stopped = this.#deps.stopSignal().then(() => this.close());
     void stopped.then(afterwards);
   }
 
@@ -207,11 +207,11 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     await this.#idle(timeoutMs);
     await this.#plane.stop();
     await this.#http.cut();
-    await this.#world.release?.();
+    await this.#deps.release?.();
   }
 
   async #idle(timeoutMs: number): Promise<void> {
-    const { clock } = this.#world;
+    const { clock } = this.#deps;
     const deadlineMs = clock.nowMs() + timeoutMs;
     while (this.inFlight > 0 && clock.nowMs() < deadlineMs) {
       await pause(clock, IDLE_CHECK_MS);

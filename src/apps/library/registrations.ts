@@ -1,4 +1,4 @@
-import { type DrainWorld, drainInstance } from "../../client/drain-instance.ts";
+import { type DrainDependencies, drainInstance } from "../../client/drain-instance.ts";
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
@@ -23,7 +23,7 @@ const FINAL: ReadonlySet<RegistrationView["status"]> = new Set([
 /** The instances that this program registered. */
 export class Registrations {
   readonly #plane: DataPlane;
-  readonly #world: DrainWorld;
+  readonly #deps: DrainDependencies;
   readonly #open = new Map<string, Registration>();
   /** Those of `#open` that have inbound ports. */
   readonly #served = new Map<string, ServedInstance>();
@@ -32,9 +32,9 @@ export class Registrations {
 
   #isClosed = false;
 
-  constructor(plane: DataPlane, world: DrainWorld) {
+  constructor(plane: DataPlane, deps: DrainDependencies) {
     this.#plane = plane;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   /** @throws MeshError ALREADY_REGISTERED, SUPERSEDED, TIMEOUT, or the reason of the server's refusal. */
@@ -96,7 +96,7 @@ export class Registrations {
   #registered(registration: Registration): Promise<void> {
     const { key } = registration.local;
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const cancel = this.#world.clock.after(REGISTER_TIMEOUT_MS, () => {
+    const cancel = this.#deps.clock.after(REGISTER_TIMEOUT_MS, () => {
       reject(registerTimeout(key, this.#plane.connection.problem));
     });
     this.#waiting.set(key, {
@@ -114,7 +114,7 @@ export class Registrations {
   }
 
   async #remove({ local }: Registration, budgetMs: number): Promise<DrainReport | undefined> {
-    const report = await drainInstance(this.#plane, local, this.#world, budgetMs);
+    const report = await drainInstance(this.#plane, local, this.#deps, budgetMs);
     await this.#forget(local.key, budgetMs);
     return report;
   }

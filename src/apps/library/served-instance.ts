@@ -1,12 +1,12 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
-import type { DataPlane, DataPlaneWorld } from "../../data-plane/data-plane.ts";
+import type { DataPlane, DataPlaneDependencies } from "../../data-plane/data-plane.ts";
 import { type InboundInstance, withInboundAddress } from "../../data-plane/inbound-address.ts";
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import type { DataPlaneConfig } from "../../data-plane/settings.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
 import type { InboundEntrance, OpenEntrances } from "../../ports/inbound-entrance.ts";
 
-export interface ServingWorld extends DataPlaneWorld {
+export interface ServingDependencies extends DataPlaneDependencies {
   readonly openEntrances: (entrances: readonly InboundEntrance[]) => Promise<OpenEntrances>;
 }
 
@@ -23,11 +23,11 @@ export async function serve(
   given: InboundInstance,
   { controlPlane, timeouts }: DataPlaneConfig,
   plane: DataPlane,
-  { network, identity, clock, log, openEntrances }: ServingWorld,
+  { network, identity, clock, log, openEntrances }: ServingDependencies,
 ): Promise<ServedInstance | undefined> {
   if (network === undefined) return undefined;
-  const around = { controlPlanes: controlPlane, network, isJoined: identity !== undefined };
-  const placed = await withInboundAddress(given, around);
+  const context = { controlPlanes: controlPlane, network, isJoined: identity !== undefined };
+  const placed = await withInboundAddress(given, context);
   if (placed.inbound === undefined) return undefined;
   const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);

@@ -10,7 +10,7 @@ import { eurekaNameOf } from "./core/eureka-format.ts";
 import { planOf, progressText, type ServicePlan } from "./core/service-move.ts";
 import { pairServices, type ServicePair } from "./core/service-pairs.ts";
 import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
-import { Mirror, type MirrorWorld, mirroredServices } from "./start.ts";
+import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 
 /** How often both registries are asked for new services. */
 const LOOK_MS = 5_000;
@@ -22,7 +22,7 @@ export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 
 const NAME_THERE = { consul: consulNameOf, eureka: eurekaNameOf };
 
-export interface MigrationWorld extends MirrorWorld {
+export interface MigrationDependencies extends MirrorDependencies {
   readonly store: ServiceRegistry;
 }
 
@@ -38,7 +38,7 @@ export interface MigrationPlan {
 /** Keeps all services of Weir and of Consul or Eureka alike, until it is stopped. */
 export class Migration {
   readonly #config: MigrationConfig;
-  readonly #world: MigrationWorld;
+  readonly #deps: MigrationDependencies;
   readonly #api: ControlPlaneApi;
   #pairs: readonly ServicePair[] = [];
   /** The last one knows all services. */
@@ -47,10 +47,10 @@ export class Migration {
   #cancelLook: () => void = () => undefined;
   #cancelProgress: () => void = () => undefined;
 
-  constructor(config: MigrationConfig, world: MigrationWorld) {
+  constructor(config: MigrationConfig, deps: MigrationDependencies) {
     this.#config = config;
-    this.#world = world;
-    this.#api = withFailover(config.servers.map(world.openApi));
+    this.#deps = deps;
+    this.#api = withFailover(config.servers.map(deps.openApi));
   }
 
   /** @throws MeshError when one of both registries cannot be reached */
@@ -75,12 +75,12 @@ export class Migration {
   }
 
   async #look(): Promise<void> {
-    const { pairs, left } = await pairsNow(this.#config, this.#world, this.#api, this.#pairs);
+    const { pairs, left } = await pairsNow(this.#config, this.#deps, this.#api, this.#pairs);
     if (pairs.length > this.#pairs.length) {
       for (const [service, why] of left)
-        this.#world.log.warn({ service, why }, "a service cannot come along");
+        this.#deps.log.warn({ service, why }, "a service cannot come along");
       this.#pairs = pairs;
-      const mirror = new Mirror(taskOf(this.#config, pairs), this.#world);
+      const mirror = new Mirror(taskOf(this.#config, pairs), this.#deps);
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
@@ -92,7 +92,7 @@ export class Migration {
   }
 
   #lookAgain(): void {
-    const { clock, log } = this.#world;
+    const { clock, log } = this.#deps;
     this.#cancelLook = clock.after(LOOK_MS, () => {
       this.#look()
         .catch((error: Error) =>
@@ -106,16 +106,16 @@ export class Migration {
     const moves = this.#mirrors.at(-1)?.moves();
     const registry = REGISTRY_NAMES[this.#config.from.kind];
     const progress = moves === undefined ? this.#progress : progressText(registry, moves);
-    if (progress !== this.#progress) this.#world.log.info({}, progress);
+    if (progress !== this.#progress) this.#deps.log.info({}, progress);
     this.#progress = progress;
-    this.#cancelProgress = this.#world.clock.after(PROGRESS_MS, () => this.#tellProgress());
+    this.#cancelProgress = this.#deps.clock.after(PROGRESS_MS, () => this.#tellProgress());
   }
 }
 
 /** Asks both registries, and changes nothing. @throws MeshError when the other registry cannot be reached */
 export async function planMigration(
   config: MigrationConfig,
-  { store, openApi }: Pick<MigrationWorld, "store" | "openApi">,
+  { store, openApi }: Pick<MigrationDependencies, "store" | "openApi">,
 ): Promise<MigrationPlan> {
   const api = withFailover(config.servers.map(openApi));
   try {
@@ -137,7 +137,7 @@ export async function planMigration(
 
 async function pairsNow(
   config: MigrationConfig,
-  { store }: Pick<MigrationWorld, "store">,
+  { store }: Pick<MigrationDependencies, "store">,
   api: ControlPlaneApi | undefined,
   known: readonly ServicePair[] = [],
 ) {

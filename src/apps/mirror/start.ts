@@ -22,22 +22,22 @@ const REMOVED_CHECK_MS = 100;
 const RENEW_MS = 60_000;
 
 /** What a mirror needs from outside. */
-export interface MirrorWorld extends ClientDependencies {
+export interface MirrorDependencies extends ClientDependencies {
   readonly store: EntryStore;
 }
 
 /** Keeps services of Weir and folders of another registry alike, until it is stopped. */
 export class Mirror {
-  readonly #world: MirrorWorld;
+  readonly #deps: MirrorDependencies;
   readonly #services: readonly ServiceMirror[];
   readonly #watch: EndpointWatch;
   readonly #link: StoreLink;
   readonly #replica: WatchedReplica;
   #cancels: readonly (() => void)[] = [];
 
-  constructor(config: MirrorTask, world: MirrorWorld) {
-    const { clock, random, log, store, newId } = world;
-    this.#world = world;
+  constructor(config: MirrorTask, deps: MirrorDependencies) {
+    const { clock, random, log, store, newId } = deps;
+    this.#deps = deps;
     const registries = { weir: () => this.#replica.api, store: () => this.#link.session };
     const { direction, isRemoval } = config;
     this.#services = mirroredServices(config).map(
@@ -50,7 +50,7 @@ export class Mirror {
       for (const one of this.#services)
         if (keyOf(one) === key) one.endpointsChanged(set.endpoints());
     });
-    this.#watch = new ControlPlaneClient(config.servers, world).watch(
+    this.#watch = new ControlPlaneClient(config.servers, deps).watch(
       { agentId: `mirror-${newId()}` },
       {
         services,
@@ -59,7 +59,7 @@ export class Mirror {
         },
       },
     );
-    this.#replica = new WatchedReplica(this.#watch, world.openApi);
+    this.#replica = new WatchedReplica(this.#watch, deps.openApi);
     this.#link = new StoreLink({
       store,
       name: config.registry,
@@ -93,7 +93,7 @@ export class Mirror {
   /** Resolves when nothing is left that mirrors wrote. */
   async removed(): Promise<void> {
     while (!this.#services.every(({ isGone }) => isGone))
-      await pause(this.#world.clock, REMOVED_CHECK_MS);
+      await pause(this.#deps.clock, REMOVED_CHECK_MS);
   }
 
   /** Leaves everything as it is, for the next mirror. */
@@ -105,7 +105,7 @@ export class Mirror {
   }
 
   #every(periodMs: number, task: (service: ServiceMirror) => void): () => void {
-    return repeat(this.#world.clock, periodMs, () => {
+    return repeat(this.#deps.clock, periodMs, () => {
       for (const service of this.#services) task(service);
     });
   }

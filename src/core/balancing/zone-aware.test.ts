@@ -17,14 +17,14 @@ const IDLE: LoadReport = { inFlight: 0, idleMs: 10, errorRate: 0 };
 const BUSY: LoadReport = { inFlight: 3, idleMs: 10, errorRate: 0 };
 const FAILING: LoadReport = { inFlight: 0, idleMs: 10, errorRate: 1 };
 
-interface World {
+interface Fixture {
   readonly own?: LoadReport | undefined;
   readonly other?: LoadReport | undefined;
   readonly localities?: readonly (typeof HERE)[];
 }
 
 /** @returns the share of requests that stay in the zone, in percent; each is answered with its endpoint's report */
-function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWHERE] }: World) {
+function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWHERE] }: Fixture) {
   const loads = localities.map(
     (locality, i) => new EndpointLoad(endpointNamed(`e${i}`, { locality })),
   );
@@ -45,33 +45,33 @@ function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWH
   return (100 * inZone) / REQUESTS;
 }
 
-test.each<{ world: World; from: number; to: number; because: string }>([
-  { world: { own: IDLE, other: IDLE }, from: 97, to: 100, because: "all are idle" },
-  { world: { own: BUSY, other: BUSY }, from: 95, to: 100, because: "the others are as busy" },
-  { world: { own: BUSY, other: IDLE }, from: 0, to: 5, because: "the others have less to do" },
-  { world: { own: FAILING, other: BUSY }, from: 0, to: 10, because: "requests fail in the zone" },
-  { world: {}, from: 45, to: 55, because: "there are no reports: zones are equal" },
-  { world: { other: IDLE }, from: 0, to: 60, because: "only the others report" },
+test.each<{ fixture: Fixture; from: number; to: number; because: string }>([
+  { fixture: { own: IDLE, other: IDLE }, from: 97, to: 100, because: "all are idle" },
+  { fixture: { own: BUSY, other: BUSY }, from: 95, to: 100, because: "the others are as busy" },
+  { fixture: { own: BUSY, other: IDLE }, from: 0, to: 5, because: "the others have less to do" },
+  { fixture: { own: FAILING, other: BUSY }, from: 0, to: 10, because: "requests fail in the zone" },
+  { fixture: {}, from: 45, to: 55, because: "there are no reports: zones are equal" },
+  { fixture: { other: IDLE }, from: 0, to: 60, because: "only the others report" },
   {
-    world: { own: BUSY, other: IDLE, localities: [HERE, HERE] },
+    fixture: { own: BUSY, other: IDLE, localities: [HERE, HERE] },
     from: 100,
     to: 100,
     because: "there is no other zone",
   },
   {
-    world: { own: IDLE, other: IDLE, localities: [ELSEWHERE, OVERSEAS] },
+    fixture: { own: IDLE, other: IDLE, localities: [ELSEWHERE, OVERSEAS] },
     from: 0,
     to: 0,
     because: "the zone has no endpoints",
   },
   {
-    world: { own: IDLE, other: IDLE, localities: [HERE, OVERSEAS] },
+    fixture: { own: IDLE, other: IDLE, localities: [HERE, OVERSEAS] },
     from: 97,
     to: 100,
     because: "a zone of the same name in another region is another one",
   },
-])("$from to $to % stay in the zone: $because", ({ world, from, to }) => {
-  const percent = percentInZone(world);
+])("$from to $to % stay in the zone: $because", ({ fixture, from, to }) => {
+  const percent = percentInZone(fixture);
   expect(percent).toBeGreaterThanOrEqual(from);
   expect(percent).toBeLessThanOrEqual(to);
 });

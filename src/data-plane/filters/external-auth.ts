@@ -9,7 +9,7 @@ import { changesOf, type HeaderList, withDefaults } from "../../core/routing/mes
 import { withoutQuery } from "../../core/routing/request-target.ts";
 import { serviceNamed } from "../../core/routing/split.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
-import type { CallResponse } from "../../ports/filter-world.ts";
+import type { CallResponse } from "../../ports/filter-dependencies.ts";
 import { type OpenFilter, type Passage, UNDECIDED } from "./filter.ts";
 
 /** Leaves a service the time to renew a session at its identity provider. */

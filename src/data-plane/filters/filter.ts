@@ -11,7 +11,7 @@ import {
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import type { CallResult, FilterWorld, OwnCall } from "../../ports/filter-world.ts";
+import type { CallResult, FilterDependencies, OwnCall } from "../../ports/filter-dependencies.ts";
 import type { Log } from "../../ports/log.ts";
 import { affinityKey } from "../request/affinity-key.ts";
 import type { TrustedProxies } from "../request/client-address.ts";
@@ -32,7 +32,7 @@ export type OpenFilter<Field extends FilterField> = (
 export interface FilterContext {
   readonly clock: Clock;
   readonly log: Log;
-  readonly world: FilterWorld;
+  readonly deps: FilterDependencies;
   readonly newId: () => string;
   /** Asks a service of the mesh, as any request does. */
   call(to: Pick<RouteMatch, "namespace" | "service" | "port">, call: OwnCall): Promise<CallResult>;

@@ -7,7 +7,7 @@ import { changesOf, type MessageChanges } from "../../core/routing/message-chang
 import { fieldOf } from "../../core/routing/request-match.ts";
 import type { FilterUse } from "../../core/routing/service-rules.ts";
 import type { Exchange } from "../../ports/exchange.ts";
-import type { SignatureFault } from "../../ports/filter-world.ts";
+import type { SignatureFault } from "../../ports/filter-dependencies.ts";
 import {
   denial,
   type FilterContext,

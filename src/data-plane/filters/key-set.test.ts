@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/fake-clock.ts";
-import type { CallResult, SavedKeySet, TokenTools } from "../../ports/filter-world.ts";
+import type { CallResult, SavedKeySet, TokenTools } from "../../ports/filter-dependencies.ts";
 import type { FilterContext } from "./filter.ts";
 import { KeySet, MAX_KEY_AGE_MS } from "./key-set.ts";
 
@@ -41,7 +41,7 @@ function aKeyServer() {
   const context = {
     clock,
     log,
-    world: { tokenTools: async () => tools },
+    deps: { tokenTools: async () => tools },
   } as unknown as FilterContext;
   const start = () => {
     const keys = new KeySet(new URL("https://login.example.com/keys"), context);

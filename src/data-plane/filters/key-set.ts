@@ -8,7 +8,7 @@ import type {
   SignatureFault,
   TokenTools,
   VerifyingKeys,
-} from "../../ports/filter-world.ts";
+} from "../../ports/filter-dependencies.ts";
 import type { FilterContext } from "./filter.ts";
 
 /** While the key server is down, its last keys count for this long; as long as saved endpoints do. */
@@ -124,7 +124,7 @@ export class KeySet {
   }
 
   #opened(): Promise<TokenTools> {
-    this.#tools ??= this.#context.world.tokenTools().then((tools) => {
+    this.#tools ??= this.#context.deps.tokenTools().then((tools) => {
       const { text = "", fetchedAtWallMs = 0 } = tools.load(this.#url.href) ?? {};
       const { clock } = this.#context;
       const ageMs = clock.wallMs() - fetchedAtWallMs;

@@ -34,7 +34,7 @@ const MAX_WAITING = 10_000;
 /** A caller of TCP sees little of its refusal, and one in audit mode nothing, so they are logged, once in this time. */
 const WARNING_INTERVAL_MS = 10_000;
 
-export interface AccessGateWorld {
+export interface AccessGateDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly identity: MeshIdentity;
@@ -62,7 +62,7 @@ interface CallerRow extends CallerTraffic {
 /** Judges the requests for the local instances of one service, when they arrive and for as long as they are open. */
 export class AccessGate {
   readonly service: ServiceKey;
-  readonly #world: AccessGateWorld;
+  readonly #deps: AccessGateDependencies;
   /** `undefined` until the service's record is known: no request passes before that. */
   #spec: AccessSpec | undefined;
   #json: string | undefined;
@@ -73,9 +73,9 @@ export class AccessGate {
   readonly #waiting = new Set<() => void>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(service: ServiceKey, world: AccessGateWorld) {
+  constructor(service: ServiceKey, deps: AccessGateDependencies) {
     this.service = service;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   get isReady(): boolean {
@@ -83,7 +83,7 @@ export class AccessGate {
   }
 
   get isStrict(): boolean {
-    return (this.#spec?.mode ?? this.#world.identity.trust().mode) === "strict";
+    return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }
 
   /** Takes the rules from the service's record. A service without instances has no record, and keeps the last ones. */
@@ -95,7 +95,7 @@ export class AccessGate {
     const spec = readAccessSpec(json);
     if (spec === undefined) {
       const message = "this release cannot read the service's Access, and keeps the rules before";
-      this.#world.log.error({ service: this.service }, message);
+      this.#deps.log.error({ service: this.service }, message);
       return;
     }
     this.#spec = spec;
@@ -115,7 +115,7 @@ export class AccessGate {
       this.#waiting.delete(once);
       resume();
     };
-    const cancel = this.#world.clock.after(SERVICE_WAIT_MS, once);
+    const cancel = this.#deps.clock.after(SERVICE_WAIT_MS, once);
     this.#waiting.add(once);
   }
 
@@ -157,7 +157,7 @@ export class AccessGate {
    * Call it when trust changes, and each second.
    */
   review(): void {
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     for (const admitted of [...this.#open]) {
       const { exchange } = admitted;
       const verdict = this.#judge(exchange, this.#rowOf(exchange));
@@ -213,9 +213,9 @@ export class AccessGate {
   }
 
   #warn(fields: { readonly service: string; readonly why: string }, message: string): void {
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     if (nowMs - this.#warnedAtMs < WARNING_INTERVAL_MS) return;
     this.#warnedAtMs = nowMs;
-    this.#world.log.warn(fields, message);
+    this.#deps.log.warn(fields, message);
   }
 }

@@ -52,7 +52,7 @@ export const DEFAULT_MAX_IN_FLIGHT = 10_000;
 /** How long a service's first request waits for its endpoints: two round trips and a reconnect. */
 export const SERVICE_WAIT_MS = 2_000;
 
-type FilterOptions = Pick<FilterContext, "world" | "log" | "newId">;
+type FilterOptions = Pick<FilterContext, "deps" | "log" | "newId">;
 
 export interface RequestPathOptions {
   readonly clock: Clock;
@@ -239,15 +239,15 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     else this.#ruled.start({ request, exchange, route, called, refusal }, nowMs);
   }
 
-  #filterChain({ world, ...rest }: FilterOptions): FilterChain {
+  #filterChain({ deps, ...rest }: FilterOptions): FilterChain {
     const call: FilterContext["call"] = (to, own) =>
       new Promise((resolve) => {
-        const exchange = world.exchangeFor(own, resolve);
+        const exchange = deps.exchangeFor(own, resolve);
         if (exchange === undefined) return;
         this.#inFlight += 1;
         this.#route(exchange, { ...to, path: own.path, strippedPrefix: "" });
       });
-    return new FilterChain({ ...rest, world, clock: this.clock, call });
+    return new FilterChain({ ...rest, deps, clock: this.clock, call });
   }
 
   async protocolOf(host: string, fallback: Protocol = "http1"): Promise<Protocol | undefined> {

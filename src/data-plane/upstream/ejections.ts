@@ -10,7 +10,7 @@ import type { UpstreamService } from "./upstream-service.ts";
 /** Each request to a slow service raises the suspicion that its machine is gone. */
 const SUSPICION_INTERVAL_MS = 5_000;
 
-export interface EjectionsWorld {
+export interface EjectionsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
@@ -40,14 +40,14 @@ interface History {
  * has to try. Source of the idea: Envoy, outlier detection; HAProxy, `observe layer4`.
  */
 export class Ejections {
-  readonly #world: EjectionsWorld;
+  readonly #deps: EjectionsDependencies;
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** Cancels the timer or the probe of an endpoint. */
   readonly #pending = new Map<EndpointLoad, () => void>();
   #isStopped = false;
 
-  constructor(world: EjectionsWorld) {
-    this.#world = world;
+  constructor(deps: EjectionsDependencies) {
+    this.#deps = deps;
   }
 
   /** An attempt got no connection in the time that is allowed for it. */
@@ -61,7 +61,7 @@ export class Ejections {
   suspected(suspect: Suspect): void {
     const { service, load } = suspect;
     if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     const history = this.#historyOf(load);
     if (nowMs - history.checkedAtMs < SUSPICION_INTERVAL_MS) return;
     history.checkedAtMs = nowMs;
@@ -84,7 +84,7 @@ export class Ejections {
 
   #eject(suspect: Suspect, why: string): void {
     const { service, load } = suspect;
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     const history = this.#historyOf(load);
     history.failures = failuresInARow(history.failures, nowMs - history.returnedAtMs);
     service.eject(load, { why, sinceMs: nowMs });
@@ -92,7 +92,7 @@ export class Ejections {
   }
 
   #probeLater(suspect: Suspect): void {
-    const { clock, random } = this.#world;
+    const { clock, random } = this.#deps;
     const { failures } = this.#historyOf(suspect.load);
     this.#pending.get(suspect.load)?.();
     const cancel = clock.after(ejectionMs(failures, random), () => this.#probe(suspect));
@@ -101,7 +101,7 @@ export class Ejections {
 
   #probe(suspect: Suspect): void {
     const { service, load, traffic } = suspect;
-    const { clock, prober } = this.#world;
+    const { clock, prober } = this.#deps;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     const target = service.targetOf(load.endpoint, traffic);
@@ -133,7 +133,7 @@ export class Ejections {
       if (!load.isUnreachable) return;
       const { id, registrationId } = load.endpoint;
       // The machine may have started anew, and would answer nothing on connections from before.
-      this.#world.retirePool(poolKey(service.key, id, registrationId));
+      this.#deps.retirePool(poolKey(service.key, id, registrationId));
       this.#return(suspect);
     } else if (isUnsent) {
       if (load.ejection !== undefined) this.#probeLater(suspect);
@@ -148,7 +148,7 @@ export class Ejections {
     const { service, load, traffic } = suspect;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
-    this.#historyOf(load).returnedAtMs = this.#world.clock.nowMs();
+    this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
     const wereAllEjected = service.candidates[0]?.ejection !== undefined;
     service.restore(load);
     if (!wereAllEjected) return;

@@ -14,7 +14,7 @@ export const REQUEST_GRACE_MS = 5_000;
  */
 export type CutPool = (key: string, why: string, graceMs: number) => void;
 
-export interface LongConnectionsWorld {
+export interface LongConnectionsDependencies {
   readonly clock: Clock;
   readonly log: Log;
   readonly cutPool: CutPool;
@@ -22,13 +22,13 @@ export interface LongConnectionsWorld {
 
 /** Ends the connections and streams that would keep their clients at an instance that should no longer serve them. */
 export class LongConnections {
-  readonly #world: LongConnectionsWorld;
+  readonly #deps: LongConnectionsDependencies;
   /** Endpoints that were cut, for as long as the reason lasts: sessions may still lead new requests there. */
   readonly #unwanted = new WeakSet<EndpointLoad>();
   readonly #cancels = new Set<() => void>();
 
-  constructor(world: LongConnectionsWorld) {
-    this.#world = world;
+  constructor(deps: LongConnectionsDependencies) {
+    this.#deps = deps;
   }
 
   /** Call it after the service's endpoints were updated. Earlier processes of these instances are cut as well. */
@@ -63,7 +63,7 @@ export class LongConnections {
     if (this.#unwanted.has(load)) return;
     this.#unwanted.add(load);
     if (load.inFlight === 0) return;
-    const { clock, log, cutPool } = this.#world;
+    const { clock, log, cutPool } = this.#deps;
     const { id, registrationId } = load.endpoint;
     const fields = { service: service.key, instance: id, open: load.inFlight, reason: why };
     log.info(fields, "closing the connections and streams to an instance");

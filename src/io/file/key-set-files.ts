@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from "node:crypto";
 import { join } from "node:path";
-import type { SavedKeySet, TokenTools } from "../../ports/filter-world.ts";
+import type { SavedKeySet, TokenTools } from "../../ports/filter-dependencies.ts";
 import { replaceFile } from "./atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "./checksummed.ts";
 import { KEY_SET_FILE, refuseLaterFile } from "./formats.ts";

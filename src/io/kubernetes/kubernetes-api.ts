@@ -2,12 +2,12 @@ import type { KubernetesKind, ObjectName } from "../../core/kubernetes/object.ts
 import type { KubernetesApi, ObjectFilter } from "../../ports/kubernetes-api.ts";
 import { ApiConnection, hasStatus, pathOf } from "./api-connection.ts";
 import { type ClusterChoice, clusterAccess } from "./kubeconfig.ts";
-import { type FollowerWorld, ObjectFollower } from "./object-follower.ts";
+import { type FollowerDependencies, ObjectFollower } from "./object-follower.ts";
 
 /** Connects with the first call. @throws MeshError INVALID_ARGUMENT when no cluster is named, or its files cannot be used */
-export function openKubernetes(choice: ClusterChoice, world: FollowerWorld): KubernetesApi {
+export function openKubernetes(choice: ClusterChoice, deps: FollowerDependencies): KubernetesApi {
   const access = clusterAccess(choice);
-  const connection = new ApiConnection(access, world.clock);
+  const connection = new ApiConnection(access, deps.clock);
   return {
     server: access.server,
     get: <T>(kind: KubernetesKind, name: ObjectName) =>
@@ -46,7 +46,7 @@ export function openKubernetes(choice: ClusterChoice, world: FollowerWorld): Kub
         .call({ method: "DELETE", path: objectPath(kind, name), body })
         .catch(ifMissing);
     },
-    follow: (kind, options) => new ObjectFollower(kind, options, { ...world, connection }),
+    follow: (kind, options) => new ObjectFollower(kind, options, { ...deps, connection }),
     close: () => connection.close(),
   };
 }

@@ -25,7 +25,7 @@ const WATCH_SILENCE_MS = (WATCH_S + 5) * 1_000;
 const SHORT_WATCH_MS = 1_000;
 const BACKOFF = { minMs: 100, baseMs: 200, capMs: 5_000 };
 
-export interface FollowerWorld {
+export interface FollowerDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -47,7 +47,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   problem: string | undefined = "not listed yet";
   readonly #kind: KubernetesKind;
   readonly #options: FollowOptions<Given, Kept>;
-  readonly #world: FollowerWorld & { readonly connection: ApiConnection };
+  readonly #deps: FollowerDependencies & { readonly connection: ApiConnection };
   readonly #backoff: Backoff;
   /** Of each object, so that a second list reports only what has changed. */
   readonly #versions = new Map<string, string | undefined>();
@@ -59,12 +59,12 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   constructor(
     kind: KubernetesKind,
     options: FollowOptions<Given, Kept>,
-    world: FollowerWorld & { readonly connection: ApiConnection },
+    deps: FollowerDependencies & { readonly connection: ApiConnection },
   ) {
     this.#kind = kind;
     this.#options = options;
-    this.#world = world;
-    this.#backoff = new Backoff(world.random, BACKOFF);
+    this.#deps = deps;
+    this.#backoff = new Backoff(deps.random, BACKOFF);
     void this.#run();
   }
 
@@ -74,7 +74,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   }
 
   async #run(): Promise<void> {
-    const { clock } = this.#world;
+    const { clock } = this.#deps;
     try {
       for (let isUseful = true; isUseful; ) {
         this.#version ??= await this.#list();
@@ -95,7 +95,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     const { signal } = this.#stopped;
     const missing = new Set(this.objects.keys());
     let version = "";
-    for await (const page of this.#world.connection.pages<Given>(
+    for await (const page of this.#deps.connection.pages<Given>(
       this.#kind,
       this.#options,
       signal,
@@ -113,7 +113,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   }
 
   async #watch(): Promise<void> {
-    const { connection, log } = this.#world;
+    const { connection, log } = this.#deps;
     const path = queryOf(this.#kind, this.#options, {
       watch: "true",
       allowWatchBookmarks: "true",
@@ -142,12 +142,12 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   async #isBehind(): Promise<boolean> {
     const path = queryOf(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
     const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
-    const { metadata } = await this.#world.connection.call<Page<unknown>>(request);
+    const { metadata } = await this.#deps.connection.call<Page<unknown>>(request);
     return Number(metadata.resourceVersion) < Number(this.#version);
   }
 
   #failed(error: unknown): void {
-    const { connection, log } = this.#world;
+    const { connection, log } = this.#deps;
     const { message } = connection.failure(error);
     this.isUnknownKind = hasStatus(error, 404);
     this.isForbidden = hasStatus(error, 403);
@@ -187,7 +187,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     try {
       listener();
     } catch (err) {
-      this.#world.log.error(
+      this.#deps.log.error(
         { kind: this.#kind.plural, err },
         "cannot handle a change in Kubernetes",
       );

@@ -1,6 +1,6 @@
 import { type HeaderList, headerLines } from "../../core/routing/message-changes.ts";
 import type { Exchange } from "../../ports/exchange.ts";
-import type { CallResult, OwnCall } from "../../ports/filter-world.ts";
+import type { CallResult, OwnCall } from "../../ports/filter-dependencies.ts";
 import type { Refusal } from "../http1/refusal.ts";
 import { RequestHead } from "../http1/request-head.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
@@ -15,7 +15,7 @@ const NOTHING = Buffer.alloc(0);
 /** About the message as it was framed. */
 const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trailer"]);
 
-/** A request of this process itself, for the same relay as those of clients. See `FilterWorld.exchangeFor`. */
+/** A request of this process itself, for the same relay as those of clients. See `FilterDependencies.exchangeFor`. */
 export function ownExchange(
   pools: EndpointPools,
   call: OwnCall,

@@ -1,4 +1,4 @@
-import type { TokenTools } from "../../ports/filter-world.ts";
+import type { TokenTools } from "../../ports/filter-dependencies.ts";
 import { errorText } from "../error-text.ts";
 
 /** See `TokenTools.download`. */

@@ -1,5 +1,5 @@
 import { compactVerify, createLocalJWKSet, decodeJwt, errors } from "jose";
-import type { SignatureFault, VerifyingKeys } from "../../ports/filter-world.ts";
+import type { SignatureFault, VerifyingKeys } from "../../ports/filter-dependencies.ts";
 
 /** Only those of public keys: with `none` or HMAC, the key set itself would be enough to sign. */
 const OPTIONS = {

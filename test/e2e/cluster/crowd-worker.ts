@@ -41,9 +41,9 @@ let moves: CrowdMove[] = [];
 function startWatcher(options: CrowdStart["watchers"][number], seed: number): void {
   const { id: watcher, replicas, services } = options;
   const random = seededRandom(seed);
-  const world = { clock: systemClock, log: quietLog };
+  const deps = { clock: systemClock, log: quietLog };
   const table: ServiceTable = new ServiceTable({
-    ...world,
+    ...deps,
     wantsAll: false,
     settingsOf: () => SETTINGS,
     isPolicyFixed: () => true,
@@ -55,7 +55,7 @@ function startWatcher(options: CrowdStart["watchers"][number], seed: number): vo
   let replicaId = "";
   const last = new LastUpdate();
   const watch = new EndpointWatch({
-    ...world,
+    ...deps,
     random,
     source: last.of(grpcWatchSource()),
     replicas: new ReplicaList(replicas, random),

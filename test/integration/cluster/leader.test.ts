@@ -48,8 +48,8 @@ interface Replica {
 }
 
 async function aReplica(replicaId: string, nats: string): Promise<Replica> {
-  const around = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
-  const flags = { ...around, replicaId, nats, cluster: "test" };
+  const context = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s" };
+  const flags = { ...context, replicaId, nats, cluster: "test" };
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());
   const api = connectApi(server.grpcAddress);

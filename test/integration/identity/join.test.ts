@@ -47,8 +47,8 @@ test("a join whose response was lost is repeated, and a restart needs no new tok
   const cluster = await secureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: newKey(), replicaId: "" };
-  await redeem(token, same, cluster.around);
-  expect((await redeem(token, same, cluster.around)).certificates).toHaveLength(1);
+  await redeem(token, same, cluster.deps);
+  expect((await redeem(token, same, cluster.deps)).certificates).toHaveLength(1);
 
   const text = await cluster.token("service", ORDERS);
   const folder = join(cluster.folder, "agent");
@@ -126,7 +126,7 @@ test("a running member renews by itself, follows the mode, and has a way back af
     folder: join(cluster.folder, "agent"),
     join: await cluster.token("service", ORDERS),
   };
-  const { identity, stop } = await openIdentity({ ...cluster.around, ...source });
+  const { identity, stop } = await openIdentity({ ...cluster.deps, ...source });
   const [first] = identity.svids();
   await waitUntil("it has renewed", 30_000, () => identity.svids()[0] !== first);
   await waitUntil(

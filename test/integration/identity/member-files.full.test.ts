@@ -33,7 +33,7 @@ test("a folder keeps its identity against a token for another one, and against o
   await expect(unsure.renew()).rejects.toThrow("for another identity");
   expect(unsure.whyUnusable()).toContain("for another identity");
 
-  await joinInto({ ...cluster.around, folder, join: billing });
+  await joinInto({ ...cluster.deps, folder, join: billing });
   await web.renew();
   expect(web.problem).toContain("would replace");
   const saved = readIdentity(folder);
@@ -44,7 +44,7 @@ test("renewed files keep their owner and mode, and the address that a command jo
   const cluster = await secureCluster();
   const folder = join(cluster.folder, "laptop");
   const token = await cluster.token("reader", ["ann"]);
-  const member = await joinInto({ ...cluster.around, folder, join: token });
+  const member = await joinInto({ ...cluster.deps, folder, join: token });
   const paths = readdirSync(folder).map((name) => join(folder, name));
   const uid = process.getuid?.() || 65_534;
   for (const path of paths) {
@@ -86,7 +86,7 @@ test("a member keeps its certificate when a renewal brings one that is over", as
   const folder = join(cluster.folder, "agent");
   await cluster.joinWith(await cluster.token("service", WEB), folder);
   const clock = { ...systemClock, wallMs: () => Date.now() + 60 * 86_400_000 };
-  const member = await loadIdentity({ ...cluster.around, clock, folder });
+  const member = await loadIdentity({ ...cluster.deps, clock, folder });
   const former = member.svids();
   await expect(member.renew()).rejects.toThrow("compare the clocks");
   expect(member.svids()).toBe(former);
@@ -98,7 +98,7 @@ test("a member renews at once when its clock is set back, and a root outlasts th
   await cluster.joinWith(await cluster.token("service", WEB), folder);
   let offsetMs = 0;
   const clock = { ...systemClock, wallMs: () => Date.now() + offsetMs };
-  const member = await loadIdentity({ ...cluster.around, clock, folder });
+  const member = await loadIdentity({ ...cluster.deps, clock, folder });
   expect(member.isDue).toBe(false);
   offsetMs = -3_600_000;
   expect(member.isDue).toBe(true);

@@ -37,7 +37,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
   const token = await cluster.token("service", ["default/orders"]);
   const joinAt = (address: string, name: string) =>
     loadIdentity({
-      ...cluster.around,
+      ...cluster.deps,
       addresses: [address],
       folder: join(cluster.folder, name),
       join: token,

@@ -20,7 +20,7 @@ async function aMesh(flags: Record<string, unknown> = {}) {
   const { pin } = cluster.operator.trust();
   const joinAs = ({ folder, tokenFile }: ReturnType<typeof kubernetes.pod>, joinPin = pin) =>
     loadIdentity({
-      ...cluster.around,
+      ...cluster.deps,
       folder: join(folder, "id"),
       joinTokenFile: tokenFile,
       joinPin,
@@ -186,7 +186,7 @@ describe("a pod", () => {
     });
     const orders = pod("shop/orders");
     await expect(joinAs(orders)).rejects.toThrow("start the replicas with --kubernetes-accounts");
-    const half = { ...cluster.around, folder: orders.folder, joinTokenFile: orders.tokenFile };
+    const half = { ...cluster.deps, folder: orders.folder, joinTokenFile: orders.tokenFile };
     await expect(loadIdentity(half)).rejects.toThrow(
       "--join-token-file and --join-pin go together",
     );

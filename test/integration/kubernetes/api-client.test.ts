@@ -195,8 +195,8 @@ describe("a kubeconfig", () => {
     const paths = ["first", "missing", "second"].map((name) => join(folder, name));
     writeFileSync(join(folder, "first"), JSON.stringify({ "current-context": "x", users }));
     writeFileSync(join(folder, "second"), JSON.stringify({ contexts, clusters }));
-    const world = { clock: systemClock, random: () => 0, log: quietLog };
-    const api = openKubernetes({ context, env: { KUBECONFIG: paths.join(":") } }, world);
+    const fixture = { clock: systemClock, random: () => 0, log: quietLog };
+    const api = openKubernetes({ context, env: { KUBECONFIG: paths.join(":") } }, fixture);
     onTestFinished(() => api.close());
     return api;
   }

@@ -67,7 +67,7 @@ async function aCluster() {
     controller(more: object = {}) {
       const flags = { controlPlane: address, gatewayApi: true, image: "weir", ...more };
       const required: string[][] = [];
-      const world = {
+      const fixture = {
         ...clientDependencies({ program: "agent" }, "test", quietLog),
         ...{
           clock: hurried,
@@ -76,7 +76,7 @@ async function aCluster() {
         },
         ofPods: () => ({ controlPlane: [address], pin: undefined }),
       };
-      const part = startGateways(controllerConfigFrom({ flags, env: {} }), world, (keys) =>
+      const part = startGateways(controllerConfigFrom({ flags, env: {} }), fixture, (keys) =>
         required.push([...keys]),
       );
       onTestFinished(() => part.stop());

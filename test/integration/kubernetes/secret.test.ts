@@ -27,8 +27,8 @@ test("the webhook's CA returns to a configuration that was replaced", async () =
   const bare = { metadata: { name: "hook" }, webhooks: [{ name: "a", clientConfig: {} }] };
   const trusting = [{ webhooks: [{ name: "a", clientConfig: { caBundle: btoa("CA") } }] }];
   server.put(WEBHOOKS, bare);
-  const world = { kubernetes: server.client(), clock, log: quietLog };
-  onTestFinished(await keepCaBundle("hook", async () => "CA", world));
+  const fixture = { kubernetes: server.client(), clock, log: quietLog };
+  onTestFinished(await keepCaBundle("hook", async () => "CA", fixture));
   expect(server.all(WEBHOOKS)).toMatchObject(trusting);
   server.put(WEBHOOKS, bare);
   clock.advance(5_000);

@@ -51,7 +51,7 @@ class HastyClock implements Clock {
   }
 }
 
-async function aWorld() {
+async function aFixture() {
   const [kubernetes, plane] = await Promise.all([aFakeApiServer(), aControlPlaneServer()]);
   const api = connectApi(plane.address);
   onTestFinished(() => api.close());
@@ -67,13 +67,13 @@ async function aWorld() {
       env: {},
     });
     const addresses = async (host: string) => hosts.get(host) ?? Promise.reject(new Error("no"));
-    const world = {
+    const fixture = {
       ...clientDependencies({}, "test", log),
       ...{ clock, kubernetes: kubernetes.client(clock), nameResolver: { addresses } },
       ofPods: () => ({ controlPlane: [], pin: undefined }),
       checkCertificate: () => undefined,
     };
-    const controller = startServices(config, world, { awaitsRequired });
+    const controller = startServices(config, fixture, { awaitsRequired });
     onTestFinished(() => controller.stop());
     return controller;
   }
@@ -117,7 +117,7 @@ async function aWorld() {
 
 test("pods and machines of one service reach both lists, with two controllers at work, and nothing is copied back", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
-    await aWorld();
+    await aFixture();
   kubernetes.put(SERVICE, aService("shop", { "weir.mesh/import": "true", ...EXPORTED }));
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p2?"));
   const [controller] = [aController(), aController()];
@@ -148,7 +148,7 @@ test("pods and machines of one service reach both lists, with two controllers at
 
 test("a controller removes what ended while none ran, and leaves another cluster's instances alone", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
-    await aWorld();
+    await aFixture();
   for (const name of ["shop", "cart"]) {
     kubernetes.put(SERVICE, aService(name, { "weir.mesh/import": "true", ...EXPORTED }));
     kubernetes.put(SLICE, aSlice(`${name}-a`, "p1 p2"));
@@ -184,7 +184,7 @@ test("a controller removes what ended while none ran, and leaves another cluster
 });
 
 test("without the API server nothing is removed, and a control plane that lost its state gets the pods back", async () => {
-  const { kubernetes, plane, clock, aController, inWeir } = await aWorld();
+  const { kubernetes, plane, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop"));
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
   aController();
@@ -206,7 +206,7 @@ test("without the API server nothing is removed, and a control plane that lost i
 
 test("slices stay while the control plane is away or has not settled, and while a name does not resolve", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
-    await aWorld();
+    await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
   hosts.set("vm.test", ["192.0.2.50"]);
   await register("vm", "vm.test");
@@ -226,7 +226,7 @@ test("slices stay while the control plane is away or has not settled, and while 
 });
 
 test("the setting creates Services and later deletes them, but never touches one that others made", async () => {
-  const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aWorld();
+  const { kubernetes, clock, warnings, aController, inKubernetes, register } = await aFixture();
   const theirs = kubernetes.put(SERVICE, aService("cart", {}));
   await register("vm", "192.0.2.50");
   await register("vm", "192.0.2.51", { service: "cart" });
@@ -247,7 +247,7 @@ test("the setting creates Services and later deletes them, but never touches one
 });
 
 test("a slice stays until the one that replaces it could be written", async () => {
-  const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aWorld();
+  const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
   await register("vm", "192.0.2.50");
   aController();
@@ -263,7 +263,7 @@ test("a slice stays until the one that replaces it could be written", async () =
 });
 
 test("a required Service stays imported until the next controller knows what is required", async () => {
-  const { kubernetes, clock, aController, inWeir } = await aWorld();
+  const { kubernetes, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", {}));
   kubernetes.put(SLICE, aSlice("shop-a", "p1"));
   const first = aController({}, true);

@@ -23,8 +23,8 @@ test("the webhook patches a pod that comes before its Service, and refuses what 
   };
   const ofPods = () => ({ controlPlane: ["cp:7400"], pin: "PIN" });
   const server = await aFakeApiServer();
-  const world = { ofPods, whyUnusable, kubernetes: server.client(), log: quietLog };
-  onTestFinished(await openWebhook(controllerConfigFrom({ flags, env: {} }), world));
+  const fixture = { ofPods, whyUnusable, kubernetes: server.client(), log: quietLog };
+  onTestFinished(await openWebhook(controllerConfigFrom({ flags, env: {} }), fixture));
   const dispatcher = new Agent({ connect: { ca: ca.pem } });
   onTestFinished(() => dispatcher.destroy());
   const post = async (body: string) => {

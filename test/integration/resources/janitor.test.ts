@@ -77,7 +77,7 @@ class Replica {
 
   private constructor(replicaId: string, server: NatsServerProcess, store: NatsStore) {
     this.store = store;
-    const around = { clock: this.clock, log: quietLog };
+    const deps = { clock: this.clock, log: quietLog };
     const cell = natsLeaseCell({
       servers: [server.url],
       name: "test",
@@ -88,9 +88,9 @@ class Replica {
       job: "policies",
       replicas: 1,
     });
-    this.lease = new LeaderLease({ ...around, replicaId, cell, ttlMs: TTL_MS });
+    this.lease = new LeaderLease({ ...deps, replicaId, cell, ttlMs: TTL_MS });
     const janitor = new Janitor({
-      ...around,
+      ...deps,
       leadership: this.lease,
       intervalMs: INTERVAL_MS,
       store: {

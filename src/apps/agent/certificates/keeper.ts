@@ -9,7 +9,7 @@ import type { Note } from "./note.ts";
 import { completeOrder } from "./order.ts";
 import { Peers } from "./peers.ts";
 import type { Authority, AuthorityFailure, Challenge } from "./ports/acme.ts";
-import { Site, type SiteWorld } from "./site.ts";
+import { Site, type SiteDependencies } from "./site.ts";
 
 /** Authorities allow some twenty requests a second. */
 const MAX_ORDERS = 5;
@@ -21,7 +21,7 @@ const PRESENT_POLL_MS = 100;
 /** A gateway that has certificates waits no longer than this to hear of newer ones. */
 const CONNECT_MS = 5_000;
 
-export interface KeeperWorld extends SiteWorld {
+export interface KeeperDependencies extends SiteDependencies {
   readonly runId: string;
   readonly authority: Authority;
 }
@@ -36,7 +36,7 @@ export interface KeptGateway {
 
 /** Gets and renews the certificates of a Route's hosts, together with the other gateways. README.md has the design. */
 export class Keeper {
-  readonly #world: KeeperWorld;
+  readonly #deps: KeeperDependencies;
   readonly #time: AuthorityClock;
   readonly #peers: Peers;
   /** Also those that have left the Route, until they expire: a rollback needs no new order. */
@@ -51,11 +51,11 @@ export class Keeper {
   #hasCaughtUp = false;
 
   /** Reads the saved certificates. */
-  constructor(world: KeeperWorld) {
-    this.#world = world;
-    this.#time = new AuthorityClock(world.authority, world.clock, world.log);
-    this.#peers = new Peers(world.runId, world);
-    for (const host of world.store.hosts()) this.#sites.set(host, new Site(host, world));
+  constructor(deps: KeeperDependencies) {
+    this.#deps = deps;
+    this.#time = new AuthorityClock(deps.authority, deps.clock, deps.log);
+    this.#peers = new Peers(deps.runId, deps);
+    for (const host of deps.store.hosts()) this.#sites.set(host, new Site(host, deps));
     this.#serve();
   }
 
@@ -108,8 +108,8 @@ export class Keeper {
   note(): string {
     this.#followRoute();
     const note: Note = {
-      directory: this.#world.directory,
-      publicKey: this.#world.keys.publicKey,
+      directory: this.#deps.directory,
+      publicKey: this.#deps.keys.publicKey,
       hosts: this.#wanted.map((site) => ({
         host: site.host,
         validFromMs: site.ownLife?.validFromMs ?? 0,
@@ -154,7 +154,7 @@ export class Keeper {
   }
 
   #followRoute(): void {
-    const { log } = this.#world;
+    const { log } = this.#deps;
     const [gateway, wallMs] = [this.#gateway, this.#time.wallMs()];
     const all = gateway?.hosts();
     if (gateway === undefined || all === undefined) return;
@@ -167,7 +167,7 @@ export class Keeper {
       (host) => this.#sites.get(host)?.life !== undefined,
     );
     for (const site of this.#wanted) site.claimedRounds = undefined;
-    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new Site(host, this.#world));
+    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new Site(host, this.#deps));
     for (const site of this.#wanted) this.#sites.set(site.host, site);
     this.#refused = refused;
     for (const fields of refused)
@@ -182,7 +182,7 @@ export class Keeper {
       const isKept = (site.life?.expiresAtMs ?? 0) > this.#time.wallMs() || site.failure?.waitMs;
       if (isKept || site.isOrdering || hosts.includes(site.host)) continue;
       this.#sites.delete(site.host);
-      void site.written().then(() => this.#world.store.remove(site.host));
+      void site.written().then(() => this.#deps.store.remove(site.host));
     }
   }
 
@@ -191,7 +191,7 @@ export class Keeper {
     const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
     const turn = () =>
       turnOf({
-        ...{ runId: this.#world.runId, wallMs: this.#time.wallMs(), claimedRounds },
+        ...{ runId: this.#deps.runId, wallMs: this.#time.wallMs(), claimedRounds },
         ...{ life: site.ownLife, failure: site.failure, isHurried: site.isHurried },
         resumes: this.#resumes(site),
         others: this.#peers.of(site.host),
@@ -209,12 +209,12 @@ export class Keeper {
 
   async #order(site: Site): Promise<void> {
     const { host } = site;
-    const { log } = this.#world;
+    const { log } = this.#deps;
     [site.isOrdering, site.isHurried] = [true, false];
     const counts = [site, ...this.#peers.of(host)].map(({ failure }) => failure?.count ?? 0);
     log.info({ host }, "ordering a certificate");
     const answer = await completeOrder(site, {
-      ...this.#world,
+      ...this.#deps,
       present: (challenge) => this.#present(site, challenge),
       isStopped: () => this.#gateway === undefined,
     });
@@ -241,7 +241,7 @@ export class Keeper {
     if (this.#challenges.get(site)?.token === challenge.token) return;
     this.#challenges.set(site, challenge);
     this.#serve();
-    const { clock } = this.#world;
+    const { clock } = this.#deps;
     // A further round also gives the workers their time.
     const [untilMs, round] = [clock.nowMs() + PRESENT_MS, this.#roundCount];
     const isServed = () => this.#roundCount > round && this.#peers.allServe(challenge.token);

@@ -15,7 +15,7 @@ import type {
 import type { Log } from "../../../ports/log.ts";
 import { hostsOf } from "./core/hosts.ts";
 import type { Keeper } from "./keeper.ts";
-import { type RoundsWorld, startRounds } from "./rounds.ts";
+import { type RoundsDependencies, startRounds } from "./rounds.ts";
 
 export interface CertificatesOptions {
   readonly gateway: GatewaySettings;
@@ -117,7 +117,7 @@ function reporter(
     open?.api.close();
     open = undefined;
   };
-  const report: RoundsWorld["report"] = async (certificates, note) => {
+  const report: RoundsDependencies["report"] = async (certificates, note) => {
     const { isConnected, address } = plane.connection;
     if (!isConnected || open?.address !== address) close();
     if (!isConnected) return undefined;

@@ -15,7 +15,7 @@ import type { Site } from "./site.ts";
 const POLL_STEP_MS = 250;
 const MAX_POLLS = 40;
 
-export interface OrderWorld {
+export interface OrderDependencies {
   readonly authority: Authority;
   readonly keys: Keys;
   readonly clock: Clock;
@@ -25,35 +25,35 @@ export interface OrderWorld {
 }
 
 /** Takes a site's order to its end: one that was begun earlier, or else a new one. */
-export async function completeOrder(site: Site, world: OrderWorld): Answer<Pair> {
-  const { authority, keys } = world;
+export async function completeOrder(site: Site, deps: OrderDependencies): Answer<Pair> {
+  const { authority, keys } = deps;
   const { order } = site;
   if (order !== undefined) {
     const state = await authority.stateOf(order.url);
     // An order expires, and one that ran while this gateway was down has failed.
     const isLost = "value" in state ? state.value.status === "invalid" : state.kind === "refused";
-    if (!isLost) return "value" in state ? follow(site.host, order, world) : state;
+    if (!isLost) return "value" in state ? follow(site.host, order, deps) : state;
   }
   const opened = await authority.open(site.host);
   if (!("value" in opened)) return opened;
   const begun = { url: opened.value, key: keys.newKey() };
   await site.begin(begun.url, begun.key);
-  return follow(site.host, begun, world);
+  return follow(site.host, begun, deps);
 }
 
 async function follow(
   host: string,
   { url, key }: { readonly url: string; readonly key: string },
-  world: OrderWorld,
+  deps: OrderDependencies,
 ): Answer<Pair> {
-  for (let polls = 1; polls <= MAX_POLLS && !world.isStopped(); polls++) {
-    const answer = await world.authority.stateOf(url);
+  for (let polls = 1; polls <= MAX_POLLS && !deps.isStopped(); polls++) {
+    const answer = await deps.authority.stateOf(url);
     if (!("value" in answer)) return answer;
     const state = answer.value;
     if (state.status === "valid") return { value: { cert: state.cert, key } };
-    const failure = await advance(state, host, key, world);
+    const failure = await advance(state, host, key, deps);
     if (failure !== undefined) return failure;
-    await pause(world.clock, polls * POLL_STEP_MS);
+    await pause(deps.clock, polls * POLL_STEP_MS);
   }
   return { kind: "away", problem: "the authority has not completed the order in time" };
 }
@@ -62,7 +62,7 @@ async function advance(
   state: OrderState,
   host: string,
   key: string,
-  { present, isStopped }: OrderWorld,
+  { present, isStopped }: OrderDependencies,
 ): Promise<AuthorityFailure | undefined> {
   if (state.status === "invalid") return { kind: "refused", problem: state.problem };
   let answer: Awaited<Answer<unknown>> | undefined;

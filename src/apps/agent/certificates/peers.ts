@@ -2,7 +2,7 @@ import type { GatewayNotes } from "../../../core/model/gateway-report.ts";
 import type { Situation } from "./core/turns.ts";
 import { type Note, type Peer, peerOf } from "./note.ts";
 import type { Challenge } from "./ports/acme.ts";
-import type { Site, SiteWorld } from "./site.ts";
+import type { Site, SiteDependencies } from "./site.ts";
 
 /** Of one note, in characters: a third of its limit, or some twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
@@ -10,7 +10,7 @@ const MAX_PARCELS_SIZE = 80_000;
 /** The other gateways of a Route, as of the last round. */
 export class Peers {
   readonly #runId: string;
-  readonly #world: SiteWorld;
+  readonly #deps: SiteDependencies;
   #all: readonly Peer[] = [];
   #byHost = new Map<string, Situation["others"]>();
   /** By run: hosts whose certificate from there was unusable. No gateway waits for those. */
@@ -18,15 +18,15 @@ export class Peers {
   /** Monotonic; `undefined` while all are known. */
   #unsureSinceMs: number | undefined;
 
-  constructor(runId: string, world: SiteWorld) {
-    [this.#runId, this.#world] = [runId, world];
-    this.#unsureSinceMs = world.clock.nowMs();
+  constructor(runId: string, deps: SiteDependencies) {
+    [this.#runId, this.#deps] = [runId, deps];
+    this.#unsureSinceMs = deps.clock.nowMs();
   }
 
   get unsureForMs(): number | undefined {
     return this.#unsureSinceMs === undefined
       ? undefined
-      : this.#world.clock.nowMs() - this.#unsureSinceMs;
+      : this.#deps.clock.nowMs() - this.#unsureSinceMs;
   }
 
   /** Also of those with another authority, since its requests reach every gateway. */
@@ -46,7 +46,7 @@ export class Peers {
   /** Takes their notes, and the certificates that they sent. @param answer `undefined` without a control plane */
   heard(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
-    else this.#unsureSinceMs ??= this.#world.clock.nowMs();
+    else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
     // Their orders go on, so their challenges stay; their claims and waits would never end.
     if (answer !== undefined) this.#all = answer.notes.flatMap((note) => peerOf(note) ?? []);
     const alike = answer === undefined ? [] : this.#alike();
@@ -71,11 +71,11 @@ export class Peers {
       }),
     );
     // Each second begins elsewhere, so that one gateway which takes nothing holds up no other.
-    const first = Math.floor(this.#world.clock.nowMs() / 1_000) % Math.max(1, lacking.length);
+    const first = Math.floor(this.#deps.clock.nowMs() / 1_000) % Math.max(1, lacking.length);
     const parcels: Note["parcels"] = [];
     let size = 0;
     for (const { peer, host, pair } of [...lacking.slice(first), ...lacking.slice(0, first)]) {
-      const sealed = this.#world.keys.seal(pair, peer.publicKey);
+      const sealed = this.#deps.keys.seal(pair, peer.publicKey);
       if (sealed === undefined) continue;
       size += sealed.length + host.length;
       if (size > MAX_PARCELS_SIZE) break;
@@ -85,7 +85,7 @@ export class Peers {
   }
 
   #alike(): Peer[] {
-    return this.#all.filter(({ directory }) => directory === this.#world.directory);
+    return this.#all.filter(({ directory }) => directory === this.#deps.directory);
   }
 
   #receive({ runId, parcels, hosts }: Peer, sites: ReadonlyMap<string, Site>): void {
@@ -103,7 +103,7 @@ export class Peers {
   }
 
   #take(site: Site, sealed: string): void {
-    const { keys, log } = this.#world;
+    const { keys, log } = this.#deps;
     const { host } = site;
     const pair = keys.open(sealed);
     const problem = pair === undefined ? "it cannot be decrypted" : site.take(pair);

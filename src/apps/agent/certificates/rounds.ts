@@ -15,7 +15,7 @@ const ROUND_MS = 1_000;
 /** Without ACME only the alarms read a report, and one may be lost. */
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
-export interface RoundsWorld {
+export interface RoundsDependencies {
   readonly keeper: Pick<Keeper, "note" | "heard" | "isAhead"> | undefined;
   readonly states: () => CertificateState[];
   /** @returns `undefined` while there is no control plane to ask. @throws MeshError */
@@ -34,7 +34,7 @@ export function startRounds({
   report,
   clock,
   log,
-}: RoundsWorld): () => Promise<void> {
+}: RoundsDependencies): () => Promise<void> {
   let [isStopped, hasFailed, hasReported] = [false, false, false];
   let cancel = (): void => undefined;
   const round = async (): Promise<void> => {

@@ -7,7 +7,7 @@ import type { AuthorityFailure, HostStore, Keys, Pair, SavedHost } from "./ports
 /** A full disk is tried again after this time. */
 const SAVE_AGAIN_MS = 30_000;
 
-export interface SiteWorld {
+export interface SiteDependencies {
   readonly directory: string;
   readonly store: HostStore;
   readonly keys: Keys;
@@ -24,15 +24,15 @@ export class Site {
   isHurried = false;
   /** Of the certificate, whichever authority issued it. */
   life: Life | undefined;
-  readonly #world: SiteWorld;
+  readonly #deps: SiteDependencies;
   #saved: SavedHost;
   /** Monotonic. */
   #waitsUntilMs = 0;
   #saveAgainAtMs = Number.POSITIVE_INFINITY;
   #writing = Promise.resolve();
 
-  constructor(host: string, world: SiteWorld) {
-    [this.host, this.#world, this.#saved] = [host, world, { host }];
+  constructor(host: string, deps: SiteDependencies) {
+    [this.host, this.#deps, this.#saved] = [host, deps, { host }];
     this.load();
   }
 
@@ -55,13 +55,13 @@ export class Site {
 
   get failure(): Failure | undefined {
     const failure = this.#own(this.#saved.failure);
-    const waitMs = Math.max(0, Math.round(this.#waitsUntilMs - this.#world.clock.nowMs()));
+    const waitMs = Math.max(0, Math.round(this.#waitsUntilMs - this.#deps.clock.nowMs()));
     return failure && { kind: failure.kind, count: failure.count, waitMs };
   }
 
   /** Takes what an earlier process has saved, unless this one knows better. */
   load(): void {
-    const { store, keys, clock, log } = this.#world;
+    const { store, keys, clock, log } = this.#deps;
     const saved = store.read(this.host);
     const life = saved?.certificate && keys.lifeOf(saved.certificate, this.host);
     if (typeof life === "string")
@@ -77,7 +77,7 @@ export class Site {
 
   /** @returns why it was not taken */
   take(pair: Pair): string | undefined {
-    const { keys, directory } = this.#world;
+    const { keys, directory } = this.#deps;
     const life = keys.lifeOf(pair, this.host);
     if (typeof life === "string") return life;
     if (life.validFromMs < (this.ownLife?.validFromMs ?? 0))
@@ -92,7 +92,7 @@ export class Site {
 
   /** Resolves when it is on disk, or cannot be saved. */
   begin(url: string, key: string): Promise<void> {
-    return this.#save({ ...this.#saved, order: { directory: this.#world.directory, url, key } });
+    return this.#save({ ...this.#saved, order: { directory: this.#deps.directory, url, key } });
   }
 
   /** @param count of failures in a row, at any gateway. @returns the wait */
@@ -111,7 +111,7 @@ export class Site {
 
   /** Repeats a write that failed, if it is time to. */
   saveAgain(): void {
-    if (this.#world.clock.nowMs() >= this.#saveAgainAtMs) void this.#save(this.#saved);
+    if (this.#deps.clock.nowMs() >= this.#saveAgainAtMs) void this.#save(this.#saved);
   }
 
   /** Resolves when no write is under way. */
@@ -124,18 +124,18 @@ export class Site {
   }
 
   #wait(given: Failure, problem: string, order: SavedHost["order"]): void {
-    const { clock, directory } = this.#world;
+    const { clock, directory } = this.#deps;
     this.#waitsUntilMs = clock.nowMs() + given.waitMs;
     const failure = { ...given, directory, problem, atWallMs: clock.wallMs() };
     void this.#save({ ...this.#saved, order, failure });
   }
 
   #own<Part extends { directory: string }>(part: Part | undefined): Part | undefined {
-    return part?.directory === this.#world.directory ? part : undefined;
+    return part?.directory === this.#deps.directory ? part : undefined;
   }
 
   #save(saved: SavedHost): Promise<void> {
-    const { store, clock, log } = this.#world;
+    const { store, clock, log } = this.#deps;
     this.#saved = saved;
     this.#saveAgainAtMs = clock.nowMs() + SAVE_AGAIN_MS;
     this.#writing = this.#writing

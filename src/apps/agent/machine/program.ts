@@ -27,7 +27,7 @@ export interface ProgramAgent {
   stop(): Promise<void>;
 }
 
-export interface ProgramWorld {
+export interface ProgramDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -47,16 +47,16 @@ export class Program {
   /** Why its agent has former settings. */
   notApplied: unknown;
   #config: ProgramConfig;
-  readonly #world: ProgramWorld;
+  readonly #deps: ProgramDependencies;
   readonly #backoff: Backoff;
   #work: Promise<unknown> = Promise.resolve();
   #cancelRetry: (() => void) | undefined;
   #isEnded = false;
 
-  constructor(config: ProgramConfig, world: ProgramWorld) {
+  constructor(config: ProgramConfig, deps: ProgramDependencies) {
     this.#config = config;
-    this.#world = world;
-    this.#backoff = new Backoff(world.random, { minMs: 200, baseMs: 500, capMs: 10_000 });
+    this.#deps = deps;
+    this.#backoff = new Backoff(deps.random, { minMs: 200, baseMs: 500, capMs: 10_000 });
   }
 
   get config(): ProgramConfig {
@@ -111,11 +111,11 @@ export class Program {
   }
 
   async #start(config: ProgramConfig): Promise<void> {
-    const { clock, log } = this.#world;
+    const { clock, log } = this.#deps;
     this.#cancelRetry?.();
     this.#config = config;
     try {
-      this.agent = await this.#world.start(config);
+      this.agent = await this.#deps.start(config);
       this.#backoff.reset();
     } catch (error) {
       if (errorMessage(error) !== errorMessage(this.problem))
@@ -132,13 +132,13 @@ export class Program {
 
   /** As with `--take-over`. */
   async #replace(former: ProgramAgent, wanted: ProgramConfig): Promise<void> {
-    const { clock, canSharePorts } = this.#world;
+    const { clock, canSharePorts } = this.#deps;
     if (!canSharePorts) {
       await this.#retire(former);
       this.agent = undefined;
       return this.#start(wanted);
     }
-    const next = await this.#world.start(wanted, this.#config);
+    const next = await this.#deps.start(wanted, this.#config);
     const endMs = clock.nowMs() + HANDOVER.maxMs;
     while (!(next.isConnected() && next.isServing()) && clock.nowMs() < endMs)
       await pause(clock, HANDOVER.checkMs);
@@ -150,9 +150,9 @@ export class Program {
   async #retire(former: ProgramAgent): Promise<void> {
     await former.leave();
     const stopped = former.stop();
-    this.#world.stopping(stopped);
+    this.#deps.stopping(stopped);
     await new Promise<void>((resolve, reject) => {
-      const cancel = this.#world.clock.after(CLOSING_MS, resolve);
+      const cancel = this.#deps.clock.after(CLOSING_MS, resolve);
       stopped.then(resolve, reject).finally(cancel);
     });
   }

@@ -31,8 +31,8 @@ function aPod(probes: object[], needsKubelet = false) {
     if (typeof page === "string") return { ok: true, detail: "", status: 302, location: page };
     return { ok: page < 400, detail: String(page), status: page };
   };
-  const world = { clock, random: () => 0.5, prober: { probe }, log: new FakeLog() };
-  const health = new PodHealth(settings, world);
+  const deps = { clock, random: () => 0.5, prober: { probe }, log: new FakeLog() };
+  const health = new PodHealth(settings, deps);
   const hear = (state: string, current = true) => health.hear({ state, detail: state, current });
   const isHealthyAfter = async (seconds: number): Promise<boolean> => {
     for (let i = 0; i <= seconds; i++) {

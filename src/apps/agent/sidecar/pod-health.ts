@@ -3,7 +3,7 @@ import type { PodReadiness } from "../../../core/kubernetes/pod-readiness.ts";
 import { UNSELECTED } from "../../../core/model/kubernetes-metadata.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
-import { PodProbes, type ProbeWorld, type SidecarSettings } from "./pod-probes.ts";
+import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-probes.ts";
 
 /** Longer than the search for a program that listens on another address. */
 const CLOSED_MS = 10_000;
@@ -23,7 +23,7 @@ const ONLY_PORT =
  */
 export class PodHealth implements Prober {
   readonly #settings: SidecarSettings;
-  readonly #world: ProbeWorld & { readonly log: Log };
+  readonly #deps: ProbeDependencies & { readonly log: Log };
   /** Called when `isMarked` has changed. */
   onSelection: (() => void) | undefined;
   #heard: PodReadiness | undefined;
@@ -38,9 +38,9 @@ export class PodHealth implements Prober {
   #isFound = false;
   #closedSinceMs: number | undefined;
 
-  constructor(settings: SidecarSettings, world: ProbeWorld & { readonly log: Log }) {
+  constructor(settings: SidecarSettings, deps: ProbeDependencies & { readonly log: Log }) {
     this.#settings = settings;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   /** Whether callers are to leave it to Kubernetes. */
@@ -53,14 +53,14 @@ export class PodHealth implements Prober {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;
     const hasProbe = needsKubelet || probes.some(({ container }) => container !== undefined);
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     return hasProbe && nowMs - (this.#closedSinceMs ?? nowMs) >= CLOSED_MS;
   }
 
   hear(readiness: PodReadiness): void {
     const { state, current, detail } = readiness;
     if (state === "unavailable" && this.#heard?.state !== state && this.#settings.needsKubelet)
-      this.#world.log.warn({ problem: detail }, ONLY_PORT);
+      this.#deps.log.warn({ problem: detail }, ONLY_PORT);
     this.#noteSelection(readiness);
     this.#heard = readiness;
     const isVerdict = state !== "unknown" && state !== "unavailable";
@@ -70,11 +70,11 @@ export class PodHealth implements Prober {
       return;
     }
     const wasReady = this.#wasReady === true;
-    this.#own ??= new PodProbes(this.#settings, () => this.#programHost, wasReady, this.#world);
+    this.#own ??= new PodProbes(this.#settings, () => this.#programHost, wasReady, this.#deps);
   }
 
   async probe(target: ProbeTarget, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
-    const { prober, clock } = this.#world;
+    const { prober, clock } = this.#deps;
     if (target.kind !== "tcp" || !target.followsPod) return prober.probe(target, timeoutMs, signal);
     if (clock.nowMs() >= (this.#markedUntilMs ?? Number.POSITIVE_INFINITY)) this.#mark(undefined);
     const problem = this.#problem;
@@ -100,7 +100,7 @@ export class PodHealth implements Prober {
   }
 
   #noteSelection({ state, current, detail }: PodReadiness): void {
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     if (state === UNSELECTED) {
       const servesUntilMs = nowMs + (this.#wasReady ? UNSELECTED_GRACE_MS : 0);
       this.#unselected ??= { why: detail, servesUntilMs };
@@ -119,7 +119,7 @@ export class PodHealth implements Prober {
 
   get #problem(): string | undefined {
     const { why, servesUntilMs = 0 } = this.#unselected ?? {};
-    if (why !== undefined) return this.#world.clock.nowMs() < servesUntilMs ? undefined : why;
+    if (why !== undefined) return this.#deps.clock.nowMs() < servesUntilMs ? undefined : why;
     if (this.#heard === undefined) return "the kubelet's verdict is not known yet";
     const { state, detail, current } = this.#heard;
     if (current) return state === "ready" ? undefined : detail;

@@ -12,7 +12,7 @@ export type SidecarSettings = NonNullable<AgentConfig["sidecar"]>;
 
 type PodProbe = NonNullable<SidecarSettings["probes"]>[number];
 
-export interface ProbeWorld {
+export interface ProbeDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober;
@@ -22,7 +22,7 @@ const WAITING: ProbeResult = { ok: false, detail: "its probe has not passed yet"
 
 /** The agent's copies of a pod's probes, from one point in time on. */
 export class PodProbes {
-  readonly #world: ProbeWorld;
+  readonly #deps: ProbeDependencies;
   readonly #monitor: HealthMonitor;
   readonly #failing = new Map<string, string>();
 
@@ -34,11 +34,11 @@ export class PodProbes {
     { host, probes = [] }: SidecarSettings,
     programHost: () => string,
     wasReady: boolean,
-    world: ProbeWorld,
+    deps: ProbeDependencies,
   ) {
-    this.#world = world;
+    this.#deps = deps;
     this.#monitor = new HealthMonitor({
-      ...world,
+      ...deps,
       onChange: (key, health, detail) => this.#changed(key, probes[Number(key)], health, detail),
     });
     for (const [i, probe] of probes.entries()) {
@@ -73,7 +73,7 @@ export class PodProbes {
 
   /** The agent does not see a container start, so a delay runs from its first accepted connection. */
   #proberOf(delayMs: number, hostOf: () => string): Prober {
-    const { clock, prober } = this.#world;
+    const { clock, prober } = this.#deps;
     let dueAtMs = delayMs === 0 ? Number.NEGATIVE_INFINITY : undefined;
     return {
       async probe(planned, timeoutMs, signal) {

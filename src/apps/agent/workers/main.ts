@@ -10,9 +10,9 @@ import { reserveOpenFiles } from "../../../io/open-files.ts";
 import { programLog } from "../../../io/program-log.ts";
 import { limitHeapGrowth, releaseStartMemory } from "../../../io/release-memory.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import { PROBERS, requestDependencies } from "../io/request-dependencies.ts";
 import { closeRequestPorts, openRequestPorts } from "../io/request-ports.ts";
-import { PROBERS, requestWorld } from "../io/request-world.ts";
-import { type AgentWorld, assembleAgent } from "../start.ts";
+import { type AgentDependencies, assembleAgent } from "../start.ts";
 import { ForwardedTap } from "./forwarded-tap.ts";
 import { GivenIdentity } from "./given-identity.ts";
 import type { ToPrimary, ToWorker } from "./ports/messages.ts";
@@ -46,17 +46,21 @@ async function start({ settings, credentials, issued }: Extract<Message, { type:
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new GivenIdentity(credentials);
-  const { pools, ...sending } = await requestWorld(config, { softwareVersion, log, identity });
+  const { pools, ...sending } = await requestDependencies(config, {
+    softwareVersion,
+    log,
+    identity,
+  });
   const tap = new ForwardedTap(clock, (records) => send({ type: "tapped", records }));
   let link: PrimaryLink | undefined;
-  const world: AgentWorld = {
+  const deps: AgentDependencies = {
     ...{ ...ALONE, ...sending, softwareVersion, log, tap, source: () => sourceOf(config) },
     openUplink(options) {
       link = new PrimaryLink(options, send);
       return link;
     },
   };
-  const agent = assembleAgent(forWorker(config), hasCommand, world);
+  const agent = assembleAgent(forWorker(config), hasCommand, deps);
   agent.start(config.id, { admin: "", inbound: [] });
   const { handler, edge } = agent;
   const shared = { handler, edge, inbound: [], pools, log, security, identity, issued };

@@ -45,8 +45,8 @@ function watchOver(
 ) {
   const times = { resolveAfterMs: 60_000, groupWaitMs: 10_000 };
   const log: Log = { debug() {}, info() {}, warn() {}, error() {} };
-  const around = { plane, channels: [channel], rules: {}, name: "weir", log };
-  const alarms = new Alarms({ ...around, ...times, ...more });
+  const deps = { plane, channels: [channel], rules: {}, name: "weir", log };
+  const alarms = new Alarms({ ...deps, ...times, ...more });
   return { alarms, channels: alarms.channels, end: alarms.start() };
 }
 

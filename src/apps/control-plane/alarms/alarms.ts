@@ -102,9 +102,9 @@ export class Alarms {
   reconfigure({ rules: settings, resolveAfterMs, groupWaitMs, channels }: AlarmWatch): void {
     const { clock, log, name } = this.#options;
     this.#book.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
-    const around = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
+    const deps = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
     this.channels = channels.map((channel) => {
-      const options = { ...around, channel };
+      const options = { ...deps, channel };
       const added = new ToldAlarms(options);
       return this.channels.find(({ key }) => key === added.key)?.reconfigure(options) ?? added;
     });

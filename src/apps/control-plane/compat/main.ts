@@ -31,7 +31,8 @@ interface OpenDoor {
   stop(): Promise<void>;
 }
 
-interface DoorsWorld extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas" | "contact"> {
+interface DoorsDependencies
+  extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
   readonly security: ListenerSecurity;
   readonly log: Log;
@@ -41,23 +42,19 @@ interface DoorsWorld extends Pick<ConsulDoorOptions, "records" | "peers" | "repl
   readonly dnsAnswers: Tally<DnsCode>;
 }
 
-type OpenOne = (listen: string, world: DoorsWorld, config: ServerConfig) => Promise<OpenDoor>;
+type OpenOne = (listen: string, deps: DoorsDependencies, config: ServerConfig) => Promise<OpenDoor>;
 
 /** By their settings. */
 const DOORS: Readonly<Record<DoorName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, replicas }) =>
     startDns(listen, registry, dnsAnswers, replicas),
-  async consul(
-    listen,
-    { security, stateFiles, ...world },
-    { advertise, registryHosts: hostNames },
-  ) {
+  async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
-    const around = { clock: systemClock, random: Math.random, prober, linearRegExp };
+    const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
     const memory = stateFiles?.document("consul", CONSUL_FILE);
-    const door = openConsulDoor({ ...around, ...world, memory, advertise });
+    const door = openConsulDoor({ ...baseDeps, ...deps, memory, advertise });
     const port = { name: "the Consul API", flag: "--consul", security, hostNames };
-    const api = closingWhileCutOff(door.api, world.contact, failed);
+    const api = closingWhileCutOff(door.api, deps.contact, failed);
     const http = await startRegistryHttp(listen, api, port).catch(async (error: unknown) => {
       await door.stop();
       throw error;
@@ -89,7 +86,7 @@ export interface OpenDoors {
 }
 
 /** Opens the doors that the settings name. @throws MeshError LISTEN_FAILED */
-export async function openDoors(config: ServerConfig, world: DoorsWorld): Promise<OpenDoors> {
+export async function openDoors(config: ServerConfig, deps: DoorsDependencies): Promise<OpenDoors> {
   const open = new Map<string, OpenDoor>();
   const stop = async (): Promise<void> => {
     for (const door of open.values()) await door.stop();
@@ -97,7 +94,7 @@ export async function openDoors(config: ServerConfig, world: DoorsWorld): Promis
   try {
     for (const name of DOOR_NAMES) {
       const listen = config[name];
-      if (listen !== undefined) open.set(name, await DOORS[name](listen, world, config));
+      if (listen !== undefined) open.set(name, await DOORS[name](listen, deps, config));
     }
   } catch (error) {
     await stop();

@@ -64,8 +64,8 @@ export class AttachSessions implements RegistryObserver {
       );
     }
     const id = `${this.#registry.replicaId}-${++this.#opened}-${clientId}`;
-    const around = { registry: this.#registry, clock: this.#clock, contact: this.#contact };
-    const session: OpenSession = new OpenSession(id, around, sink, () => {
+    const deps = { registry: this.#registry, clock: this.#clock, contact: this.#contact };
+    const session: OpenSession = new OpenSession(id, deps, sink, () => {
       this.#sessions.delete(id);
       this.#turnover.closed(session.movable);
       if (session.isSentAway) this.#renewWhileMoving(session, MOVE_GRACE_MS);

@@ -2,7 +2,7 @@ import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
-import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { ClusterView, type Snapshot } from "./cluster-view.ts";
 import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
 
@@ -25,7 +25,7 @@ export interface GatewayControllerSettings extends Omit<ReconcilerSettings, "nee
 /** Serves the Gateway API: one reconciliation at a time, after each change and now and then. */
 export class GatewayController implements ControllerPart {
   readonly #settings: GatewayControllerSettings;
-  readonly #world: ControllerWorld;
+  readonly #deps: ControllerDependencies;
   readonly #view: ClusterView;
   readonly #reconciler: Reconciler;
   /** When each Service was last named. */
@@ -41,16 +41,16 @@ export class GatewayController implements ControllerPart {
   #failedTurns = 0;
   readonly #counts = { gateways: 0, routes: 0, failures: 0 };
 
-  constructor(settings: GatewayControllerSettings, world: ControllerWorld) {
+  constructor(settings: GatewayControllerSettings, deps: ControllerDependencies) {
     this.#settings = settings;
-    this.#world = world;
+    this.#deps = deps;
     const need = async (services: ReadonlySet<string>) => {
       const hasNew = [...services].some((key) => !this.#needed.has(key));
       this.#need(services);
-      if (hasNew) await pause(world.clock, IMPORT_MS);
+      if (hasNew) await pause(deps.clock, IMPORT_MS);
     };
-    this.#reconciler = new Reconciler({ ...settings, need }, world);
-    this.#view = new ClusterView(world.kubernetes, () => this.#within(GATHER_MS));
+    this.#reconciler = new Reconciler({ ...settings, need }, deps);
+    this.#view = new ClusterView(deps.kubernetes, () => this.#within(GATHER_MS));
     this.#within(GATHER_MS);
   }
 
@@ -85,7 +85,7 @@ export class GatewayController implements ControllerPart {
 
   /** Makes sure that a turn begins within this time, or right after the one that runs then. */
   #within(delayMs: number): void {
-    const { clock } = this.#world;
+    const { clock } = this.#deps;
     const atMs = clock.nowMs() + delayMs;
     if (this.#isStopped || this.#isQueued || (this.#timer && this.#timer.atMs <= atMs)) return;
     this.#timer?.cancel();
@@ -107,7 +107,7 @@ export class GatewayController implements ControllerPart {
     if (this.#isStopped) return;
     const problems = new Set(failures.map(errorMessage));
     for (const problem of [...problems].filter((one) => !this.#logged.has(one)))
-      this.#world.log.warn({ problem }, "cannot apply the Gateway API's objects; trying again");
+      this.#deps.log.warn({ problem }, "cannot apply the Gateway API's objects; trying again");
     this.#logged = problems;
     this.#counts.failures += failures.length;
     this.#failedTurns = failures.length === 0 ? 0 : this.#failedTurns + 1;
@@ -117,7 +117,7 @@ export class GatewayController implements ControllerPart {
   async #reconcile(snapshot: Snapshot): Promise<unknown[]> {
     const { controlPlane } = this.#settings;
     try {
-      this.#weir ??= this.#world.openApi(controlPlane[this.#replica % controlPlane.length] ?? "");
+      this.#weir ??= this.#deps.openApi(controlPlane[this.#replica % controlPlane.length] ?? "");
       const { translation, failures } = await this.#reconciler.reconcile(snapshot, this.#weir);
       const routes = [...translation.verdicts.values()].filter((all) =>
         all.some((one) => !one.refusal),
@@ -133,7 +133,7 @@ export class GatewayController implements ControllerPart {
   }
 
   #need(services: ReadonlySet<string>): void {
-    const nowMs = this.#world.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     for (const key of [...(this.#named ?? []), ...services]) this.#needed.set(key, nowMs);
     for (const [key, atMs] of this.#needed) if (nowMs - atMs >= LINGER_MS) this.#needed.delete(key);
     this.#named = services;

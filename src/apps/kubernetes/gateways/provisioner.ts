@@ -1,6 +1,6 @@
 import { type KubernetesObject, objectKey } from "../../../core/kubernetes/object.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import type { ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies } from "../controller-part.ts";
 import type { Snapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
 import { KINDS } from "./core/kinds.ts";
@@ -31,13 +31,13 @@ export interface ProvisionerSettings {
 /** Writes the objects that run Gateways. Kubernetes deletes them with their Gateway. */
 export class Provisioner {
   readonly #settings: ProvisionerSettings;
-  readonly #world: ControllerWorld;
+  readonly #deps: ControllerDependencies;
   /** The last write of each object, by its uid. The metadata has a digest of the rest. */
   readonly #written = new Map<string, { content: string; atMs: number }>();
 
-  constructor(settings: ProvisionerSettings, world: ControllerWorld) {
+  constructor(settings: ProvisionerSettings, deps: ControllerDependencies) {
     this.#settings = settings;
-    this.#world = world;
+    this.#deps = deps;
   }
 
   /** A Gateway that has become invalid keeps its Service, and so its address. @throws MeshError */
@@ -58,7 +58,7 @@ export class Provisioner {
       const object = wanted[kind];
       actual[kind] = object === undefined ? known : await this.#ensure(kind, object, known);
       if (kind === "Secret" && object === undefined && known !== undefined)
-        await this.#world.kubernetes.remove(KINDS.Secret, known.metadata);
+        await this.#deps.kubernetes.remove(KINDS.Secret, known.metadata);
     }
     const service = actual.Service as Service | undefined;
     return { deployment: actual.Deployment as Deployment | undefined, service, problem: undefined };
@@ -73,14 +73,14 @@ export class Provisioner {
       for (const kind of WORKLOAD_KINDS) {
         const { metadata } = workloads[kind].get(key) ?? {};
         if (metadata && ownerOf(metadata, controllerName) && !metadata.deletionTimestamp)
-          await this.#world.kubernetes.remove(KINDS[kind], metadata);
+          await this.#deps.kubernetes.remove(KINDS[kind], metadata);
       }
     }
   }
 
   async #ensure(kind: WorkloadKind, wanted: WorkloadObject, known: KubernetesObject | undefined) {
     if (contains(known, wanted)) return known;
-    const { kubernetes, log } = this.#world;
+    const { kubernetes, log } = this.#deps;
     const live = await kubernetes.get<Deployment>(KINDS[kind], wanted.metadata);
     if (live !== undefined && ownerOf(live.metadata, this.#settings.controllerName) === undefined) {
       const message = `the ${kind} ${keyOf(wanted)} was not made for a Gateway; delete it, or rename the Gateway`;
@@ -96,13 +96,13 @@ export class Provisioner {
       ...(kind === "Deployment" && { spec: { ...wanted.spec, replicas } }),
       metadata: { ...wanted.metadata, ...(resourceVersion && { resourceVersion }) },
     });
-    this.#written.set(written.metadata.uid ?? "", { content, atMs: this.#world.clock.nowMs() });
+    this.#written.set(written.metadata.uid ?? "", { content, atMs: this.#deps.clock.nowMs() });
     log.info({ kind, name: keyOf(wanted) }, "wrote an object of a Gateway");
     return written;
   }
 
   #wasWritten({ metadata }: KubernetesObject, content: string): boolean {
-    const oldestMs = this.#world.clock.nowMs() - REWRITE_AFTER_MS;
+    const oldestMs = this.#deps.clock.nowMs() - REWRITE_AFTER_MS;
     for (const [uid, { atMs }] of this.#written) if (atMs < oldestMs) this.#written.delete(uid);
     return this.#written.get(metadata.uid ?? "")?.content === content;
   }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { KubernetesKind, KubernetesObject } from "../../../core/kubernetes/object.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
-import type { ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies } from "../controller-part.ts";
 import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import type { Snapshot } from "./cluster-view.ts";
 import type { GatewayPlan } from "./core/attachment.ts";
@@ -26,13 +26,13 @@ export interface ReconcilerSettings extends ProvisionerSettings {
 /** Brings Weir's Routes, the Gateways' objects and every status in line with one snapshot. It writes only what differs. */
 export class Reconciler {
   readonly #settings: ReconcilerSettings;
-  readonly #world: ControllerWorld;
+  readonly #deps: ControllerDependencies;
   readonly #provisioner: Provisioner;
 
-  constructor(settings: ReconcilerSettings, world: ControllerWorld) {
+  constructor(settings: ReconcilerSettings, deps: ControllerDependencies) {
     this.#settings = settings;
-    this.#world = world;
-    this.#provisioner = new Provisioner(settings, world);
+    this.#deps = deps;
+    this.#provisioner = new Provisioner(settings, deps);
   }
 
   /** @returns the translation, and the failures that left the rest undisturbed. @throws MeshError when Weir cannot be used */
@@ -41,7 +41,7 @@ export class Reconciler {
     weir: ControlPlaneApi,
   ): Promise<{ translation: Translation; failures: unknown[] }> {
     const { controllerName, clusterName, need } = this.#settings;
-    const { checkCertificate } = this.#world;
+    const { checkCertificate } = this.#deps;
     const uid = snapshot.services.get(API_SERVICE)?.metadata.uid;
     const managedBy = `${controllerName} in ${clusterNameOf(clusterName, uid)}`;
     const stored = await readRoutes(weir, managedBy);
@@ -51,13 +51,13 @@ export class Reconciler {
       checkRule,
     });
     await need(translation.services);
-    const refused = await writeRoutes(weir, stored, translation.documents, this.#world.log);
+    const refused = await writeRoutes(weir, stored, translation.documents, this.#deps.log);
     const problemOf = (key: string): Problem | undefined => {
       const message = refused.get(key);
       if (message !== undefined) return { reason: "Pending", message };
       return stored.foreign.has(key) ? foreignRoute(key) : undefined;
     };
-    const now = new Date(this.#world.clock.wallMs()).toISOString().replace(/\.\d+/, "");
+    const now = new Date(this.#deps.clock.wallMs()).toISOString().replace(/\.\d+/, "");
     const failures: unknown[] = [...refused.values()];
     const tasks = [
       ...translation.classes.map(
@@ -123,7 +123,7 @@ export class Reconciler {
     )
       return;
     const body = { metadata: { resourceVersion: metadata.resourceVersion }, status };
-    await this.#world.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
+    await this.#deps.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
       // The object has changed, and its watch is about to say so.
       const isOutdated =
         error instanceof MeshError && ["ETAG_MISMATCH", "RESOURCE_NOT_FOUND"].includes(error.code);

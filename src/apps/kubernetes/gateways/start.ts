@@ -1,11 +1,11 @@
 import type { ControllerConfig } from "../config.ts";
-import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { GatewayController } from "./gateway-controller.ts";
 
 /** Starts to serve the Gateway API. @param require gets the Services that routes need in Weir */
 export function startGateways(
   config: ControllerConfig,
-  world: ControllerWorld,
+  deps: ControllerDependencies,
   require: (services: ReadonlySet<string>) => void,
 ): ControllerPart {
   const { controlPlane, clusterName, image } = config;
@@ -13,7 +13,7 @@ export function startGateways(
     ...{ controlPlane, clusterName, require },
     controllerName: config.gatewayController,
     replicas: config.gatewayReplicas,
-    pods: () => (image === undefined ? undefined : { image, ...world.ofPods() }),
+    pods: () => (image === undefined ? undefined : { image, ...deps.ofPods() }),
   };
-  return new GatewayController(settings, world);
+  return new GatewayController(settings, deps);
 }

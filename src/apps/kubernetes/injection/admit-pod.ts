@@ -13,7 +13,7 @@ import { servicesOfPod, takesServiceFromCluster } from "./core/selecting-service
 /** `kubectl apply` often makes a Deployment a moment before its Service. The API server waits 10 s for a webhook. */
 const SERVICE_WAITS_MS = [250, 750, 1_000];
 
-export interface AdmissionWorld {
+export interface AdmissionDependencies {
   readonly kubernetes: Pick<KubernetesApi, "list">;
   readonly clock: Clock;
   readonly log: Log;
@@ -23,30 +23,30 @@ export interface AdmissionWorld {
 export async function admitPod(
   pod: Pod,
   injection: Injection & { readonly namespace: string },
-  world: AdmissionWorld,
+  deps: AdmissionDependencies,
 ): Promise<Admission> {
   const { namespace } = injection;
   const needsServices = lacksAgent(pod) && takesServiceFromCluster(pod);
   const services = needsServices
-    ? await servicesFor(pod, namespace, world).catch((error: Error) => error)
+    ? await servicesFor(pod, namespace, deps).catch((error: Error) => error)
     : [];
   if (services instanceof Error) {
     const message = `the Services that select this pod cannot be read: ${services.message}`;
     return { allowed: false, status: { code: 503, message } };
   }
-  const limitRanges = lacksAgent(pod) ? await limitRangesOf(namespace, world) : [];
+  const limitRanges = lacksAgent(pod) ? await limitRangesOf(namespace, deps) : [];
   const admission = admit(pod, { ...injection, services, limitRanges });
   // The warnings that a ReplicaSet gets are shown nowhere.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])
-    world.log.warn({ pod: `${namespace}/${name ?? generateName}` }, warning);
+    deps.log.warn({ pod: `${namespace}/${name ?? generateName}` }, warning);
   return admission;
 }
 
 /** Without them, the API server refuses at worst a pod that it names. */
 function limitRangesOf(
   namespace: string,
-  { kubernetes, log }: AdmissionWorld,
+  { kubernetes, log }: AdmissionDependencies,
 ): Promise<LimitRange[]> {
   return kubernetes.list<LimitRange>(LIMIT_RANGE, { namespace }).catch(({ message }: Error) => {
     log.warn({ namespace }, `the agent's resources may not fit a LimitRange: ${message}`);
@@ -57,7 +57,7 @@ function limitRangesOf(
 async function servicesFor(
   pod: Pod,
   namespace: string,
-  { kubernetes, clock }: AdmissionWorld,
+  { kubernetes, clock }: AdmissionDependencies,
 ): Promise<ServiceObject[]> {
   for (let tries = 0; ; tries++) {
     const services = await kubernetes.list<ServiceObject>(SERVICE, { namespace });

@@ -18,7 +18,7 @@ interface Configuration extends KubernetesObject {
   readonly webhooks?: readonly { readonly clientConfig: { readonly caBundle?: string } }[];
 }
 
-interface World {
+interface Dependencies {
   readonly kubernetes: Pick<KubernetesApi, "get" | "patch">;
   readonly clock: Clock;
   readonly log: Log;
@@ -31,25 +31,25 @@ interface World {
 export async function keepCaBundle(
   name: string,
   readCa: () => Promise<string>,
-  world: World,
+  deps: Dependencies,
 ): Promise<() => void> {
   let [problem, isAtWork] = ["", false];
   const check = async (): Promise<void> => {
     if (isAtWork) return;
     isAtWork = true;
-    const why = await trust(name, readCa, world).then(() => "", errorMessage);
+    const why = await trust(name, readCa, deps).then(() => "", errorMessage);
     if (why !== "" && why !== problem)
-      world.log.warn({ webhook: name }, `the API server may not trust the webhook: ${why}`);
+      deps.log.warn({ webhook: name }, `the API server may not trust the webhook: ${why}`);
     [problem, isAtWork] = [why, false];
   };
   await check();
-  return repeat(world.clock, CHECK_MS, () => void check());
+  return repeat(deps.clock, CHECK_MS, () => void check());
 }
 
 async function trust(
   name: string,
   readCa: () => Promise<string>,
-  { kubernetes, log }: World,
+  { kubernetes, log }: Dependencies,
 ): Promise<void> {
   const ca = await readCa();
   const found = await kubernetes.get<Configuration>(WEBHOOKS, { name });

@@ -3,7 +3,7 @@ import { parse } from "yaml";
 import { systemClock } from "../../../io/system-clock.ts";
 import { CertificateFiles } from "../../../io/tls/server-certificates.ts";
 import type { KubernetesApi } from "../../../ports/kubernetes-api.ts";
-import { type AdmissionWorld, admitPod } from "./admit-pod.ts";
+import { type AdmissionDependencies, admitPod } from "./admit-pod.ts";
 import { keepCaBundle } from "./ca-bundle.ts";
 import type { Admission } from "./core/admission.ts";
 import type { Injection } from "./core/inject.ts";
@@ -15,7 +15,9 @@ import type { InjectionSettings } from "./settings.ts";
 /** For the reviews in flight; each takes a millisecond. */
 const STOP_GRACE_MS = 200;
 
-interface WebhookWorld extends Omit<AdmissionWorld, "clock">, Pick<Injection, "whyUnusable"> {
+interface WebhookDependencies
+  extends Omit<AdmissionDependencies, "clock">,
+    Pick<Injection, "whyUnusable"> {
   readonly kubernetes: KubernetesApi;
   readonly ofPods: () => ControlPlaneOfPods;
 }
@@ -23,14 +25,14 @@ interface WebhookWorld extends Omit<AdmissionWorld, "clock">, Pick<Injection, "w
 /** Opens the webhook, if the settings ask for it. @returns closes it. @throws MeshError */
 export async function openWebhook(
   settings: InjectionSettings,
-  { ofPods, whyUnusable, ...world }: WebhookWorld,
+  { ofPods, whyUnusable, ...deps }: WebhookDependencies,
 ): Promise<() => Promise<void>> {
   const { webhook, webhookCert: cert = "", webhookKey: key = "", image = "" } = settings;
   if (webhook === undefined) return async () => undefined;
-  const certificates = new CertificateFiles({ cert, key }, systemClock, world.log);
+  const certificates = new CertificateFiles({ cert, key }, systemClock, deps.log);
   const injection = { ...settings, image, whyUnusable, readYaml: (text: string) => parse(text) };
   const admit = (pod: Pod, namespace: string): Promise<Admission> =>
-    admitPod(pod, { ...injection, ...ofPods(), namespace }, { ...world, clock: systemClock });
+    admitPod(pod, { ...injection, ...ofPods(), namespace }, { ...deps, clock: systemClock });
   const listener = await startWebhook(webhook, certificates, admit).catch((error: unknown) => {
     certificates.stop();
     throw error;
@@ -38,7 +40,7 @@ export async function openWebhook(
   const { webhookConfiguration: name, webhookCa = "" } = settings;
   const readCa = () => readFile(webhookCa, "utf8");
   const release = name
-    ? await keepCaBundle(name, readCa, { ...world, clock: systemClock })
+    ? await keepCaBundle(name, readCa, { ...deps, clock: systemClock })
     : undefined;
   return () => {
     release?.();

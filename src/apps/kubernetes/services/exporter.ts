@@ -20,10 +20,10 @@ export class Exporter {
 
   /** @param patterns the setting `exportServices` */
   constructor(sides: Sides, patterns: readonly string[]) {
-    const { cluster, mesh, world } = sides;
+    const { cluster, mesh, deps } = sides;
     this.#sides = sides;
     this.#services = new ServiceWriter(sides, patterns, () => this.#mayWrite());
-    this.#hosts = new HostAddresses(world.clock, world.nameResolver, ALL_ADDRESSES, (key) =>
+    this.#hosts = new HostAddresses(deps.clock, deps.nameResolver, ALL_ADDRESSES, (key) =>
       this.serviceChanged(key),
     );
     for (const slice of cluster.ownSlices.objects.values()) this.sliceChanged(slice, undefined);

@@ -27,7 +27,7 @@ export class Importer {
 
   /** @param required see `require`; until it is known, what is imported stays so */
   constructor(sides: Sides, required: ReadonlySet<string> | undefined) {
-    const { cluster, mesh, world } = sides;
+    const { cluster, mesh, deps } = sides;
     this.#sides = sides;
     this.#required = required;
     const target = {
@@ -37,7 +37,7 @@ export class Importer {
       remove: (entry: string) => this.#deregister(entry),
     };
     const mirror = new OneWayMirror(undefined, this.#nowMs + FRESH_MS);
-    this.#copy = new OneWayCopy(target, mirror, world.clock, world.log);
+    this.#copy = new OneWayCopy(target, mirror, deps.clock, deps.log);
     this.plan = new ImportPlan({
       cluster: sides.clusterName,
       services: cluster.services.objects,
@@ -110,7 +110,7 @@ export class Importer {
   }
 
   get #nowMs(): number {
-    return this.#sides.world.clock.nowMs();
+    return this.#sides.deps.clock.nowMs();
   }
 
   /** An old copy of Kubernetes is no reason to undo the work of another controller. */

@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { LeaseName } from "../../../ports/attach-source.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import type { ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies } from "../controller-part.ts";
 import type { MeshSide } from "./sides.ts";
 
 /** A fifth of the lease. */
@@ -26,7 +26,7 @@ export class Leases {
   readonly #renewed = new Set<ServiceKey>();
   #isAtWork = false;
 
-  constructor(options: LeaseOptions, { clock, log }: ControllerWorld) {
+  constructor(options: LeaseOptions, { clock, log }: ControllerDependencies) {
     this.#options = options;
     this.#log = log;
     this.#cancel = repeat(clock, RENEW_MS, () => this.expire());

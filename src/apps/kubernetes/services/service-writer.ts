@@ -18,7 +18,7 @@ export class ServiceWriter {
 
   /** @param mayWrite whether both copies are current */
   constructor(sides: Sides, patterns: readonly string[], mayWrite: () => boolean) {
-    const { clock, log } = sides.world;
+    const { clock, log } = sides.deps;
     this.#sides = sides;
     this.#patterns = patterns;
     const target = {
@@ -63,7 +63,7 @@ export class ServiceWriter {
 
   /** Neither call can overwrite what this controller has not seen. */
   async #write(key: ServiceKey): Promise<void> {
-    const { kubernetes } = this.#sides.world;
+    const { kubernetes } = this.#sides.deps;
     const [service, ports] = [this.#service(key), this.#wanted.get(key)];
     if (ports === undefined) return;
     const created = createdService(key, ports);
@@ -79,7 +79,7 @@ export class ServiceWriter {
     const service = this.#service(key);
     if (service?.isCreated !== true || this.selects(key)) return;
     const { namespace, service: name } = splitServiceKey(key);
-    await this.#sides.world.kubernetes.remove(SERVICE, { namespace, name, uid: service.uid });
+    await this.#sides.deps.kubernetes.remove(SERVICE, { namespace, name, uid: service.uid });
   }
 }
 

@@ -8,7 +8,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import type { FollowedObjects } from "../../../ports/kubernetes-api.ts";
-import type { ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies } from "../controller-part.ts";
 import { sliceContent } from "./core/exported-slices.ts";
 import {
   type KnownPod,
@@ -49,7 +49,7 @@ export class ClusterSide {
   readonly slices: FollowedObjects<KnownSlice>;
   readonly ownSlices: FollowedObjects<OwnSlice>;
 
-  constructor({ kubernetes }: ControllerWorld, on: ClusterListener) {
+  constructor({ kubernetes }: ControllerDependencies, on: ClusterListener) {
     const onListed = on.listed;
     this.services = kubernetes.follow(SERVICE, {
       ...{ keep: knownService, onChange: on.service, onListed },
@@ -96,13 +96,13 @@ export class MeshSide {
   readonly watch: EndpointWatch;
   readonly #replica: WatchedReplica;
 
-  constructor(servers: readonly string[], world: ControllerWorld, on: MeshListener) {
+  constructor(servers: readonly string[], deps: ControllerDependencies, on: MeshListener) {
     this.services = new EndpointCache("all", (service) => void on.service(service));
-    this.watch = new ControlPlaneClient(servers, world).watch(
-      { agentId: `kubernetes-${world.newId()}` },
+    this.watch = new ControlPlaneClient(servers, deps).watch(
+      { agentId: `kubernetes-${deps.newId()}` },
       { services: this.services, onConnection: (news) => news.isConnected && on.connected() },
     );
-    this.#replica = new WatchedReplica(this.watch, world.openApi);
+    this.#replica = new WatchedReplica(this.watch, deps.openApi);
   }
 
   get isConnected(): boolean {
@@ -134,7 +134,7 @@ export interface Sides {
   readonly clusterName: string;
   readonly cluster: ClusterSide;
   readonly mesh: MeshSide;
-  readonly world: ControllerWorld;
+  readonly deps: ControllerDependencies;
 }
 
 /** A watch is known to be dead after 25 s. For less than that after its start, a controller trusts its lists over leftovers. */

@@ -13,8 +13,8 @@ export class SliceWriter {
   #wanted: ExportedSlices | undefined;
 
   /** @param mayWrite whether both copies are current */
-  constructor(key: ServiceKey, { world }: Sides, mayWrite: () => boolean) {
-    const { kubernetes, clock, log } = world;
+  constructor(key: ServiceKey, { deps }: Sides, mayWrite: () => boolean) {
+    const { kubernetes, clock, log } = deps;
     const { namespace } = splitServiceKey(key);
     const write = async (name: string): Promise<void> => {
       const slice = this.#wanted?.slices.get(name);

@@ -1,7 +1,7 @@
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import type { ControllerPart, ControllerWorld } from "../controller-part.ts";
+import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { API_SERVICE, clusterNameOf } from "../core/cluster-name.ts";
 import { Exporter } from "./exporter.ts";
 import { Importer } from "./importer.ts";
@@ -27,15 +27,15 @@ export interface ServicesPart extends ControllerPart {
 /** @param awaitsRequired until the first call of `require`, a Service that is imported stays so */
 export function startServices(
   settings: ServicesSettings,
-  world: ControllerWorld,
+  deps: ControllerDependencies,
   { awaitsRequired = false } = {},
 ): ServicesPart {
-  return new Services(settings, world, awaitsRequired ? undefined : new Set());
+  return new Services(settings, deps, awaitsRequired ? undefined : new Set());
 }
 
 class Services implements ServicesPart {
   readonly #settings: ServicesSettings;
-  readonly #world: ControllerWorld;
+  readonly #deps: ControllerDependencies;
   readonly #cluster: ClusterSide;
   readonly #mesh: MeshSide;
   readonly #leases: Leases;
@@ -46,12 +46,16 @@ class Services implements ServicesPart {
   #exporter: Exporter | undefined;
   #problems: ReadonlySet<string> = new Set();
 
-  constructor(settings: ServicesSettings, world: ControllerWorld, required?: ReadonlySet<string>) {
+  constructor(
+    settings: ServicesSettings,
+    deps: ControllerDependencies,
+    required?: ReadonlySet<string>,
+  ) {
     this.#settings = settings;
-    this.#world = world;
+    this.#deps = deps;
     this.#required = required;
     this.#clusterName = settings.clusterName;
-    this.#cluster = new ClusterSide(world, {
+    this.#cluster = new ClusterSide(deps, {
       service: (key) => {
         this.#importer?.serviceChanged(key);
         this.#exporter?.serviceChanged(key as ServiceKey);
@@ -61,7 +65,7 @@ class Services implements ServicesPart {
       ownSlice: (_, ...change) => this.#exporter?.sliceChanged(...change),
       listed: () => this.#work(),
     });
-    this.#mesh = new MeshSide(settings.controlPlane, world, {
+    this.#mesh = new MeshSide(settings.controlPlane, deps, {
       service: (service) => {
         this.#importer?.weirChanged(service);
         this.#exporter?.weirChanged(service);
@@ -75,10 +79,10 @@ class Services implements ServicesPart {
     const clusterName = () => this.#clusterName;
     this.#leases = new Leases(
       { mesh: this.#mesh, clusterName, restore: (lease) => this.#importer?.restore(lease) },
-      world,
+      deps,
     );
     this.#mesh.watch.start();
-    this.#cancel = repeat(world.clock, CHECK_MS, () => this.#work());
+    this.#cancel = repeat(deps.clock, CHECK_MS, () => this.#work());
   }
 
   require(services: ReadonlySet<string>): void {
@@ -146,11 +150,11 @@ class Services implements ServicesPart {
   #begin(): void {
     const uid = this.#cluster.services.objects.get(API_SERVICE)?.uid;
     const clusterName = clusterNameOf(this.#clusterName, uid);
-    const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, world: this.#world };
+    const sides = { clusterName, cluster: this.#cluster, mesh: this.#mesh, deps: this.#deps };
     this.#clusterName = clusterName;
     this.#importer = new Importer(sides, this.#required);
     this.#exporter = new Exporter(sides, this.#settings.exportServices);
-    this.#world.log.info({ cluster: clusterName }, "copying services");
+    this.#deps.log.info({ cluster: clusterName }, "copying services");
   }
 
   /** Logs each problem when it begins. */
@@ -163,7 +167,7 @@ class Services implements ServicesPart {
       if (badLabel) found.push([service, `the label ${badLabel} must be "true" or "false"`]);
     for (const [service, problem] of found)
       if (!this.#problems.has(`${service} ${problem}`))
-        this.#world.log.warn({ service, problem }, "a service is not copied completely");
+        this.#deps.log.warn({ service, problem }, "a service is not copied completely");
     this.#problems = new Set(found.map((pair) => pair.join(" ")));
   }
 }

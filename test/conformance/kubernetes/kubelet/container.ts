@@ -34,7 +34,7 @@ export class Container {
   /** Of the last run; `undefined` before and during one. */
   exitCode: number | undefined;
   isReady = false;
-  readonly #around: Surroundings;
+  readonly #deps: Surroundings;
   readonly #stopping = new AbortController();
   readonly #started = Promise.withResolvers<void>();
   #done: Promise<void> = Promise.resolve();
@@ -43,10 +43,10 @@ export class Container {
   #isStarted = false;
   #restartCount = 0;
 
-  constructor(spec: ContainerSpec, around: Surroundings) {
+  constructor(spec: ContainerSpec, deps: Surroundings) {
     this.spec = spec;
-    this.#around = around;
-    around.killed.addEventListener("abort", () => this.#killGroup());
+    this.#deps = deps;
+    deps.killed.addEventListener("abort", () => this.#killGroup());
   }
 
   /** Resolves when the startup probe has passed, or the container has ended for good. */
@@ -89,7 +89,7 @@ export class Container {
     if (!this.#stopping.signal.aborted) {
       this.#stopping.abort();
       const hook = this.spec.lifecycle?.preStop;
-      if (hook && this.#running) await perform(hook, this.#running, this.#around.killed);
+      if (hook && this.#running) await perform(hook, this.#running, this.#deps.killed);
       await earlier;
       if (this.#running) signalProcess(this.#running.pid, "SIGTERM");
     }
@@ -100,7 +100,7 @@ export class Container {
     this.exitCode = undefined;
     this.#startedAt = new Date();
     const image =
-      this.#around.node.images[/([^/:@]+)(:[^/@]+)?(@.*)?$/.exec(this.spec.image)?.[1] ?? ""];
+      this.#deps.node.images[/([^/:@]+)(:[^/@]+)?(@.*)?$/.exec(this.spec.image)?.[1] ?? ""];
     if (image === undefined) {
       this.#log(`runs nothing for the image ${this.spec.image}`);
       this.#set(true, true);
@@ -120,7 +120,7 @@ export class Container {
   }
 
   #spawn(image: Image) {
-    const { node, pod, network, inputs } = this.#around;
+    const { node, pod, network, inputs } = this.#deps;
     const { spec } = this;
     const own = inputs.environment(spec);
     const env = { PATH, HOSTNAME: pod.spec.hostname ?? pod.metadata.name, ...image.env, ...own };
@@ -184,7 +184,7 @@ export class Container {
     this.#isStarted = isStarted;
     this.isReady = isReady;
     if (isStarted) this.#started.resolve();
-    this.#around.onChange();
+    this.#deps.onChange();
   }
 
   #killGroup(): void {
@@ -192,7 +192,7 @@ export class Container {
   }
 
   #log(line: string): void {
-    const { namespace, name } = this.#around.pod.metadata;
+    const { namespace, name } = this.#deps.pod.metadata;
     log(`${namespace}/${name}/${this.spec.name} ${line}`);
   }
 }

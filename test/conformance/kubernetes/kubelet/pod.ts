@@ -37,10 +37,10 @@ export class Pod {
     this.#network = network;
     this.#inputs = inputs;
     const onChange = (): void => this.#report();
-    const around = { node, pod, network, inputs, killed: this.#killed.signal, onChange };
-    this.#inits = (pod.spec.initContainers ?? []).map((spec) => new Container(spec, around));
+    const deps = { node, pod, network, inputs, killed: this.#killed.signal, onChange };
+    this.#inits = (pod.spec.initContainers ?? []).map((spec) => new Container(spec, deps));
     this.#sidecars = this.#inits.filter(({ spec }) => spec.restartPolicy === "Always");
-    this.#mains = pod.spec.containers.map((spec) => new Container(spec, around));
+    this.#mains = pod.spec.containers.map((spec) => new Container(spec, deps));
     this.#ended = this.#run();
   }
 

@@ -25,7 +25,7 @@ const OUTAGE_MS = 20_000;
 /** A first and a last call of each pod of two versions, a first one of each of the third, and two jobs. */
 const EDGE_CALLS = 5 * shop.ORDERS_PODS + 2;
 
-interface World {
+interface Fixture {
   readonly stage: Stage;
   readonly cluster: Cluster;
   readonly weir: Installation;
@@ -47,8 +47,8 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     const credentials = await weir.credentials();
     const lists = new Lists(cluster, OUTSIDE.admin);
     stage.onClose(() => void lists.stop());
-    const world = { stage, cluster, weir, lists };
-    await deploy(world);
+    const fixture = { stage, cluster, weir, lists };
+    await deploy(fixture);
     const watched = lists.watch();
 
     const plain = new PlainApplication(cluster);
@@ -57,19 +57,19 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
     await plain.followsSelector();
     stage.note("an application with nothing but the label is balanced, with mutual TLS");
     stage.note(`its bad release was rolled back: ${await plain.rollsBack(weir)}`);
-    await rollOut(world, "v2");
-    await rollOutWithoutNats(world);
+    await rollOut(fixture, "v2");
+    await rollOutWithoutNats(fixture);
     await cluster.stopApiServer();
     await delay(OUTAGE_MS);
     await cluster.startApiServer();
     stage.note("the API server was away, and is back");
     await weir.killController();
-    const shortfalls = await withoutController(world);
+    const shortfalls = await withoutController(fixture);
     await weir.loseVolume();
     await weir.upgrade();
     if (!(await weir.renderTwice())) shortfalls.push("two renderings of the chart differ");
     if ((await weir.credentials()) !== credentials) shortfalls.push("the CA or a secret changed");
-    await runJob(world, "after-upgrade");
+    await runJob(fixture, "after-upgrade");
 
     lists.stop();
     await watched;
@@ -89,8 +89,8 @@ export function scenario(_options: unknown, say: (line: string) => void): Promis
   });
 }
 
-async function deploy(world: World): Promise<void> {
-  const { stage, cluster, weir, lists } = world;
+async function deploy(fixture: Fixture): Promise<void> {
+  const { stage, cluster, weir, lists } = fixture;
   const agent = async (name: "orders" | "web", flags: string) => {
     const token = await weir.weir("token", "create", "--service", `${shop.NAMESPACE}/${name}`);
     const common = `--control-plane ${weir.address} --state-dir ${name} --id machine-${name}`;
@@ -109,7 +109,7 @@ async function deploy(world: World): Promise<void> {
     ...shop.ACCOUNTS,
     ...shop.legacy(2),
   ]);
-  await rollOut(world, "v1");
+  await rollOut(fixture, "v1");
   await weir.applyInjected(shop.WEB);
   await agent(
     "web",
@@ -119,7 +119,7 @@ async function deploy(world: World): Promise<void> {
   await untilRight(lists);
 }
 
-async function rollOut({ stage, cluster }: World, version: string): Promise<void> {
+async function rollOut({ stage, cluster }: Fixture, version: string): Promise<void> {
   await cluster.apply(shop.orders(version));
   await kubectl(cluster, "rollout", "status", "deployment/orders");
   await kubectl(
@@ -133,14 +133,14 @@ async function rollOut({ stage, cluster }: World, version: string): Promise<void
 }
 
 /** Only pods that need the webhook are refused, and what changes meanwhile is caught up. */
-async function withoutController(world: World): Promise<string[]> {
-  const { stage, cluster, weir, lists } = world;
+async function withoutController(fixture: Fixture): Promise<string[]> {
+  const { stage, cluster, weir, lists } = fixture;
   await weir.scaleController(0);
   const stayedAway = delay(OUTAGE_MS);
   const asks = shop.idlePod("asks", { "weir.mesh/agent": "true" });
   const outcome = await cluster.apply([asks]).then(() => "it was made", String);
   await cluster.apply([shop.idlePod("plain", {})]);
-  await runJob(world, "without-controller");
+  await runJob(fixture, "without-controller");
   await cluster.apply(shop.legacy(3));
   await stayedAway;
   lists.legacy = [2, 3];
@@ -155,7 +155,7 @@ async function withoutController(world: World): Promise<string[]> {
   return outcome.includes("agent.weir.mesh") ? [] : [`a pod that lacks its agent: ${outcome}`];
 }
 
-async function runJob({ stage, cluster, weir }: World, name: string): Promise<void> {
+async function runJob({ stage, cluster, weir }: Fixture, name: string): Promise<void> {
   await weir.applyInjected(shop.job(name));
   await kubectl(cluster, "wait", "--for=condition=Complete", `job/${name}`);
   stage.note(`the job ${name} is complete`);
@@ -195,12 +195,12 @@ function edgeCalls(stage: Stage): readonly string[] {
 }
 
 /** New pods wait for NATS, so the former ones stay until it is back. */
-async function rollOutWithoutNats(world: World): Promise<void> {
-  await world.weir.scaleNats(0);
-  await world.cluster.apply(shop.orders("v3"));
+async function rollOutWithoutNats(fixture: Fixture): Promise<void> {
+  await fixture.weir.scaleNats(0);
+  await fixture.cluster.apply(shop.orders("v3"));
   await delay(OUTAGE_MS);
-  await world.weir.scaleNats(3);
-  await rollOut(world, "v3");
+  await fixture.weir.scaleNats(3);
+  await rollOut(fixture, "v3");
 }
 
 interface Seen {

@@ -18,7 +18,7 @@ import { CaMachine, type StateFolder } from "./ca-machine.ts";
 import type { CaProcess } from "./ca-process.ts";
 import { type Credential, certificateOf } from "./credentials.ts";
 import { RefusalLaws } from "./refusal-laws.ts";
-import { type MemberWorld, SimMember } from "./sim-member.ts";
+import { type MemberDependencies, SimMember } from "./sim-member.ts";
 import { simSigner } from "./sim-signer.ts";
 import { SimTls } from "./sim-tls.ts";
 
@@ -26,7 +26,7 @@ import { SimTls } from "./sim-tls.ts";
 const SHORT_LIFE_MS = 300_000;
 
 /** The machines of a cluster with a CA. */
-export class SecureMesh implements MemberWorld {
+export class SecureMesh implements MemberDependencies {
   readonly world: World;
   readonly tls = new SimTls();
   readonly laws: RefusalLaws;

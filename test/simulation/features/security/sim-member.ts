@@ -10,7 +10,7 @@ import type { World } from "../../world.ts";
 import type { CaProcess } from "./ca-process.ts";
 import { simTransport } from "./sim-transport.ts";
 
-export interface MemberWorld {
+export interface MemberDependencies {
   readonly world: World;
   find(address: string): CaProcess | undefined;
   /** See `TransportOptions`. */
@@ -27,11 +27,11 @@ export class SimMember {
   process: SimProcess;
   /** Set once it has joined. */
   identity: KeptIdentity | undefined;
-  readonly #around: MemberWorld;
+  readonly #deps: MemberDependencies;
   #saved: SavedIdentity | undefined;
 
-  constructor(around: MemberWorld, name: string) {
-    this.#around = around;
+  constructor(deps: MemberDependencies, name: string) {
+    this.#deps = deps;
     this.name = name;
     this.process = this.#newProcess();
   }
@@ -56,23 +56,23 @@ export class SimMember {
       this.#saved = next;
     };
     this.identity = new KeptIdentity(saved, { ...enrolling, folder: "", save });
-    this.identity.onChange(() => this.#around.learned(this));
-    this.#around.learned(this);
+    this.identity.onChange(() => this.#deps.learned(this));
+    this.#deps.learned(this);
     this.identity.keepFresh();
     followTrust(this.identity, enrolling.clock, enrolling.transport);
   }
 
   #newProcess(): SimProcess {
-    return new SimProcess(this.name, this.#around.world.timeline, () => this.offsetMs);
+    return new SimProcess(this.name, this.#deps.world.timeline, () => this.offsetMs);
   }
 
   #enrolling(): Enrolling {
-    const around = this.#around;
-    const { world } = around;
+    const deps = this.#deps;
+    const { world } = deps;
     const { clock } = this.process;
     const transport = simTransport({
-      ...{ world, clock, find: (address) => around.find(address) },
-      greets: (replica) => around.greets(this, replica),
+      ...{ world, clock, find: (address) => deps.find(address) },
+      greets: (replica) => deps.greets(this, replica),
     });
     const first = Math.floor(world.random() * world.addresses.length);
     const addresses = [...world.addresses.slice(first), ...world.addresses.slice(0, first)];

@@ -13,33 +13,33 @@ const loaded = new Map<string, Promise<KeptIdentity>>();
 /** Loads the identity that the settings name, renewed if that is due, and keeps it fresh while the command runs. @throws MeshError */
 export async function withIdentity(
   settings: ControlPlaneAccessSettings,
-  around: { readonly addresses: readonly string[]; readonly clock: Clock; readonly log: Log },
+  deps: { readonly addresses: readonly string[]; readonly clock: Clock; readonly log: Log },
 ): Promise<ControlPlaneAccessSettings> {
   const folder = settings.member ? undefined : identityFolderOf(settings);
   if (folder === undefined) return settings;
-  const kept = loaded.get(folder) ?? fresh(folder, around);
+  const kept = loaded.get(folder) ?? fresh(folder, deps);
   loaded.set(folder, kept);
   return { ...settings, identity: folder, member: await kept };
 }
 
 async function fresh(
   folder: string,
-  around: Parameters<typeof withIdentity>[1],
+  deps: Parameters<typeof withIdentity>[1],
 ): Promise<KeptIdentity> {
   const [{ loadIdentity }, { followTrust }, { catchUp }] = await Promise.all([
     import("../../../../io/member/open-identity.ts"),
     import("../../../../io/member/follow-trust.ts"),
     import("../../../../io/member/catch-up.ts"),
   ]);
-  const identity = await loadIdentity({ ...around, folder });
+  const identity = await loadIdentity({ ...deps, folder });
   await catchUp(identity).catch((error: unknown) => {
     // While the certificate is valid, the command's own call says more.
-    const isOver = identity.svids()[0].expiresAtMs <= around.clock.wallMs();
+    const isOver = identity.svids()[0].expiresAtMs <= deps.clock.wallMs();
     if (isOver || !(error instanceof MeshError)) throw error;
   });
   setTimeout(() => {
     identity.keepFresh();
-    followTrust(identity, around.clock);
+    followTrust(identity, deps.clock);
   }, FOLLOW_AFTER_MS).unref();
   return identity;
 }

@@ -319,8 +319,8 @@ test.each([
 test("messages say what happened, why it matters and what to do", () => {
   const book = aBook();
   changesOf(book, [[60, withService({ usableCount: 0 })]]);
-  const around = { cluster: "weir", wallMs: 0, ongoing: [] };
-  const notice: AlarmNotice = { ...around, started: book.alarms, resolved: [] };
+  const context = { cluster: "weir", wallMs: 0, ongoing: [] };
+  const notice: AlarmNotice = { ...context, started: book.alarms, resolved: [] };
   expect(noticeTitle(notice)).toBe("[weir] 1 alarm: service-without-endpoints orders");
   expect(noticeText(notice)).toBe(
     [

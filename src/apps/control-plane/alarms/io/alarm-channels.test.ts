@@ -224,8 +224,8 @@ test.each(["wecom", "sms"])(
     );
     if (channel === undefined) throw new Error("no channel");
     let done = () => {};
-    const around = { cluster: "weir", groupWaitMs: 0, clock: new FakeClock(), log: new FakeLog() };
-    const told = new ToldAlarms({ ...around, channel, told: () => done() });
+    const deps = { cluster: "weir", groupWaitMs: 0, clock: new FakeClock(), log: new FakeLog() };
+    const told = new ToldAlarms({ ...deps, channel, told: () => done() });
     const alarms = Array.from({ length: 300 }, (_, i) => ({
       ...ALARM,
       subject: `shop-${i}-service`,

@@ -48,7 +48,7 @@ export interface TokenTools {
 }
 
 /** What the filters of rules need from outside. */
-export interface FilterWorld {
+export interface FilterDependencies {
   /** @param done called once. @returns `undefined` for a request that is not valid, after `done` */
   exchangeFor(call: OwnCall, done: (result: CallResult) => void): Exchange | undefined;
   /** Loads them. */

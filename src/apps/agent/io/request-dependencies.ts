@@ -7,26 +7,26 @@ import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { ownExchange } from "../../../io/proxy/own-exchange.ts";
 import { sessionSigner } from "../../../io/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../../io/traces/otlp-span-writer.ts";
-import type { FilterWorld } from "../../../ports/filter-world.ts";
+import type { FilterDependencies } from "../../../ports/filter-dependencies.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 
 export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
 /** What each process of an agent needs to send requests. @throws MeshError */
-export async function requestWorld(
+export async function requestDependencies(
   settings: {
     readonly sessionKeyFile?: string | undefined;
     readonly traces: string | undefined;
     readonly stateDir: string;
   },
-  around: {
+  deps: {
     readonly softwareVersion: string;
     readonly log: Log;
     readonly identity: MeshIdentity | undefined;
   },
 ) {
-  const { softwareVersion, log, identity } = around;
+  const { softwareVersion, log, identity } = deps;
   const pools = new EndpointPools(identity);
   return {
     pools,
@@ -36,12 +36,12 @@ export async function requestWorld(
     spans: await openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
-    filters: filterWorld(pools, settings.stateDir),
+    filters: filterDependencies(pools, settings.stateDir),
     processFigures,
   };
 }
 
-function filterWorld(pools: EndpointPools, stateDir: string): FilterWorld {
+function filterDependencies(pools: EndpointPools, stateDir: string): FilterDependencies {
   return {
     exchangeFor: (call, done) => ownExchange(pools, call, done),
     async tokenTools() {

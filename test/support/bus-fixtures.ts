@@ -13,7 +13,7 @@ import { waitUntil } from "./wait-until.ts";
 export const LIMIT_MS = 20_000;
 
 /** Buses on one network, for tests that run with the fake and the real one. */
-export interface BusWorld {
+export interface BusFixture {
   join(name: string): Bus;
   until(what: string, check: () => boolean): Promise<void>;
   outage(): Promise<void>;
@@ -21,7 +21,7 @@ export interface BusWorld {
   end(): Promise<void>;
 }
 
-async function natsWorld(): Promise<BusWorld> {
+async function natsFixture(): Promise<BusFixture> {
   const server = await NatsServerProcess.start({ config: "max_payload: 4096" });
   const buses: Bus[] = [];
   return {
@@ -49,7 +49,7 @@ async function natsWorld(): Promise<BusWorld> {
   };
 }
 
-function fakeWorld(): Promise<BusWorld> {
+function fakeFixture(): Promise<BusFixture> {
   const clock = new FakeClock();
   const network = new FakeBusNetwork({ clock, random: seededRandom(7), maxPayloadBytes: 4096 });
   return Promise.resolve({
@@ -69,7 +69,7 @@ function fakeWorld(): Promise<BusWorld> {
 }
 
 /** Every kind of bus, and whether this machine has what it needs. */
-export const BUS_WORLDS = [
-  { name: "a fake network", start: fakeWorld, isHere: true },
-  { name: "NATS", start: natsWorld, isHere: findNatsServer() !== undefined },
+export const BUS_FIXTURES = [
+  { name: "a fake network", start: fakeFixture, isHere: true },
+  { name: "NATS", start: natsFixture, isHere: findNatsServer() !== undefined },
 ];

@@ -50,7 +50,7 @@ export class Disk implements HostStore {
 }
 
 /** Gateways, a control plane and an authority in virtual time. The authority asks every running gateway for a challenge. */
-export class AcmeWorld {
+export class AcmeFixture {
   readonly clock = new FakeClock();
   readonly orders: Order[] = [];
   hosts = [SHOP];
@@ -92,8 +92,16 @@ export class AcmeWorld {
     };
     const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
     const authority = this.#authority(directory, options.hasEgress ?? true);
-    const world = { runId, directory, authority, store: disk, keys: this.#keys(runId), clock, log };
-    const keeper = new Keeper(world);
+    const fixture = {
+      runId,
+      directory,
+      authority,
+      store: disk,
+      keys: this.#keys(runId),
+      clock,
+      log,
+    };
+    const keeper = new Keeper(fixture);
     keeper.start({
       hosts: () => this.hosts,
       hasFileFor: (host) => files.includes(host),
