@@ -3,7 +3,7 @@ import {
   DAY_MS,
   type Root,
 } from "../../src/apps/control-plane/identity/core/authority.ts";
-import { newToken, type TokenWish } from "../../src/apps/control-plane/identity/core/tokens.ts";
+import { newToken, type TokenOptions } from "../../src/apps/control-plane/identity/core/tokens.ts";
 
 /** An active root whose texts are all its name. */
 export const root = (name: string): Root => ({
@@ -28,8 +28,8 @@ export const BASE: Authority = {
 };
 
 /** Made at time 0. */
-export function aToken(wish: Partial<TokenWish> = {}, id = "t") {
+export function aToken(params: Partial<TokenOptions> = {}, id = "t") {
   const usual = { role: "service", names: ["shop/cart"], isBearer: false, uses: 0 };
   const made = { id, secretHash: "hash", createdBy: "admin" };
-  return newToken({ ...usual, ttlMs: undefined, ...wish }, made, 0);
+  return newToken({ ...usual, ttlMs: undefined, ...params }, made, 0);
 }

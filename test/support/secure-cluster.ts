@@ -48,13 +48,13 @@ export async function replicaIn(stateDir: string, flags: Record<string, unknown>
 
 /** An initialised cluster of one replica with its first operator, until the test ends. */
 export async function secureCluster(
-  wish: Partial<Initialisation> = {},
+  params: Partial<Initialisation> = {},
   flags: Record<string, unknown> = {},
 ) {
   const folder = scratchFolder();
   const local = new LocalAuthority(join(folder, "replica"));
   const defaults = { trustDomain: "weir", mode: "strict", leafLifeMs: undefined, own: undefined };
-  await local.initialise({ ...(defaults as Initialisation), ...wish });
+  await local.initialise({ ...(defaults as Initialisation), ...params });
   const operatorFolder = join(folder, "operator");
   await local.certifyOperator("admin", operatorFolder);
   const replica = await replicaIn(join(folder, "replica"), flags);

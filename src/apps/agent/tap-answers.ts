@@ -8,8 +8,8 @@ import {
   TAP_ENDS_AFTER_MS,
   type TapAnswer,
   type Tapped,
+  type TapQuery,
   type TapQuestion,
-  type TapWish,
 } from "../../core/tap/tap.ts";
 import type { TrafficCounters } from "../../core/tap/traffic-counters.ts";
 import type { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
@@ -52,17 +52,17 @@ export class TapAnswers {
   }
 
   /** Never rejects. */
-  async answer({ number, wish, limit }: TapQuestion): Promise<TapAnswer> {
+  async answer({ number, query, limit }: TapQuestion): Promise<TapAnswer> {
     try {
-      const open = this.#renew(wish);
-      const tapped = wish.counts ? await this.#count(wish) : this.#look(wish, open);
+      const open = this.#renew(query);
+      const tapped = query.counts ? await this.#count(query) : this.#look(query, open);
       return { ...limited(tapped, limit), number, problem: "" };
     } catch (error) {
       return { ...NOTHING_TAPPED, number, problem: errorMessage(error) };
     }
   }
 
-  #renew({ tapId, namespace, service, onlyFailed }: TapWish): OpenTap {
+  #renew({ tapId, namespace, service, onlyFailed }: TapQuery): OpenTap {
     const nowMs = this.#options.clock.nowMs();
     for (const [key, { lookedAtMs }] of this.#open)
       if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(key);
@@ -78,7 +78,7 @@ export class TapAnswers {
     return open;
   }
 
-  #look({ namespace, service: name, onlyFailed }: TapWish, open: OpenTap): Tapped {
+  #look({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): Tapped {
     const { tap, workers } = this.#options;
     const service = serviceKey(namespace, name);
     const { sequence, requests, leftOut } = tap.look({ service, onlyFailed }, open.sequence);
@@ -87,7 +87,7 @@ export class TapAnswers {
     return { requests, services: [], leftOut };
   }
 
-  async #count({ namespace, service }: TapWish): Promise<Tapped> {
+  async #count({ namespace, service }: TapQuery): Promise<Tapped> {
     const { clock, services, workers } = this.#options;
     const isWanted = ({ key }: ServiceEntry): boolean =>
       service === ""

@@ -52,10 +52,10 @@ const IDLE = { isUp: true, requests: 0, sinceSeconds: 0 };
 async function aKeeper() {
   const clock = new FakeClock();
   const haproxy = new FakeHaproxy();
-  const wish = { servers: [A, B] as readonly HaproxyServer[] };
+  const desired = { servers: [A, B] as readonly HaproxyServer[] };
   const keeper = new BackendKeeper({
     ...{ haproxy, backend: "orders", clock, log: quietLog, onLook: () => undefined },
-    wanted: async () => ({ servers: wish.servers, mayRemove: () => true }),
+    wanted: async () => ({ servers: desired.servers, mayRemove: () => true }),
   });
   void keeper.run();
   onTestFinished(() => keeper.stop());
@@ -67,7 +67,7 @@ async function aKeeper() {
     await turn();
   };
   const want = (...servers: readonly HaproxyServer[]) => {
-    wish.servers = servers;
+    desired.servers = servers;
     keeper.changed();
   };
   await pass(SOON_MS);

@@ -5,7 +5,10 @@ import type { LoadReport, ServedReport } from "./load-report.ts";
  * form that Envoy reads.
  */
 export const REPORT_HEADER = "endpoint-load-metrics";
-export const REPORT_WISH = { name: "endpoint-load-metrics-format", value: "TEXT" } as const;
+export const REPORT_FORMAT_HEADER = {
+  name: "endpoint-load-metrics-format",
+  value: "TEXT",
+} as const;
 
 /** Reports of more than this are not Weir's business. */
 const MAX_LENGTH = 1_000;

@@ -14,7 +14,7 @@ export const MAX_REQUESTS = 200;
 export const MAX_ROWS = 2_000;
 
 /** What a client wants to see; `proto/weir/v1/tap.proto` documents the fields. */
-export interface TapWish {
+export interface TapQuery {
   readonly tapId: string;
   readonly namespace: string;
   readonly service: string;
@@ -36,7 +36,7 @@ export const NOTHING_TAPPED: Tapped = { requests: [], services: [], leftOut: 0 }
 /** A replica's question to one agent. */
 export interface TapQuestion {
   readonly number: number;
-  readonly wish: TapWish;
+  readonly query: TapQuery;
   /** The most requests or rows in the answer. */
   readonly limit: number;
 }

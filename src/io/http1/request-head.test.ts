@@ -68,8 +68,8 @@ test.each([
   { lines: ["Connection: Upgrade", "Upgrade: x", "Content-Length: 1"], arrives: "" },
 ])("the upgrade headers $lines are forwarded as '$arrives'", ({ lines, arrives }) => {
   const all = passedOn(["GET /x HTTP/1.1", "Host: a.weir", ...lines]);
-  const wish = all.filter((line) => /^(?:upgrade|http2-settings):/i.test(line));
-  expect(wish).toEqual(arrives === "" ? [] : [arrives]);
+  const upgradeHeaders = all.filter((line) => /^(?:upgrade|http2-settings):/i.test(line));
+  expect(upgradeHeaders).toEqual(arrives === "" ? [] : [arrives]);
   expect(all.includes("connection: upgrade")).toBe(arrives !== "");
 });
 

@@ -82,7 +82,7 @@ export class RequestHead {
   upgrade = "";
   acceptsTrailers = false;
   /** The form in which the client wants to know the endpoint's load; `""` if it does not. */
-  reportWish = "";
+  reportFormat = "";
   /** Joined by commas if there are several, which makes it invalid. */
   traceparent = "";
   forwardedFor = "";
@@ -94,7 +94,7 @@ export class RequestHead {
   /** Cached result of `admit`, because heads are reused for identical requests. */
   admitted: RequestTarget | Refusal | undefined;
   /** The latest head for an endpoint, and its route. */
-  passedOn: (RoutedPath & { readonly text: string; readonly wish: string }) | undefined;
+  passedOn: (RoutedPath & { readonly text: string; readonly format: string }) | undefined;
   /** Complete lines for the endpoint. */
   lines = "";
   #fault: HeadFault | undefined;
@@ -137,7 +137,7 @@ export class RequestHead {
   }
 
   get asksForReport(): boolean {
-    return this.reportWish !== "";
+    return this.reportFormat !== "";
   }
 
   get hasBody(): boolean {
@@ -204,7 +204,7 @@ export class RequestHead {
         this.acceptsTrailers = /(?:^|[ ,])trailers(?:$|[ ,;])/i.test(reader.value);
         return false;
       case "endpoint-load-metrics-format":
-        this.reportWish = reader.value;
+        this.reportFormat = reader.value;
         return false;
       case "proxy-authorization":
         this.proxyAuthorization = reader.value;

@@ -22,8 +22,8 @@ export function lookFromWire(message: wire.TapResponse): TapLook {
   return { ...tappedFromWire(message), agentIds: message.agentIds, gaps: message.gaps };
 }
 
-export function questionToWire({ number, wish, limit }: TapQuestion): wire.TapQuestion {
-  return { number, request: wish, limit };
+export function questionToWire({ number, query, limit }: TapQuestion): wire.TapQuestion {
+  return { number, request: query, limit };
 }
 
 export function answerToWire(answer: TapAnswer): wire.TapAnswer {

@@ -72,8 +72,8 @@ test("a tap through the control plane covers both processes", async () => {
   await mesh.instance("v1");
   const { metric, answers } = await twoWorkers(mesh.address);
   await answers();
-  const wish = { tapId: "t", namespace: "", service: "orders", agentId: "", onlyFailed: false };
-  const look = () => mesh.api.taps.tap({ ...wish, counts: false });
+  const query = { tapId: "t", namespace: "", service: "orders", agentId: "", onlyFailed: false };
+  const look = () => mesh.api.taps.tap({ ...query, counts: false });
   await look();
   // Its answer shows that the worker has heard of the tap.
   await metric("weir_agent_workers");
@@ -84,7 +84,7 @@ test("a tap through the control plane covers both processes", async () => {
     return count === MANY;
   });
   await sent;
-  const { services } = await mesh.api.taps.tap({ ...wish, counts: true });
+  const { services } = await mesh.api.taps.tap({ ...query, counts: true });
   expect(services).toMatchObject([
     { service: "default/orders", begun: 0, endpoints: [{ id: "v1" }] },
   ]);

@@ -15,7 +15,7 @@ const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
 const WITHIN_MS = 20_000;
 const REPORT = "endpoint-load-metrics";
-const WISH = "endpoint-load-metrics-format";
+const OPTIONS = "endpoint-load-metrics-format";
 
 function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf(":") + 1));
@@ -90,12 +90,12 @@ ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
   const through = await agent.ask();
   expect([through.status, through.headers[REPORT]]).toEqual([200, undefined]);
   expect(through.body).toContain("x-forwarded-for");
-  expect(through.body).not.toContain(WISH);
-  const direct = await ask({ port: registered ?? 0 }, { headers: { [WISH]: "TEXT" } });
+  expect(through.body).not.toContain(OPTIONS);
+  const direct = await ask({ port: registered ?? 0 }, { headers: { [OPTIONS]: "TEXT" } });
   expect(direct.headers[REPORT]).toMatch(
     /^TEXT application_utilization:[\d.]+,rps_fractional:[\d.]+,eps:0,named_metrics\.in_flight:0/,
   );
-  expect(direct.body).not.toContain(WISH);
+  expect(direct.body).not.toContain(OPTIONS);
 });
 
 test("requests go to the program that other clients leave alone", async () => {
@@ -189,7 +189,7 @@ test("with inbound: auto, callers reach the program through a port that the agen
   const agent = await anAgent(address, [`id: o-1, port: ${port}, inbound: auto`]);
   const { "o-1": chosen = 0 } = await agent.ports(1);
   expect(chosen).not.toBe(port);
-  const { body, headers } = await ask({ port: chosen }, { headers: { [WISH]: "TEXT" } });
+  const { body, headers } = await ask({ port: chosen }, { headers: { [OPTIONS]: "TEXT" } });
   expect(body).toBe("hello");
   expect(headers[REPORT]).toContain("in_flight");
 });

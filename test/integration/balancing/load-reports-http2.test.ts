@@ -15,7 +15,7 @@ import { textServer } from "../../support/text-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
 const REPORT = "endpoint-load-metrics";
-const WISH = "endpoint-load-metrics-format";
+const OPTIONS = "endpoint-load-metrics-format";
 const GRPC_REPORT = "endpoint-load-metrics-bin";
 
 async function anAgent(port: number, protocol: Protocol) {
@@ -31,7 +31,7 @@ test.each([
 ])("an agent asks HTTP/2 instances, and reads $what", async ({ report }) => {
   const seen: (string | string[] | undefined)[] = [];
   const { port } = await startHttp2Server(({ headers }, response) => {
-    seen.push(headers[WISH]);
+    seen.push(headers[OPTIONS]);
     response.setHeader(REPORT, report);
     response.end();
   });
@@ -41,18 +41,18 @@ test.each([
     (await client.ask({ headers })).headers;
   expect((await headersOf({}))[REPORT]).toBeUndefined();
   expect(reports()).toMatchObject([{ inFlight: 1 }]);
-  expect((await headersOf({ [WISH]: "JSON" }))[REPORT]).toBe(report);
+  expect((await headersOf({ [OPTIONS]: "JSON" }))[REPORT]).toBe(report);
   expect((await ask(proxy)).headers[REPORT]).toBeUndefined();
-  expect((await ask(proxy, { headers: { [WISH]: "JSON" } })).headers[REPORT]).toBe(report);
+  expect((await ask(proxy, { headers: { [OPTIONS]: "JSON" } })).headers[REPORT]).toBe(report);
   expect(seen).toEqual(["TEXT", "JSON", "TEXT", "JSON"]);
 });
 
 test("HTTP/2 programs behind their agent report, too", async () => {
   const { port } = await startHttp2Server(({ headers }, response) => {
-    response.end(String(headers[WISH]));
+    response.end(String(headers[OPTIONS]));
   });
   const client = new Http2Client({ url: `http://127.0.0.1:${await inboundTo(port, "http2")}` });
-  const { headers, body } = await client.ask({ headers: { [WISH]: "TEXT" } });
+  const { headers, body } = await client.ask({ headers: { [OPTIONS]: "TEXT" } });
   expect([headers[REPORT], body]).toEqual([expect.stringMatching(/in_flight:0[.,]/), "undefined"]);
   expect((await client.ask()).headers[REPORT]).toBeUndefined();
 });
@@ -81,7 +81,7 @@ test("an agent reads the reports of gRPC servers, and passes them on", async () 
   expect((await trailersOf(client)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
   expect(reports()).toMatchObject([{ errorRate: 0 }]);
   const asking = new Metadata();
-  asking.set(WISH, "BIN");
+  asking.set(OPTIONS, "BIN");
   expect((await trailersOf(client, asking)).get(GRPC_REPORT)).toEqual([expect.any(Buffer)]);
 });
 

@@ -7,7 +7,7 @@ import { aControlPlaneServer, aMesh, registered } from "../../support/mesh.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
-const WISH = "endpoint-load-metrics-format";
+const OPTIONS = "endpoint-load-metrics-format";
 
 /** A server that reports its load. */
 async function reporting(listener: RequestListener): Promise<number> {
@@ -38,7 +38,7 @@ async function anAgent(
 }
 
 test("an agent asks for reports, uses them, and hands out none", async () => {
-  const port = await reporting((incoming, response) => response.end(incoming.headers[WISH]));
+  const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
   const { proxy, ask } = await anAgent([port, port]);
   const { headers, text } = await ask();
   expect(text).toBe("TEXT");
@@ -50,13 +50,13 @@ test("an agent asks for reports, uses them, and hands out none", async () => {
 
 test("a client that asks for a report gets it", async () => {
   const port = await reporting((_incoming, response) => response.writeHead(200, { a: "b" }).end());
-  const { headers } = await (await anAgent([port])).ask({ [WISH]: "TEXT" });
+  const { headers } = await (await anAgent([port])).ask({ [OPTIONS]: "TEXT" });
   expect(headers[REPORT]).toMatch(/^TEXT .*named_metrics\.in_flight:0[.,]/);
 });
 
 test("policies without use for reports do not ask", async () => {
   const port = await reporting((incoming, response) =>
-    response.end(incoming.headers[WISH] ?? "no"),
+    response.end(incoming.headers[OPTIONS] ?? "no"),
   );
   expect((await (await anAgent([port], "random")).ask()).text).toBe("no");
 });
@@ -93,13 +93,13 @@ test.each([
 
 test("the library asks for reports, too, and its program sees none", async () => {
   const { address } = await aControlPlaneServer();
-  const port = await reporting((incoming, response) => response.end(incoming.headers[WISH]));
+  const port = await reporting((incoming, response) => response.end(incoming.headers[OPTIONS]));
   await registered(address, "a", port);
   const mesh = await aMesh(address);
   const fetched = await mesh.fetch("http://orders.weir/");
   expect(await fetched.text()).toBe("TEXT");
   expect(fetched.headers.get(REPORT)).toBeNull();
-  const asked = await mesh.fetch("http://orders.weir/", { headers: { [WISH]: "TEXT" } });
+  const asked = await mesh.fetch("http://orders.weir/", { headers: { [OPTIONS]: "TEXT" } });
   expect(asked.headers.get(REPORT)).toMatch(/^TEXT /);
   await asked.text();
   const { headers, body } = await request("http://orders.weir/", { dispatcher: mesh.dispatcher });

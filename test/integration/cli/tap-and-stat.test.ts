@@ -94,9 +94,9 @@ test("tap and top cover all agents through the control plane, from an agent's fi
 test("a reader taps only the services of a grant", async () => {
   const cluster = await secureCluster();
   const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
-  const wish = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };
+  const query = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };
   const look = (namespace: string) =>
-    taps.tap({ ...wish, namespace }).then(
+    taps.tap({ ...query, namespace }).then(
       () => "allowed",
       ({ code }) => code,
     );

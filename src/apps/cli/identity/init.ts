@@ -12,10 +12,10 @@ import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
 import type {
-  ClusterWish,
   Initialised,
   JoinOptions,
   LocalIdentity,
+  NewClusterOptions,
 } from "./ports/local-identity.ts";
 
 interface FolderOptions {
@@ -96,8 +96,8 @@ export function defineInit(command: Command, context: CliContext): void {
       ? undefined
       : { name, folder: freeFolder(context, local, options) };
     const mode = options.permissive === true ? "permissive" : "strict";
-    const wish = { ...(await caFilesOf(context, options)), trustDomain, mode } as const;
-    const made = await local.init(stateDir, wish, operator, cluster);
+    const params = { ...(await caFilesOf(context, options)), trustDomain, mode } as const;
+    const made = await local.init(stateDir, params, operator, cluster);
     if (options.output === "json") printJson(context, { ...made, identity: folder });
     else
       context.terminal.out(
@@ -112,7 +112,7 @@ export function defineInit(command: Command, context: CliContext): void {
   });
 }
 
-function clusterOf({ cluster, advertise, alone }: InitOptions): ClusterWish | undefined {
+function clusterOf({ cluster, advertise, alone }: InitOptions): NewClusterOptions | undefined {
   if (cluster === undefined && (advertise ?? alone) !== undefined)
     throw new UsageError(`${alone ? "--alone" : "--advertise"} has no effect without --cluster`);
   if (cluster === undefined) return undefined;

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import { COUNT_MS, NOTHING_TAPPED, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import { COUNT_MS, NOTHING_TAPPED, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
 import { TAPPED_DETAILS, type TappedRequests } from "../../../core/tap/tapped-requests.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { pause } from "../../../timing/pause.ts";
@@ -70,26 +70,26 @@ export class AgentLooks {
   readonly address: string;
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
-  readonly #wish: TapWish;
+  readonly #query: TapQuery;
   #sequence: number | undefined;
   #counters: TrafficCounters | undefined;
 
-  constructor(context: CliContext, options: ConnectionOptions, wish: TapWish, address: string) {
+  constructor(context: CliContext, options: ConnectionOptions, query: TapQuery, address: string) {
     this.address = address;
     this.#context = context;
     this.#options = options;
-    this.#wish = wish;
+    this.#query = query;
   }
 
   /** @throws MeshError */
   async next(): Promise<Look> {
-    const seen = this.#wish.counts ? await this.#count() : await this.#requests();
+    const seen = this.#query.counts ? await this.#count() : await this.#requests();
     return { ...NOTHING_TAPPED, ...seen, agentIds: [this.address], gaps: [] };
   }
 
   async #requests(): Promise<Partial<Look>> {
     const { sequence, ...seen } = await this.#ask("/tap", REQUESTS, {
-      ...(this.#wish.onlyFailed && { failed: "" }),
+      ...(this.#query.onlyFailed && { failed: "" }),
       ...(this.#sequence !== undefined && { after: String(this.#sequence) }),
     });
     this.#sequence = sequence;
@@ -109,7 +109,7 @@ export class AgentLooks {
   }
 
   #ask<T>(path: string, schema: z.ZodType<T>, more: Record<string, string> = {}): Promise<T> {
-    const { namespace, service } = this.#wish;
+    const { namespace, service } = this.#query;
     const query = new URLSearchParams({ service: serviceKey(namespace, service), ...more });
     const page = service === "" ? path : `${path}?${query}`;
     return askAgent(this.#context, this.#options, this.address, page, schema);

@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { joinedLooks } from "../../../core/tap/joined-looks.ts";
-import { COUNT_MS, missing, type TapWish } from "../../../core/tap/tap.ts";
+import { COUNT_MS, missing, type TapQuery } from "../../../core/tap/tap.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
 import { type ConnectionOptions, withConnection } from "../connection.ts";
@@ -40,19 +40,19 @@ export function withAgentChoice(command: Command): Command {
 export async function withLooks<T>(
   context: CliContext,
   options: LookOptions,
-  target: Omit<TapWish, "tapId" | "agentId">,
+  target: Omit<TapQuery, "tapId" | "agentId">,
   use: (next: NextLook) => Promise<T>,
 ): Promise<T> {
-  const wish = { ...target, tapId: context.newId(), agentId: options.agentId ?? "" };
+  const query = { ...target, tapId: context.newId(), agentId: options.agentId ?? "" };
   if (options.agent !== undefined) {
-    const agent = new AgentLooks(context, options, wish, options.agent);
+    const agent = new AgentLooks(context, options, query, options.agent);
     return use(() => agent.next());
   }
-  const plane = new PlaneLooks(context, options, wish);
+  const plane = new PlaneLooks(context, options, query);
   try {
     const next = await plane.next().then(
-      (first) => beginningWith(checked(first, wish), () => plane.next()),
-      (error: unknown) => localLooks(context, options, wish, error),
+      (first) => beginningWith(checked(first, query), () => plane.next()),
+      (error: unknown) => localLooks(context, options, query, error),
     );
     return await use(next);
   } finally {
@@ -65,7 +65,7 @@ function beginningWith(first: Look, next: NextLook): NextLook {
   return async () => waiting.pop() ?? (await next());
 }
 
-function checked(look: Look, { agentId, namespace, service, counts }: TapWish): Look {
+function checked(look: Look, { agentId, namespace, service, counts }: TapQuery): Look {
   if (agentId === "" || look.agentIds.length + look.gaps.length > 0) return look;
   const verb = counts ? "calls" : "calls or serves";
   const what = service === "" ? "is connected" : `${verb} ${serviceKey(namespace, service)}`;
@@ -77,19 +77,19 @@ function checked(look: Look, { agentId, namespace, service, counts }: TapWish): 
 async function localLooks(
   context: CliContext,
   options: LookOptions,
-  wish: TapWish,
+  query: TapQuery,
   failure: unknown,
 ): Promise<NextLook> {
   const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
-  if (!isOfPlane || wish.agentId !== "") throw failure;
+  if (!isOfPlane || query.agentId !== "") throw failure;
   const addresses = await localAgents(await context.checkProbe());
   // Every user of this machine can announce a port, and must not get the token by that.
   const { tokenFile: _, ...anonymous } = options;
   const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
   const agents = addresses.map((address) =>
     address === DEFAULT_AGENT
-      ? new AgentLooks(context, options, wish, address)
-      : new AgentLooks({ ...context, env }, anonymous, wish, address),
+      ? new AgentLooks(context, options, query, address)
+      : new AgentLooks({ ...context, env }, anonymous, query, address),
   );
   const why = missing("", "", `only the agents of this machine are shown: ${failure.message}`);
   const next = async (): Promise<Look> => {
@@ -102,7 +102,7 @@ async function localLooks(
   return beginningWith(first, async () => {
     const look = await next();
     // Failures come at once, and the caller expects that counting takes its time.
-    if (wish.counts && look.agentIds.length === 0) await pause(context.clock, COUNT_MS);
+    if (query.counts && look.agentIds.length === 0) await pause(context.clock, COUNT_MS);
     return look;
   });
 }

@@ -1,5 +1,5 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { missing, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import { missing, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
 import { type ConnectionOptions, connectAny, serversOf } from "../connection.ts";
@@ -18,15 +18,15 @@ const FINAL: readonly MeshErrorCode[] = [
 export class PlaneLooks {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
-  readonly #wish: TapWish;
+  readonly #query: TapQuery;
   #servers: readonly string[];
   #api: ControlPlaneApi | undefined;
   #hasLooked = false;
 
-  constructor(context: CliContext, options: ConnectionOptions, wish: TapWish) {
+  constructor(context: CliContext, options: ConnectionOptions, query: TapQuery) {
     this.#context = context;
     this.#options = options;
-    this.#wish = wish;
+    this.#query = query;
     this.#servers = serversOf(context, options);
   }
 
@@ -55,7 +55,7 @@ export class PlaneLooks {
   async #look(triesLeft = this.#servers.length): Promise<TapLook> {
     this.#api ??= await connectAny(this.#context, { ...this.#options, server: this.#servers });
     try {
-      return await this.#api.taps.tap(this.#wish);
+      return await this.#api.taps.tap(this.#query);
     } catch (error) {
       if (!(error instanceof MeshError) || error.code !== "UNIMPLEMENTED") throw error;
       if (triesLeft === 1) throw new MeshError("UNIMPLEMENTED", TOO_OLD, { cause: error });

@@ -84,8 +84,8 @@ function answerLooks(
 ): object[] {
   const asked: object[] = [];
   api.taps = {
-    async tap(wish) {
-      const look = looks[asked.push(wish) - 1];
+    async tap(query) {
+      const look = looks[asked.push(query) - 1];
       if (asked.length === looks.length) cli.press("SIGINT");
       if (look instanceof MeshError) throw look;
       return { ...NOTHING_TAPPED, agentIds: ["a"], gaps: [], ...look };
@@ -102,8 +102,8 @@ test("through the control plane, each line names its agent, and each change is s
   const all = { agentIds: ["b", "a"] };
   const asked = answerLooks(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
   expect(await cli.runToEnd("tap orders --failed")).toBe(130);
-  const wish = { tapId: "process-1", namespace: "default", service: "orders", agentId: "" };
-  expect(asked).toEqual(Array(5).fill({ ...wish, onlyFailed: true, counts: false }));
+  const query = { tapId: "process-1", namespace: "default", service: "orders", agentId: "" };
+  expect(asked).toEqual(Array(5).fill({ ...query, onlyFailed: true, counts: false }));
   expect(cli.out).toBe(`${LINE} a\n`);
   expect(cli.said.trimEnd().split("\n")).toEqual([
     "requests to default/orders that pass 2 agents (a, b):",

@@ -97,8 +97,8 @@ test("through the control plane it shows the sums, and what is missing from them
   const services = [aTappedService({ "o-1": 10, "o-2": 5 })];
   const asked: object[] = [];
   cli.api.taps = {
-    async tap(wish) {
-      asked.push(wish);
+    async tap(query) {
+      asked.push(query);
       return { ...NOTHING_TAPPED, services, agentIds: ["a", "b"], gaps };
     },
   };

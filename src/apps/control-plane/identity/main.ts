@@ -116,13 +116,13 @@ async function firstFiles(
 
 async function found(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
   const { LocalAuthority } = await import("./io/local-authority.ts");
-  const wish = {
+  const params = {
     trustDomain: "weir",
     mode: "strict",
     leafLifeMs: undefined,
     own: undefined,
   } as const;
-  const { pin } = activeRoot(await new LocalAuthority(stateDir).initialise(wish));
+  const { pin } = activeRoot(await new LocalAuthority(stateDir).initialise(params));
   log.info({ audit: "init", pin }, "this replica made the cluster's CA");
   return readReplicaFiles(stateDir);
 }

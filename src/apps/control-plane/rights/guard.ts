@@ -6,7 +6,7 @@ import type { RegisterInput } from "../../../core/registry/admission.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 import type { Authorizer, Principal, Verb } from "../../../ports/authorizer.ts";
-import type { Wish } from "./core/rulebook.ts";
+import type { PermissionRequest } from "./core/rulebook.ts";
 import type { JudgedStream, Rights } from "./rights.ts";
 
 export interface GuardOptions {
@@ -136,14 +136,18 @@ export class Guard {
     return registeredBy ? { ...input, instance: { ...instance, registeredBy } } : input;
   }
 
-  #check(caller: Principal, wish: Wish & { readonly verb: Verb }, action?: string): void {
-    const { verb, namespace, service } = wish;
+  #check(
+    caller: Principal,
+    request: PermissionRequest & { readonly verb: Verb },
+    action?: string,
+  ): void {
+    const { verb, namespace, service } = request;
     const refusal = this.#options.authorizer?.refusal(caller, verb, namespace, service);
     if (refusal !== undefined) {
       throw new MeshError("PERMISSION_DENIED", refusal, {
         info: { verb, namespace, service, principal: caller.name },
       });
     }
-    this.rights.check(caller, wish, action);
+    this.rights.check(caller, request, action);
   }
 }

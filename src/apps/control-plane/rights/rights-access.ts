@@ -4,7 +4,7 @@ import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { GRANTED_VERBS, QUOTA_NAMES, type Wish } from "./core/rulebook.ts";
+import { GRANTED_VERBS, type PermissionRequest, QUOTA_NAMES } from "./core/rulebook.ts";
 import { idOf } from "./core/subject.ts";
 import type { Guard } from "./guard.ts";
 import type { RightsService } from "./ports/rights-service.ts";
@@ -25,7 +25,7 @@ export function rightsAccess(
     verdict(caller, { verb, target, identity }) {
       if (identity !== "") guard.allowAll(caller, "inspect");
       const asked = identity === "" ? caller : { name: idIn(rights, identity), peer: "" };
-      const { isAllowed, why } = rights.judge(asked, wishOf(verb, target));
+      const { isAllowed, why } = rights.judge(asked, permissionRequestOf(verb, target));
       return { identity: asked.name, allowed: isAllowed, reason: why };
     },
     unidentified(caller, withinSeconds) {
@@ -79,7 +79,7 @@ function idIn({ rules }: Rights, text: string): string {
   throw invalidArgument([{ field: "identity", description }]);
 }
 
-function wishOf(verb: string, target: string): Wish {
+function permissionRequestOf(verb: string, target: string): PermissionRequest {
   if (!VERBS.includes(verb)) {
     const description = `${echo(verb)} is unknown; use one of ${VERBS.join(", ")}`;
     throw invalidArgument([{ field: "verb", description }]);

@@ -12,7 +12,7 @@ import { repeat } from "../../../timing/repeat.ts";
 import { isOrdinaryHost } from "./addresses.ts";
 import { AuditLog } from "./audit-log.ts";
 import { NOT_INITIALISED, refusalText, strangerText, targetOf } from "./core/refusal-text.ts";
-import type { RightsSpec, Wish } from "./core/rulebook.ts";
+import type { PermissionRequest, RightsSpec } from "./core/rulebook.ts";
 import { type UnidentifiedCall, UnidentifiedCalls } from "./core/unidentified-calls.ts";
 import { type Profile, RulesInForce } from "./rules-in-force.ts";
 import { overQuota, Usage } from "./usage.ts";
@@ -23,7 +23,7 @@ const REVIEW_MS = 500;
 /** Allowed calls with these verbs are audited; registrations have the event log. */
 const AUDITED: readonly string[] = ["drain", "policy", "admin", "identity"];
 
-const CONNECT: Wish = { verb: "connect", namespace: "*", service: "*" };
+const CONNECT: PermissionRequest = { verb: "connect", namespace: "*", service: "*" };
 
 const PERMISSIVE = "permissive mode";
 
@@ -93,30 +93,34 @@ export class Rights {
   }
 
   /** The verdict alone: nothing is counted or logged. */
-  judge(caller: Principal, wish: Wish): { readonly isAllowed: boolean; readonly why: string } {
+  judge(
+    caller: Principal,
+    request: PermissionRequest,
+  ): { readonly isAllowed: boolean; readonly why: string } {
     const { rules } = this;
-    const isIdentity = wish.verb === "identity";
+    const isIdentity = request.verb === "identity";
     if (rules === undefined) {
       const why = isIdentity ? NOT_INITIALISED : "a cluster without identities";
       return { isAllowed: !isIdentity, why };
     }
     const profile = rules.profileOf(caller);
-    const rule = rules.book.ruleFor(profile, wish);
+    const rule = rules.book.ruleFor(profile, request);
     if (rule !== undefined) return { isAllowed: true, why: rule };
     if (rules.isTolerated(profile) && !isIdentity) return { isAllowed: true, why: PERMISSIVE };
-    return { isAllowed: false, why: refusalText(rules.book, profile, wish, caller.port) };
+    return { isAllowed: false, why: refusalText(rules.book, profile, request, caller.port) };
   }
 
   /** @param action for the audit log */
-  check(caller: Principal, wish: Wish, action = wish.verb): void {
+  check(caller: Principal, request: PermissionRequest, action = request.verb): void {
     const { rules } = this;
-    if (rules === undefined && wish.verb !== "identity") return;
-    const { isAllowed, why } = this.judge(caller, wish);
-    if (!isAllowed) throw this.#refusal(caller, wish, why);
-    if (why === PERMISSIVE) this.#tolerate(caller, wish);
+    if (rules === undefined && request.verb !== "identity") return;
+    const { isAllowed, why } = this.judge(caller, request);
+    if (!isAllowed) throw this.#refusal(caller, request, why);
+    if (why === PERMISSIVE) this.#tolerate(caller, request);
     // Leaving frees resources, so it is never limited.
-    if (wish.verb !== "deregister") this.#chargeOnce(caller);
-    if (AUDITED.includes(wish.verb)) this.audit.allowed(this.#entry(caller, wish), action, why);
+    if (request.verb !== "deregister") this.#chargeOnce(caller);
+    if (AUDITED.includes(request.verb))
+      this.audit.allowed(this.#entry(caller, request), action, why);
   }
 
   /** For what needs no particular right. */
@@ -143,15 +147,15 @@ export class Rights {
     if (owner === profile.id || owner === this.#ownerName(rules, profile, service.key)) return;
     // The controller of an earlier chart was an operator of the same name.
     if (profile.isController && owner === profile.id.replace("/reader/", "/operator/")) return;
-    const wish = { verb, ...splitServiceKey(service.key) };
-    if (rules.book.ruleFor(profile, { ...wish, verb: "admin" }) !== undefined) return;
-    if (verb === "drain" && rules.book.grantFor(profile, wish) !== undefined) return;
+    const request = { verb, ...splitServiceKey(service.key) };
+    if (rules.book.ruleFor(profile, { ...request, verb: "admin" }) !== undefined) return;
+    if (verb === "drain" && rules.book.grantFor(profile, request) !== undefined) return;
     if (rules.isTolerated(profile)) {
-      this.#tolerate(caller, wish);
+      this.#tolerate(caller, request);
       return;
     }
     const why = `${profile.id} may not ${verb} ${service.key}/${instance.id}: it belongs to ${owner}, which registered it; use another instance id, or have an operator evict it`;
-    throw this.#refusal(caller, wish, why);
+    throw this.#refusal(caller, request, why);
   }
 
   /** @param probed the hosts that the control plane is to probe for the instance */
@@ -172,9 +176,9 @@ export class Rights {
       ((host === own || host === peerHost) && isOrdinaryHost(host, peerHost));
     const refused = [own, ...probed].find((host) => !isAllowed(host));
     if (refused === undefined) return;
-    const wish = { verb: "register", ...splitServiceKey(key) };
+    const request = { verb: "register", ...splitServiceKey(key) };
     if (rules.isTolerated(profile)) {
-      this.#tolerate(caller, wish);
+      this.#tolerate(caller, request);
       return;
     }
     const byDefault =
@@ -184,7 +188,7 @@ export class Rights {
     const rule = addresses ? `its address rules allow ${addresses.patterns.join(", ")}` : byDefault;
     const what = refused === own ? `register ${own}` : `have ${refused} probed`;
     const remedy = `use another address, or add {for: [${names[0]}], allow: ["${refused}"]} to the addresses of a Rights resource`;
-    throw this.#refusal(caller, wish, `${id} may not ${what}: ${rule}; ${remedy}`);
+    throw this.#refusal(caller, request, `${id} may not ${what}: ${rule}; ${remedy}`);
   }
 
   /** Checks the quotas for a registration. @returns its owner; `undefined` for a caller without an identity */
@@ -288,24 +292,30 @@ export class Rights {
     this.#charged.add(caller);
   }
 
-  #tolerate(caller: Principal, wish: Wish): void {
-    const call = { caller: caller.port ?? caller.name, host: peerHostOf(caller), verb: wish.verb };
+  #tolerate(caller: Principal, request: PermissionRequest): void {
+    const call = {
+      caller: caller.port ?? caller.name,
+      host: peerHostOf(caller),
+      verb: request.verb,
+    };
     const lastAtMs = this.#options.clock.wallMs();
     this.#unidentified.add(
-      { ...call, target: targetOf(wish), lastAtMs },
+      { ...call, target: targetOf(request), lastAtMs },
       this.#isReviewing ? 0 : 1,
     );
   }
 
-  #entry(caller: Principal, wish: Wish) {
+  #entry(caller: Principal, request: PermissionRequest) {
     const { name, holder, peer } = caller;
     const identity = this.rules?.profileOf(caller).id ?? name;
-    return { identity, holder, peer, verb: wish.verb, target: targetOf(wish) };
+    return { identity, holder, peer, verb: request.verb, target: targetOf(request) };
   }
 
-  #refusal(caller: Principal, wish: Wish, why: string): MeshError {
-    if (!this.#isReviewing) this.audit.refused(this.#entry(caller, wish), why);
-    return new MeshError("PERMISSION_DENIED", why, { info: { ...wish, principal: caller.name } });
+  #refusal(caller: Principal, request: PermissionRequest, why: string): MeshError {
+    if (!this.#isReviewing) this.audit.refused(this.#entry(caller, request), why);
+    return new MeshError("PERMISSION_DENIED", why, {
+      info: { ...request, principal: caller.name },
+    });
   }
 
   #limited(caller: Principal, error: MeshError): MeshError {

@@ -1,5 +1,5 @@
 import { joinedLooks } from "../../../core/tap/joined-looks.ts";
-import type { TapLook, TapWish } from "../../../core/tap/tap.ts";
+import type { TapLook, TapQuery } from "../../../core/tap/tap.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Contact } from "../contact.ts";
@@ -22,9 +22,9 @@ export const taps = {
     const { cluster, admin } = parts;
     const members = () => admin.cluster()?.members ?? [];
     const others = cluster && new OtherReplicas({ ...parts, ...cluster, codec, members });
-    const lookHere = (wish: TapWish): Promise<TapLook> => lookAtOwnAgents(parts, wish);
-    const api = tapAccess(parts, async (wish) => {
-      const [own, theirs = []] = await Promise.all([lookHere(wish), others?.look(wish)]);
+    const lookHere = (query: TapQuery): Promise<TapLook> => lookAtOwnAgents(parts, query);
+    const api = tapAccess(parts, async (query) => {
+      const [own, theirs = []] = await Promise.all([lookHere(query), others?.look(query)]);
       return joinedLooks([own, ...theirs]);
     });
     const stop = others?.serve(lookHere);

@@ -1,5 +1,5 @@
 import type { ClusterMember } from "../../../api/cluster.ts";
-import { COUNT_MS, missing, type TapLook, type TapWish } from "../../../core/tap/tap.ts";
+import { COUNT_MS, missing, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
 import type { BusMessage } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Contact } from "../contact.ts";
@@ -31,11 +31,11 @@ export class OtherReplicas {
   }
 
   /** Never rejects: what cannot be seen becomes a gap. */
-  async look(wish: TapWish): Promise<TapLook[]> {
+  async look(query: TapQuery): Promise<TapLook[]> {
     const { replicaId, contact, members } = this.#options;
     const others = members().filter(({ isSelf }) => !isSelf);
     const live = others.filter(({ state }) => state === "alive" || state === "suspect");
-    const looks = await Promise.all(live.map((member) => this.#ask(member, wish)));
+    const looks = await Promise.all(live.map((member) => this.#ask(member, query)));
     if (contact.isCutOff) return [...looks, unseen(replicaId, CUT_OFF)];
     if (contact.hearsAll) return looks;
     const silent = others.filter(({ state }) => state === "dead");
@@ -46,7 +46,7 @@ export class OtherReplicas {
   }
 
   /** Answers the other replicas, which have checked their callers' rights. @returns stops that */
-  serve(lookHere: (wish: TapWish) => Promise<TapLook>): () => void {
+  serve(lookHere: (query: TapQuery) => Promise<TapLook>): () => void {
     const { bus, subjects, replicaId, log } = this.#options;
     const subscription = bus.subscribe(subjects.of("tap", replicaId), (message) => {
       this.#answer(message, lookHere).catch((err: unknown) =>
@@ -56,29 +56,32 @@ export class OtherReplicas {
     return () => subscription.close();
   }
 
-  async #ask({ id, capabilities }: ClusterMember, wish: TapWish): Promise<TapLook> {
+  async #ask({ id, capabilities }: ClusterMember, query: TapQuery): Promise<TapLook> {
     if (!capabilities.includes("tap"))
       return unseen(id, "is of an earlier release, so its agents cannot be tapped");
     const { bus, subjects, codec } = this.#options;
-    const timeoutMs = ANSWER_MS + BUS_MS + (wish.counts ? COUNT_MS : 0);
+    const timeoutMs = ANSWER_MS + BUS_MS + (query.counts ? COUNT_MS : 0);
     try {
-      const reply = await bus.request(subjects.of("tap", id), codec.encodeWish(wish), timeoutMs);
+      const reply = await bus.request(subjects.of("tap", id), codec.encodeQuery(query), timeoutMs);
       return codec.decodeLook(reply);
     } catch {
       return unseen(id, "does not answer over NATS, so its agents are missing");
     }
   }
 
-  async #answer(message: BusMessage, lookHere: (wish: TapWish) => Promise<TapLook>): Promise<void> {
+  async #answer(
+    message: BusMessage,
+    lookHere: (query: TapQuery) => Promise<TapLook>,
+  ): Promise<void> {
     const { codec, replicaId } = this.#options;
     const refuse = (why: string) => message.reply(codec.encodeLook(unseen(replicaId, why)));
     if (this.#answering >= MAX_ANSWERING) {
       refuse(`answers ${MAX_ANSWERING} taps already, so its agents are missing`);
       return;
     }
-    const wish = codec.decodeWish(message.payload);
+    const query = codec.decodeQuery(message.payload);
     this.#answering++;
-    const look = await lookHere(wish).finally(() => this.#answering--);
+    const look = await lookHere(query).finally(() => this.#answering--);
     if (!message.reply(codec.encodeLook(look)))
       refuse("cannot send what its agents saw: raise the max_payload of NATS");
   }

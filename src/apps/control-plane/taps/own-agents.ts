@@ -7,7 +7,7 @@ import {
   MAX_ROWS,
   missing,
   type TapLook,
-  type TapWish,
+  type TapQuery,
 } from "../../../core/tap/tap.ts";
 import type { Follower } from "../../../ports/follower.ts";
 import type { WatchHello } from "../../../ports/watch-service.ts";
@@ -34,22 +34,25 @@ export interface OwnAgentsOptions {
 }
 
 /** One look at the agents of this replica. It names those that it cannot see. */
-export async function lookAtOwnAgents(options: OwnAgentsOptions, wish: TapWish): Promise<TapLook> {
+export async function lookAtOwnAgents(
+  options: OwnAgentsOptions,
+  query: TapQuery,
+): Promise<TapLook> {
   const { replicaId, watches, discovery } = options;
-  const chosen = [...watches.watchers].filter(({ hello }) => isChosen(wish, hello));
-  const concerned = chosen.filter(({ hello, subscriptions }) => uses(wish, hello, subscriptions));
+  const chosen = [...watches.watchers].filter(({ hello }) => isChosen(query, hello));
+  const concerned = chosen.filter(({ hello, subscriptions }) => uses(query, hello, subscriptions));
   const able = concerned.filter((watcher) => watcher.can("tap"));
   const asked = able.slice(0, MAX_ASKED);
   const share = Math.max(1 / Math.max(1, asked.length), LEAST_SHARE);
-  const limit = Math.ceil((wish.counts ? MAX_ROWS : MAX_REQUESTS) * share);
+  const limit = Math.ceil((query.counts ? MAX_ROWS : MAX_REQUESTS) * share);
   // An agent subscribes with its first request, which it only keeps if the tap is open already.
   const bystanders = chosen
-    .filter((watcher) => watcher.can("tap") && !uses(wish, watcher.hello, watcher.subscriptions))
-    .slice(0, wish.counts ? 0 : MAX_ASKED - asked.length);
+    .filter((watcher) => watcher.can("tap") && !uses(query, watcher.hello, watcher.subscriptions))
+    .slice(0, query.counts ? 0 : MAX_ASKED - asked.length);
   const looks = await Promise.all([
-    ...asked.map((watcher) => lookAt(options, watcher, wish, limit)),
+    ...asked.map((watcher) => lookAt(options, watcher, query, limit)),
     ...bystanders.map(async (watcher) => {
-      const look = await lookAt(options, watcher, wish, limit);
+      const look = await lookAt(options, watcher, query, limit);
       return look.requests.length > 0 ? look : { ...look, agentIds: [], gaps: [] };
     }),
   ]);
@@ -61,12 +64,12 @@ export async function lookAtOwnAgents(options: OwnAgentsOptions, wish: TapWish):
     ...unable.map(({ hello: { agentId } }) =>
       missing(replicaId, agentId, `agent ${agentId} ${why}`),
     ),
-    ...lostAgents(options, wish),
+    ...lostAgents(options, query),
   ]);
   const sums = [
     [look.gaps.length - MAX_NAMED_GAPS, "more agent", "cannot be seen"],
     [able.length - MAX_ASKED, "agent", `cannot be asked: a tap takes ${MAX_ASKED} of each replica`],
-    [xdsClientCount(options, wish), "xDS client", "cannot be tapped"],
+    [xdsClientCount(options, query), "xDS client", "cannot be tapped"],
   ] as const;
   const more = sums
     .filter(([count]) => count > 0)
@@ -78,12 +81,12 @@ export async function lookAtOwnAgents(options: OwnAgentsOptions, wish: TapWish):
 
 const UNSETTLED = "has not settled since its start, so agents may still be connecting";
 
-function isChosen(wish: TapWish, { agentId, isDataPlane }: WatchHello): boolean {
-  return isDataPlane && (wish.agentId === "" || wish.agentId === agentId);
+function isChosen(query: TapQuery, { agentId, isDataPlane }: WatchHello): boolean {
+  return isDataPlane && (query.agentId === "" || query.agentId === agentId);
 }
 
 function uses(
-  { namespace, service, counts }: TapWish,
+  { namespace, service, counts }: TapQuery,
   { served = [] }: WatchHello,
   subscribed: { has(key: ServiceKey): boolean },
 ): boolean {
@@ -95,12 +98,12 @@ function uses(
 async function lookAt(
   { replicaId, watches }: OwnAgentsOptions,
   watcher: Watcher,
-  wish: TapWish,
+  query: TapQuery,
   limit: number,
 ): Promise<TapLook> {
   const { agentId } = watcher.hello;
-  const timeoutMs = ANSWER_MS + (wish.counts ? COUNT_MS : 0);
-  const answer = await watches.questions.ask(watcher, { wish, limit }, timeoutMs);
+  const timeoutMs = ANSWER_MS + (query.counts ? COUNT_MS : 0);
+  const answer = await watches.questions.ask(watcher, { query, limit }, timeoutMs);
   if (answer === undefined) return missing(replicaId, agentId, `agent ${agentId} does not answer`);
   if (answer.problem !== "")
     return missing(replicaId, agentId, `agent ${agentId} refuses: ${answer.problem}`);
@@ -110,10 +113,10 @@ async function lookAt(
 }
 
 /** They go on sending requests without a control plane. */
-function lostAgents({ replicaId, watches }: OwnAgentsOptions, wish: TapWish): TapLook[] {
+function lostAgents({ replicaId, watches }: OwnAgentsOptions, query: TapQuery): TapLook[] {
   return watches
     .lostAgents()
-    .filter(({ hello, services }) => isChosen(wish, hello) && uses(wish, hello, services))
+    .filter(({ hello, services }) => isChosen(query, hello) && uses(query, hello, services))
     .map(({ hello: { agentId } }) =>
       missing(
         replicaId,
@@ -125,7 +128,7 @@ function lostAgents({ replicaId, watches }: OwnAgentsOptions, wish: TapWish): Ta
 
 function xdsClientCount(
   { xds }: OwnAgentsOptions,
-  { namespace, service, agentId }: TapWish,
+  { namespace, service, agentId }: TapQuery,
 ): number {
   if (agentId !== "") return 0;
   return service === "" ? xds.size : [...xds.agentsOf(serviceKey(namespace, service))].length;

@@ -3,7 +3,7 @@ import { NO_METADATA } from "../../../core/model/instance.ts";
 import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import type { TapLook, TapWish } from "../../../core/tap/tap.ts";
+import type { TapLook, TapQuery } from "../../../core/tap/tap.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -22,24 +22,24 @@ export interface TapAccessOptions {
 /** Taps for callers with the right. Each look is judged, so a tap ends with its right. */
 export function tapAccess(
   { guard, clock, log, replica }: TapAccessOptions,
-  lookEverywhere: (wish: TapWish) => Promise<TapLook>,
+  lookEverywhere: (query: TapQuery) => Promise<TapLook>,
 ): TapService {
   const open = new OpenTaps(clock);
   return {
-    async look(caller: Principal, given: TapWish): Promise<TapLook> {
-      const wish = checked(given);
-      const { namespace, service } = wish;
+    async look(caller: Principal, given: TapQuery): Promise<TapLook> {
+      const query = checked(given);
+      const { namespace, service } = query;
       const key = serviceKey(namespace, service);
       if (service === "") guard.allowAll(caller, "tap", namespace);
       else guard.allow(caller, "tap", key);
       // With the caller in it, no other identity can take the requests of this tap.
-      const tapId = hash64(`${caller.name} ${wish.tapId}`).toString(36);
+      const tapId = hash64(`${caller.name} ${query.tapId}`).toString(36);
       const target = `${namespace || "*"}/${service || "*"}`;
       const look = await open.paced(tapId, target, (isNew) => {
         const { name: identity, holder, peer } = caller;
         const entry = { audit: "allowed", identity, holder, peer, verb: "tap", target };
         if (isNew) log.info(entry, "a tap was opened");
-        return lookEverywhere({ ...wish, tapId });
+        return lookEverywhere({ ...query, tapId });
       });
       const isUsed = look.agentIds.length > 0 || look.gaps.some(({ agentId }) => agentId !== "");
       // Throws for a service that does not exist.
@@ -50,10 +50,10 @@ export function tapAccess(
   };
 }
 
-function checked(wish: TapWish): TapWish {
-  const { tapId, service, agentId, counts } = wish;
+function checked(query: TapQuery): TapQuery {
+  const { tapId, service, agentId, counts } = query;
   const isAll = counts && service === "";
-  const namespace = wish.namespace || (isAll ? "" : DEFAULT_NAMESPACE);
+  const namespace = query.namespace || (isAll ? "" : DEFAULT_NAMESPACE);
   const fields = [
     ["tap_id", tapId, isInstanceId(tapId), ID],
     ["namespace", namespace, namespace === "" || isName(namespace), NAME],
@@ -64,7 +64,7 @@ function checked(wish: TapWish): TapWish {
     .filter(([, , isValid]) => !isValid)
     .map(([field, value, , rule]) => ({ field, description: `${echo(value)} is not ${rule}` }));
   if (violations.length > 0) throw invalidArgument(violations);
-  return { ...wish, namespace };
+  return { ...query, namespace };
 }
 
 const ID = "an id: 1..128 of letters, digits and . _ : @ -";

@@ -8,8 +8,8 @@ import {
   NOTHING_TAPPED,
   type TapAnswer,
   type TapLook,
+  type TapQuery,
   type TapQuestion,
-  type TapWish,
 } from "../../../core/tap/tap.ts";
 import type { WatchHello } from "../../../ports/watch-service.ts";
 import type { ControlPlane } from "../start.ts";
@@ -57,11 +57,11 @@ function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello
   return agent;
 }
 
-function start(wish: Partial<TapWish> = {}): Promise<TapLook> {
+function start(query: Partial<TapQuery> = {}): Promise<TapLook> {
   const usual = { tapId: "t", namespace: "", service: "orders", agentId: "" };
   return one.access.taps.look(
     { name: "anonymous", peer: "p" },
-    { ...usual, onlyFailed: false, counts: false, ...wish },
+    { ...usual, onlyFailed: false, counts: false, ...query },
   );
 }
 
@@ -75,7 +75,7 @@ async function ended<T>(running: Promise<T>): Promise<T> {
   return running;
 }
 
-const look = (wish: Partial<TapWish> = {}): Promise<TapLook> => ended(start(wish));
+const look = (query: Partial<TapQuery> = {}): Promise<TapLook> => ended(start(query));
 const gaps = async (): Promise<string[]> => (await look()).gaps.map(({ message }) => message);
 
 test("a look has the callers and the servers of all replicas, or one of them", async () => {
@@ -102,7 +102,7 @@ test("an agent that does not call the service yet is asked, but neither listed n
   idle.answer = {};
   silent.answer = undefined;
   expect(await look()).toMatchObject({ agentIds: ["a"], gaps: [] });
-  expect(idle.questions).toMatchObject([{ wish: { namespace: "default", service: "orders" } }]);
+  expect(idle.questions).toMatchObject([{ query: { namespace: "default", service: "orders" } }]);
 });
 
 test("agents that cannot be seen are named", async () => {
@@ -172,7 +172,7 @@ test.each([
   [{ service: "Or ders" }, "INVALID_ARGUMENT", "is not a name"],
   [{ tapId: "" }, "INVALID_ARGUMENT", "tap_id"],
   [{ agentId: "a b" }, "INVALID_ARGUMENT", "agent_id"],
-])("%o is refused with %s", async (wish, code, text) => {
-  const error = await look(wish).catch((refusal: MeshError) => refusal);
+])("%o is refused with %s", async (query, code, text) => {
+  const error = await look(query).catch((refusal: MeshError) => refusal);
   expect(error).toMatchObject({ code, message: expect.stringContaining(text) });
 });

@@ -112,8 +112,8 @@ function receive(
       listener.limits?.(message.value as unknown as LimitShares);
       return;
     case "tap": {
-      const { number, request: wish, limit } = message.value;
-      if (wish !== undefined) listener.tap?.({ number, wish, limit });
+      const { number, request: query, limit } = message.value;
+      if (query !== undefined) listener.tap?.({ number, query, limit });
       return;
     }
     case "refused":

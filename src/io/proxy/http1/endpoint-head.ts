@@ -1,4 +1,4 @@
-import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
+import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
 import { CALLER_HEADER } from "../../../core/model/mesh-tls.ts";
 import type { AttemptTarget, Caller, RoutedPath } from "../../../ports/exchange.ts";
@@ -20,23 +20,24 @@ export interface RequestOrigin {
  * Builds the request's head for an endpoint. It is the same for all endpoints of a route, so the latest text is
  * cached with the head.
  *
- * @param wish see `reportWish`.
+ * @param format see `reportFormat`.
  */
 export function endpointHead(
   head: RequestHead,
   origin: RequestOrigin,
   route: RoutedPath,
   target: AttemptTarget,
-  wish: string,
+  format: string,
 ): string {
   const known = head.passedOn;
   const { path, strippedPrefix, changes } = route;
   const isKnown = known?.path === path && known.strippedPrefix === strippedPrefix;
-  if (isKnown && known.changes === changes && head.passesHost && known.wish === wish)
+  if (isKnown && known.changes === changes && head.passesHost && known.format === format)
     return known.text;
-  const wishLine = wish === "" ? "" : `${REPORT_WISH.name}: ${wish}\r\n`;
-  const text = newEndpointHead(head, origin, route, target) + wishLine + connectionLines(head);
-  head.passedOn = { path, strippedPrefix, changes, text, wish };
+  const reportFormatLine = format === "" ? "" : `${REPORT_FORMAT_HEADER.name}: ${format}\r\n`;
+  const text =
+    newEndpointHead(head, origin, route, target) + reportFormatLine + connectionLines(head);
+  head.passedOn = { path, strippedPrefix, changes, text, format };
   return text;
 }
 

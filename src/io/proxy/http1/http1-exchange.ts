@@ -18,7 +18,7 @@ import type { RequestHead } from "../../http1/request-head.ts";
 import { NOT_SENT } from "../../not-sent.ts";
 import type { RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
-import { reportWish } from "../report-wish.ts";
+import { reportFormat } from "../report-format.ts";
 import { Attempt, type AttemptContext } from "./attempt.ts";
 import { endpointHead, withTraceparent } from "./endpoint-head.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
@@ -137,8 +137,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
     }
     const { address, scheme, caller } = client;
     const origin = { host, address, scheme, caller };
-    const wish = reportWish(head.reportWish, listener);
-    const ownText = endpointHead(head, origin, route, target, wish);
+    const format = reportFormat(head.reportFormat, listener);
+    const ownText = endpointHead(head, origin, route, target, format);
     const { traceparent } = listener;
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);

@@ -236,12 +236,12 @@ export class ResponseRelay {
     // The rest of the request will not be read, so the client must not send it.
     const isUnread = this.isRequestOpen && (expectsContinue || !keepsConnection);
     const coding = !isOld && bodyKind === "until-close" ? "transfer-encoding: chunked\r\n" : "";
-    const wish =
+    const upgradeHeaders =
       status === 426 && upgrade !== "" ? `connection: upgrade\r\nupgrade: ${upgrade}\r\n` : "";
     return (
       this.#changed(lines) +
       coding +
-      wish +
+      upgradeHeaders +
       this.#addedLines(status) +
       this.#sink.connectionLines(this.isUndelimited || isUnread)
     );
@@ -258,8 +258,11 @@ export class ResponseRelay {
       return;
     }
     this.state = "switched";
-    const wish = `connection: upgrade\r\nupgrade: ${head.upgrade}\r\n\r\n`;
-    this.#sink.write(this.#changed(head.lines) + this.#addedLines(head.status) + wish, rest);
+    const upgradeHeaders = `connection: upgrade\r\nupgrade: ${head.upgrade}\r\n\r\n`;
+    this.#sink.write(
+      this.#changed(head.lines) + this.#addedLines(head.status) + upgradeHeaders,
+      rest,
+    );
   }
 
   /** Writes what belongs to the body, behind `head`. */

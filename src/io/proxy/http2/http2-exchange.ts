@@ -16,7 +16,7 @@ import type {
   SeenFailure,
 } from "../../../ports/exchange.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
-import { reportWish } from "../report-wish.ts";
+import { reportFormat } from "../report-format.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
 import { UploadPace } from "../upload-pace.ts";
 import { isMismatch, UNKNOWN_LENGTH } from "./body-length.ts";
@@ -138,8 +138,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
       const attempt = new Http2Attempt(this, this.#pools.http2.poolFor(target), limits, listener);
       this.#attempt = attempt;
       attempt.changes = route.changes?.response;
-      const wish = this.#wishFor(listener);
-      attempt.start(this.request.forRoute(route, wish, listener.traceparent), timeoutMs);
+      const format = this.#reportFormatFor(listener);
+      attempt.start(this.request.forRoute(route, format, listener.traceparent), timeoutMs);
     } else {
       const attempt = new TranslatedAttempt(this, this.#pools);
       this.#attempt = attempt;
@@ -148,9 +148,9 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   }
 
   /** gRPC servers that report do so unasked. */
-  #wishFor(listener: AttemptListener): string {
-    const { reportWish: ofClient, isGrpc } = this.request;
-    return isGrpc && ofClient === "" ? "" : reportWish(ofClient, listener);
+  #reportFormatFor(listener: AttemptListener): string {
+    const { reportFormat: ofClient, isGrpc } = this.request;
+    return isGrpc && ofClient === "" ? "" : reportFormat(ofClient, listener);
   }
 
   reject(status: number, reason: ReasonFlag, message: string, seenAs?: SeenFailure): void {

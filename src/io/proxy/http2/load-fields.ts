@@ -21,17 +21,17 @@ export function withReport(
   block: ResponseBlock,
   isEnd: boolean,
   status: number,
-  { isGrpc, reportWish }: RequestBlock,
+  { isGrpc, reportFormat }: RequestBlock,
   { ownReport }: AttemptListener,
 ): Buffer {
   const { bytes, loadReport, grpcReport } = block;
   if (ownReport !== undefined) {
     if (isGrpc)
       return isEnd ? withField(bytes, GRPC_REPORT, merged(ownReport(status), grpcReport)) : bytes;
-    const isHead = reportWish !== "" && block.status >= 200;
+    const isHead = reportFormat !== "" && block.status >= 200;
     return isHead ? withField(bytes, REPORT_HEADER, orcaReport(ownReport(status))) : bytes;
   }
-  if (reportWish === "") return isGrpc ? withField(bytes, GRPC_REPORT, grpcReport) : bytes;
+  if (reportFormat === "") return isGrpc ? withField(bytes, GRPC_REPORT, grpcReport) : bytes;
   return withField(withField(bytes, REPORT_HEADER, loadReport), GRPC_REPORT, grpcReport);
 }
 

@@ -229,9 +229,9 @@ test.each<{ what: string; fields: readonly Field[]; own: string }>([
 ])("the agent's traceparent $what", ({ fields, own }) => {
   const block = read([...HEAD, ...fields]);
   expect(block.traceparent).toBe(own);
-  for (const wish of ["", "TEXT"]) {
-    const changed = readBytes(block.forRoute({ path: "/c", strippedPrefix: "" }, wish, "new"));
-    expect(changed).toMatchObject({ target: "/c", traceparent: "new", reportWish: wish });
+  for (const format of ["", "TEXT"]) {
+    const changed = readBytes(block.forRoute({ path: "/c", strippedPrefix: "" }, format, "new"));
+    expect(changed).toMatchObject({ target: "/c", traceparent: "new", reportFormat: format });
     expect(changed.header("tracestate")).toBe("a=b");
     expect(changed.header("x-forwarded-for")).toContain("10.0.0.9");
   }

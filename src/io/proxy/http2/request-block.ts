@@ -1,4 +1,4 @@
-import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
+import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type { RoutedPath } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
@@ -40,7 +40,7 @@ export class RequestBlock implements AdmittedHead {
   /** Timeout of a gRPC call; Infinity without a deadline. */
   timeoutMs = Number.POSITIVE_INFINITY;
   /** The form in which the client wants to know the endpoint's load; `""` if it does not. */
-  reportWish = "";
+  reportFormat = "";
   forwardedFor = "";
   proxyAuthorization = "";
   admitted: RequestTarget | Refusal | undefined;
@@ -63,7 +63,7 @@ export class RequestBlock implements AdmittedHead {
   #traceEnd = 0;
   #traceCount = 0;
   /** The latest block that asks for a report, because most requests of a client ask in the same way. */
-  #asking: { readonly wish: string; readonly bytes: Buffer } | undefined;
+  #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
 
   /**
    * @param reader of the connection. Reads the block to its end even if it is invalid.
@@ -120,11 +120,11 @@ export class RequestBlock implements AdmittedHead {
 
   /**
    * @returns the block for an endpoint, with the path of a route.
-   * @param wish see `reportWish`.
+   * @param format see `reportFormat`.
    * @param traceparent takes the place of the client's.
    */
-  forRoute(route: RoutedPath, wish = "", traceparent?: string): Buffer {
-    let bytes = this.#withPath(route, wish, traceparent);
+  forRoute(route: RoutedPath, format = "", traceparent?: string): Buffer {
+    let bytes = this.#withPath(route, format, traceparent);
     const { changes } = route;
     if (changes === undefined) return bytes;
     const hostField = this.#said.includes(":authority") ? ":authority" : "host";
@@ -132,9 +132,9 @@ export class RequestBlock implements AdmittedHead {
     return changes.request === undefined ? bytes : changedBlock(bytes, changes.request);
   }
 
-  #withPath({ path, strippedPrefix }: RoutedPath, wish: string, traceparent?: string): Buffer {
+  #withPath({ path, strippedPrefix }: RoutedPath, format: string, traceparent?: string): Buffer {
     const prefix = this.#forwardedPrefix + strippedPrefix;
-    const untraced = wish === "" ? this.bytes : this.#askingFor(wish);
+    const untraced = format === "" ? this.bytes : this.#askingFor(format);
     const bytes = traceparent === undefined ? untraced : this.#traced(untraced, traceparent);
     if (prefix === "" && path === this.target) return bytes;
     return Buffer.concat([
@@ -153,10 +153,10 @@ export class RequestBlock implements AdmittedHead {
     ]);
   }
 
-  #askingFor(wish: string): Buffer {
-    if (this.#asking?.wish !== wish) {
-      const bytes = Buffer.concat([this.bytes, literalField(REPORT_WISH.name, wish)]);
-      this.#asking = { wish, bytes };
+  #askingFor(format: string): Buffer {
+    if (this.#asking?.format !== format) {
+      const bytes = Buffer.concat([this.bytes, literalField(REPORT_FORMAT_HEADER.name, format)]);
+      this.#asking = { format, bytes };
     }
     return this.#asking.bytes;
   }
@@ -190,7 +190,7 @@ export class RequestBlock implements AdmittedHead {
       case "te":
         return reader.value.toLowerCase() === "trailers";
       case "endpoint-load-metrics-format":
-        this.reportWish = reader.value;
+        this.reportFormat = reader.value;
         return false;
       case "proxy-authorization":
         this.proxyAuthorization = reader.value;

@@ -1,4 +1,4 @@
-import { REPORT_WISH } from "../../../core/balancing/orca-report.ts";
+import { REPORT_FORMAT_HEADER } from "../../../core/balancing/orca-report.ts";
 import type {
   AttemptLimits,
   AttemptListener,
@@ -208,7 +208,8 @@ function headText({ method, path, host, request, hasBody }: StreamExchange): str
     else lines += `${name}: ${value}\r\n`;
     hasTrailers ||= name === "trailer";
   }
-  if (request.reportWish !== "") lines += `${REPORT_WISH.name}: ${request.reportWish}\r\n`;
+  if (request.reportFormat !== "")
+    lines += `${REPORT_FORMAT_HEADER.name}: ${request.reportFormat}\r\n`;
   if (cookies.length > 0) lines += `cookie: ${cookies.join("; ")}\r\n`;
   return `${lines}${framingLine(method, hasBody && (length === "" || hasTrailers), length)}\r\n`;
 }

@@ -117,8 +117,8 @@ export class Mishaps {
           ADMIN,
         );
     }
-    const wish = { role: "replica", names: [], isBearer: false, uses: 0, ttlMs: undefined };
-    const { text: token } = await ca.administration.createToken(wish, world.addresses, ADMIN);
+    const params = { role: "replica", names: [], isBearer: false, uses: 0, ttlMs: undefined };
+    const { text: token } = await ca.administration.createToken(params, world.addresses, ADMIN);
     const key = newKey();
     const request = { token, publicKey: publicKeyOf(key), replicaId, machine: replicaId };
     const { authority } = await calls.join(

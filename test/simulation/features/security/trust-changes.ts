@@ -66,9 +66,9 @@ export class TrustChanges {
     const { replacedCount } = jetStreamOf(world);
     const [name, isBearer] = [world.newId("t"), what % 2 === 0];
     const ttlMs = what % 6 === 0 ? SHORT_TTL_MS : 30 * DAY_MS;
-    const wish = { role: "service", names: ["default/web"], isBearer, uses: 0, ttlMs };
+    const params = { role: "service", names: ["default/web"], isBearer, uses: 0, ttlMs };
     this.#at(who, `makes token ${name}`, async (administration) => {
-      const { text, token } = await administration.createToken(wish, world.addresses, ADMIN);
+      const { text, token } = await administration.createToken(params, world.addresses, ADMIN);
       const made = tokenOf(name, token.id, text, isBearer);
       const isLasting = ttlMs > SHORT_TTL_MS && token.expiresAtMs > WALL_START_MS + DAY_MS;
       if (isLasting) this.#made.push({ token: made, replacedCount, joinCount: 0 });

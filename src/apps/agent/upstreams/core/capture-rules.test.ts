@@ -5,7 +5,7 @@ import { captureRules, tableOf } from "./capture-rules.ts";
 const placed = (names: string[], address: string) =>
   ({ names, address, port: 5432, listen: "127.130.0.9:15004" }) as unknown as PlacedUpstream;
 
-const WISH = {
+const OPTIONS = {
   salt: "one",
   upstreams: [placed(["postgres"], "127.129.0.1"), placed([], "127.0.0.1")],
   closedPorts: [8080, 9090, 8080],
@@ -13,7 +13,7 @@ const WISH = {
 };
 
 test("names are redirected and local ports are not; exceptions come before the refusal", () => {
-  const { script, proofAddress } = captureRules(WISH);
+  const { script, proofAddress } = captureRules(OPTIONS);
   expect(script.match(/\S.*dport.*/g)).toEqual([
     "ip daddr 127.129.0.1 tcp dport 5432 dnat ip to 127.130.0.9:15004",
     `ip daddr ${proofAddress} tcp dport 15005 dnat ip to ${proofAddress}:15004`,
@@ -24,7 +24,7 @@ test("names are redirected and local ports are not; exceptions come before the r
 });
 
 test("other rules of the same agent replace its table, and have another proof", () => {
-  const [before, after] = [captureRules(WISH), captureRules({ ...WISH, closedPorts: [] })];
+  const [before, after] = [captureRules(OPTIONS), captureRules({ ...OPTIONS, closedPorts: [] })];
   expect(after.script).toContain(`delete table inet ${before.table}\n`);
   expect(after.script).not.toContain("reject");
   expect(after.proofAddress).not.toBe(before.proofAddress);

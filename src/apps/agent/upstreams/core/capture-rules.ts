@@ -3,7 +3,7 @@ import { splitHostPort } from "../../../../core/model/host-port.ts";
 import { loopbackAddress } from "../../../../core/routing/upstream.ts";
 import { CAPTURE_PORT, type PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
 
-export interface CaptureWish {
+export interface CaptureOptions {
   /** The same at each start of an agent, so that it replaces its own rules. */
   readonly salt: string;
   readonly upstreams: readonly PlacedUpstream[];
@@ -23,7 +23,12 @@ export interface CaptureRules {
 export const PROOF_PORT = 15_005;
 
 /** The rules contain only addresses and numbers that the settings have validated, and no name. */
-export function captureRules({ salt, upstreams, closedPorts, allowed }: CaptureWish): CaptureRules {
+export function captureRules({
+  salt,
+  upstreams,
+  closedPorts,
+  allowed,
+}: CaptureOptions): CaptureRules {
   const table = tableOf(salt);
   const redirects = upstreams.flatMap(({ names, address, port, listen = "" }) =>
     names.length === 0 ? [] : redirect(address, port, splitHostPort(listen).host),

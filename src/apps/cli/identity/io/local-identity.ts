@@ -16,7 +16,7 @@ import {
   ownSeatIn,
   readAuthority,
 } from "../../../control-plane/identity/io/signed-authority.ts";
-import type { ClusterWish, LocalIdentity } from "../ports/local-identity.ts";
+import type { LocalIdentity, NewClusterOptions } from "../ports/local-identity.ts";
 
 const GRPC_PORT = 7400;
 
@@ -27,7 +27,7 @@ async function authorityIn(stateDir: string) {
 }
 
 /** Before anything is written. @throws MeshError INVALID_ARGUMENT */
-function plannedCluster(stateDir: string, { advertise, name, isAlone }: ClusterWish) {
+function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClusterOptions) {
   const former = ownSeatIn(stateDir);
   const given = advertise ?? (former?.address || mainAddress());
   const address = parseHostPort(given) ? given : joinHostPort(withoutBrackets(given), GRPC_PORT);
@@ -47,17 +47,17 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
     isInitialised,
     ownSeatIn,
     hasIdentity,
-    async init(stateDir, wish, operator, clusterWish) {
-      const planned = clusterWish && plannedCluster(stateDir, clusterWish);
+    async init(stateDir, params, operator, newClusterOptions) {
+      const planned = newClusterOptions && plannedCluster(stateDir, newClusterOptions);
       if (operator !== undefined) prepareFolder(operator.folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
       // Strict would ignore the resources and the messages of the replicas that run.
-      if (isNew && wish.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
+      if (isNew && params.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
         const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/tasks/security.md)`;
         throw new MeshError("INVALID_ARGUMENT", message);
       }
-      if (isNew) await local.initialise(wish);
+      if (isNew) await local.initialise(params);
       const cluster = planned && {
         ...{ name: planned.cluster, address: planned.address },
         token: await local.foundCluster(planned),

@@ -25,7 +25,7 @@ export interface Initialised {
   readonly cluster?: FoundedCluster;
 }
 
-export interface ClusterWish {
+export interface NewClusterOptions {
   /** `HOST` or `HOST:PORT`. Default: the former address, or this machine's. */
   readonly advertise: string | undefined;
   /** Default: the former name, or `weir`. */
@@ -49,9 +49,9 @@ export interface LocalIdentity {
   /** Makes a CA unless there is one, and an operator's identity in `folder`. */
   init(
     stateDir: string,
-    wish: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
+    params: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
     operator: { readonly name: string; readonly folder: string } | undefined,
-    cluster?: ClusterWish,
+    cluster?: NewClusterOptions,
   ): Promise<Initialised>;
   /** @returns what the operator must know of it */
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;

@@ -24,7 +24,7 @@ import {
 import {
   idsOfHolder,
   MAX_TOKENS,
-  type TokenWish,
+  type TokenOptions,
   validToken,
   withToken,
   withTokenUsed,
@@ -135,7 +135,7 @@ describe("tokens", () => {
     expect(aToken({ role: "replica", names: [], uses: 2 }).uses).toBe(2);
   });
 
-  test.each<[Partial<TokenWish>, string]>([
+  test.each<[Partial<TokenOptions>, string]>([
     [{ role: "root" }, "is none of"],
     [{ role: "replica", names: [], isBearer: true }, "has no bearer token"],
     [{ role: "replica" }, "--replica-id"],
@@ -149,8 +149,8 @@ describe("tokens", () => {
     [{ uses: 1_000_001 }, "1..1000000"],
     [{ ttlMs: 999 }, "366 days"],
     [{ ttlMs: 367 * DAY_MS }, "366 days"],
-  ])("%j is refused", (wish, why) => {
-    expect(() => aToken(wish)).toThrow(why);
+  ])("%j is refused", (params, why) => {
+    expect(() => aToken(params)).toThrow(why);
   });
 
   test("it is valid with its secret, as its own kind, until it expires", () => {

@@ -3,7 +3,7 @@ import { aToken, BASE, replica } from "../../../../../test/support/authorities.t
 import type { Authority, Holder } from "./authority.ts";
 import { fitted, holdersOf, makersAfter, UNKNOWN_JOIN, withHolder } from "./holders.ts";
 import { revocationOf, withRevocation } from "./revocation.ts";
-import type { TokenWish } from "./tokens.ts";
+import type { TokenOptions } from "./tokens.ts";
 
 /** Names of the right form, from one letter. */
 const id = (letter: string) => letter.repeat(10);
@@ -15,12 +15,12 @@ function issued(
   authority: Authority,
   letter: string,
   by: string,
-  wish: Partial<TokenWish>,
+  params: Partial<TokenOptions>,
   joins = 0,
 ) {
   const createdBy = by === holder("a") ? ANN : "other";
   const made = { createdBy, makers: makersAfter(authority, by), used: joins };
-  const token = { ...aToken(wish, id(letter)), ...made };
+  const token = { ...aToken(params, id(letter)), ...made };
   const records = Array.from({ length: joins }, (_, i): Holder => {
     return { ...token, holder: holder(letter, `${i}`), machine: `${letter}${i}`, joinedAtMs: 1 };
   });

@@ -19,7 +19,7 @@ const PIN = /^[0-9a-f]{64}$/;
 export type Seated = Replica & { readonly nats: Seat };
 
 /** What a replica says of its NATS server. */
-export type SeatWish = Omit<Seat, "name">;
+export type SeatRequest = Omit<Seat, "name">;
 
 export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): string {
   const { host, port } = splitHostPort(address);
@@ -70,23 +70,25 @@ export function withSeat(authority: Authority, publicKey: string, seat: Seat): A
   return { ...next, nats: { ...nats, names } };
 }
 
-/** Before a replica's token is used. @param wish `undefined` from one that has `--nats`. @throws MeshError INVALID_ARGUMENT */
+/** Before a replica's token is used. @param requested `undefined` from one that has `--nats`. @throws MeshError INVALID_ARGUMENT */
 export function checkSeat(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,
-  wish: SeatWish | undefined,
+  requested: SeatRequest | undefined,
 ): void {
   const { nats } = authority;
-  if (nats === undefined && wish === undefined) return;
+  if (nats === undefined && requested === undefined) return;
   if (nats === undefined)
     throw refused(
       "this cluster does not run its own NATS; add --nats as the other replicas have it",
     );
-  if (wish === undefined) throw refused("this cluster runs its own NATS; leave out --nats");
-  const why = PIN.test(wish.pin) ? whyNotAdvertised(wish.address) : "the pin is not SHA-256 in hex";
+  if (requested === undefined) throw refused("this cluster runs its own NATS; leave out --nats");
+  const why = PIN.test(requested.pin)
+    ? whyNotAdvertised(requested.address)
+    : "the pin is not SHA-256 in hex";
   if (why !== "") throw refused(why);
   for (const other of seated(authority).filter((one) => one.publicKey !== publicKey))
-    checkBeside(other, { replicaId, address: wish.address }, nats);
+    checkBeside(other, { replicaId, address: requested.address }, nats);
 }
 
 /** A replica with the id and the address of another is that one, after it lost its disk. */

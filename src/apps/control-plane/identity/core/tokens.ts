@@ -15,7 +15,7 @@ const MAX_USES = 1_000_000;
 const MAX_TTL_MS = 366 * DAY_MS;
 const REMEMBERED_KEYS = 16;
 
-export interface TokenWish {
+export interface TokenOptions {
   readonly role: string;
   readonly names: readonly string[];
   readonly isBearer: boolean;
@@ -26,23 +26,28 @@ export interface TokenWish {
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function newToken(
-  wish: TokenWish,
+  params: TokenOptions,
   made: Pick<Token, "id" | "secretHash" | "createdBy" | "makers">,
   nowMs: number,
 ): Token {
-  const { role, isBearer, ttlMs = isBearer ? 30 * DAY_MS : 3_600_000 } = wish;
-  const names = [...new Set(wish.names)];
+  const { role, isBearer, ttlMs = isBearer ? 30 * DAY_MS : 3_600_000 } = params;
+  const names = [...new Set(params.names)];
   const problems = {
     role: problemOfRole(role, isBearer),
     names: problemOfNames(role, names, isBearer),
-    uses: problemOfUses(wish),
+    uses: problemOfUses(params),
     ttl: ttlMs >= 1_000 && ttlMs <= MAX_TTL_MS ? "" : "must be 1 s..366 days",
   };
   const violations = Object.entries(problems).flatMap(([field, description]) =>
     description === "" ? [] : [{ field, description }],
   );
   if (violations.length > 0) throw invalidArgument(violations);
-  const counts = { uses: isBearer ? 0 : wish.uses || 1, used: 0, lastKeys: [], createdAtMs: nowMs };
+  const counts = {
+    uses: isBearer ? 0 : params.uses || 1,
+    used: 0,
+    lastKeys: [],
+    createdAtMs: nowMs,
+  };
   return { ...made, ...counts, role: role as Role, names, isBearer, expiresAtMs: nowMs + ttlMs };
 }
 
@@ -51,7 +56,7 @@ function problemOfRole(role: string, isBearer: boolean): string {
   return isBearer && role === "replica" ? "a replica joins, and has no bearer token" : "";
 }
 
-function problemOfUses({ uses, isBearer }: TokenWish): string {
+function problemOfUses({ uses, isBearer }: TokenOptions): string {
   if (isBearer) return uses === 0 ? "" : "a bearer token is used until it expires";
   return uses <= MAX_USES ? "" : `must be 1..${MAX_USES}`;
 }

@@ -13,7 +13,7 @@ import { makersAfter } from "../core/holders.ts";
 import { withDeleted } from "../core/refusals.ts";
 import { type Revocation, revocationOf, withRevocation } from "../core/revocation.ts";
 import { checkSeatsLeft } from "../core/seats.ts";
-import { newToken, type TokenWish, withToken } from "../core/tokens.ts";
+import { newToken, type TokenOptions, withToken } from "../core/tokens.ts";
 import type { Signer } from "../ports/signer.ts";
 import { newTokenId } from "./names.ts";
 import { afterRotation, notesOn, type Rotation } from "./rotation-steps.ts";
@@ -30,7 +30,7 @@ export interface AdministrationOptions {
   };
 }
 
-export interface RevocationWish {
+export interface RevocationRequest {
   readonly name: string;
   /** Also ends what would be left of it. */
   readonly all: boolean;
@@ -39,13 +39,13 @@ export interface RevocationWish {
 
 /** A token, and the secret that only its text will hold. @throws MeshError INVALID_ARGUMENT */
 export function mintToken(
-  wish: TokenWish,
+  params: TokenOptions,
   maker: Pick<Token, "createdBy" | "makers">,
   nowMs: number,
 ): { readonly token: Token; readonly secret: string } {
   const secret = randomBytes(24).toString("base64url");
   const made = { ...maker, id: newTokenId(), secretHash: digestOf(secret) };
-  return { token: newToken(wish, made, nowMs), secret };
+  return { token: newToken(params, made, nowMs), secret };
 }
 
 /** What operators change. Methods throw MeshError. */
@@ -58,7 +58,7 @@ export class Administration {
 
   /** @param given addresses of the control plane, for a cluster whose replicas advertise none */
   async createToken(
-    wish: TokenWish,
+    params: TokenOptions,
     given: readonly string[],
     { name: createdBy, holder }: Principal,
   ): Promise<{ readonly text: string; readonly token: Token }> {
@@ -66,7 +66,11 @@ export class Administration {
       throw wrong("addresses", "must be at most 16 of HOST:PORT");
     const { authority } = this.#options.shared.current;
     const makers = holder === undefined ? [] : makersAfter(authority, holder);
-    const { token, secret } = mintToken(wish, { createdBy, makers }, this.#options.clock.wallMs());
+    const { token, secret } = mintToken(
+      params,
+      { createdBy, makers },
+      this.#options.clock.wallMs(),
+    );
     const { id } = token;
     const { pin } = activeRoot(await this.#change((one, nowMs) => withToken(one, token, nowMs)));
     const advertised = this.#options.replicas().addresses;
@@ -87,7 +91,7 @@ export class Administration {
 
   /** @returns also the ids of the replicas that this removes */
   async revoke(
-    { name, all, validateOnly }: RevocationWish,
+    { name, all, validateOnly }: RevocationRequest,
     { holder = "" }: Principal,
   ): Promise<Revocation & { readonly replicaIds: string[] }> {
     const { shared, clock } = this.#options;

@@ -22,7 +22,7 @@ import {
   withReplica,
 } from "../core/authority.ts";
 import { withHolder } from "../core/holders.ts";
-import { checkSeat, type SeatWish, withSeat } from "../core/seats.ts";
+import { checkSeat, type SeatRequest, withSeat } from "../core/seats.ts";
 import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { Issuer } from "./issuer.ts";
@@ -131,8 +131,8 @@ export class Enrolment {
       });
       if (replicaId === "") return { authority: used, secrets };
       const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
-      const wish = natsAddress === "" ? undefined : { address: natsAddress, pin: natsPin };
-      return { authority: withJoined(used, replica, wish), secrets };
+      const requested = natsAddress === "" ? undefined : { address: natsAddress, pin: natsPin };
+      return { authority: withJoined(used, replica, requested), secrets };
     });
     return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
   }
@@ -234,13 +234,17 @@ export class Enrolment {
 }
 
 /** @throws MeshError */
-function withJoined(authority: Authority, replica: Replica, wish: SeatWish | undefined): Authority {
-  checkSeat(authority, replica, wish);
+function withJoined(
+  authority: Authority,
+  replica: Replica,
+  requested: SeatRequest | undefined,
+): Authority {
+  checkSeat(authority, replica, requested);
   const joined = withReplica(authority, replica);
-  if (wish === undefined) return joined;
+  if (requested === undefined) return joined;
   // A request that is repeated keeps its seat.
   const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
-  return withSeat(joined, replica.publicKey, { ...wish, name: former?.name || newSeatName() });
+  return withSeat(joined, replica.publicKey, { ...requested, name: former?.name || newSeatName() });
 }
 
 /** Also for a token that is over: its caller would go on as the identity that it has. */

@@ -70,10 +70,20 @@ function operatorHandlers(
   };
   return {
     createToken: unary(async ({ role, names, bearer, uses, ttlSeconds, addresses }, context) => {
-      const wish = { role, names, isBearer: bearer, uses, ttlMs: ttlSeconds * 1_000 || undefined };
+      const params = {
+        role,
+        names,
+        isBearer: bearer,
+        uses,
+        ttlMs: ttlSeconds * 1_000 || undefined,
+      };
       const principal = context.principal.name;
       const administration = allowed(context, `create a token for ${role} ${names.join(",")}`);
-      const { text, token } = await administration.createToken(wish, addresses, context.principal);
+      const { text, token } = await administration.createToken(
+        params,
+        addresses,
+        context.principal,
+      );
       log.info({ audit: "token", principal, id: token.id, role, names }, "a token was made");
       return { token: text, view: tokenToWire(token) };
     }),
@@ -81,13 +91,13 @@ function operatorHandlers(
       await allowed(context, `delete token ${textWithoutSecrets(id)}`).deleteToken(id);
       return {};
     }),
-    revoke: unary(async (wish, context) => {
-      const action = `${wish.validateOnly ? "preview: " : ""}revoke ${textWithoutSecrets(wish.name)}`;
+    revoke: unary(async (params, context) => {
+      const action = `${params.validateOnly ? "preview: " : ""}revoke ${textWithoutSecrets(params.name)}`;
       const administration = allowed(
         context,
-        wish.all ? `${action} and all that it issued` : action,
+        params.all ? `${action} and all that it issued` : action,
       );
-      return revocationToWire(ca(), await administration.revoke(wish, context.principal));
+      return revocationToWire(ca(), await administration.revoke(params, context.principal));
     }),
     listHolders: unary((_request, { principal }) => {
       guard.allowAll(principal, "inspect");

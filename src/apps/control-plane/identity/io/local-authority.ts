@@ -44,7 +44,7 @@ export interface Initialisation {
   readonly own: SigningPair | undefined;
 }
 
-export interface ClusterWish {
+export interface NewClusterOptions {
   /** This replica's `host:port`. */
   readonly address: string;
   readonly cluster: string;
@@ -75,12 +75,18 @@ export class LocalAuthority {
 
   async initialise({
     leafLifeMs = LEAF_LIFE.defaultMs,
-    ...wish
+    ...params
   }: Initialisation): Promise<Authority> {
     checkLeafLife(leafLifeMs);
     const replicaKey = await newReplicaKey(this.#stateDir);
     const nowMs = Date.now();
-    const { authority, secrets } = await founded({ ...wish, leafLifeMs, replicaKey, sign, nowMs });
+    const { authority, secrets } = await founded({
+      ...params,
+      leafLifeMs,
+      replicaKey,
+      sign,
+      nowMs,
+    });
     await saveAuthority(this.#stateDir, signed(authority, secrets));
     return authority;
   }
@@ -107,7 +113,7 @@ export class LocalAuthority {
    * Makes this replica the only one of a cluster that runs its own NATS. It must be stopped.
    * @returns a token for two more
    */
-  async foundCluster({ address, cluster, isAlone }: ClusterWish): Promise<string> {
+  async foundCluster({ address, cluster, isAlone }: NewClusterOptions): Promise<string> {
     const unlock = lockFolder(this.#stateDir);
     try {
       const { authority: former, secrets } = this.#open();
@@ -121,8 +127,8 @@ export class LocalAuthority {
       const isSame = !isAlone && own !== undefined && former.nats?.hasMoved === false;
       const seat = { name: isSame ? own.name : newSeatName(), pin: natsPinOf(key), address };
       const nats = { cluster, founder: seat.name, hasMoved: false, names: [] };
-      const wish = { role: "replica", names: [], isBearer: false, uses: 2, ttlMs: undefined };
-      const { token, secret } = mintToken(wish, { createdBy: "weir init", makers: [] }, nowMs);
+      const params = { role: "replica", names: [], isBearer: false, uses: 2, ttlMs: undefined };
+      const { token, secret } = mintToken(params, { createdBy: "weir init", makers: [] }, nowMs);
       const next = withToken(withSeat({ ...rest, nats }, publicKey, seat), token, nowMs);
       const least = Math.max(nowMs, former.version + (isAlone ? OVERTAKE : 0));
       await saveAuthority(this.#stateDir, signed(numbered(next, former, least), secrets));

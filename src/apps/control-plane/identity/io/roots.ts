@@ -20,14 +20,14 @@ const ROOT_BACKDATE_MS = 366 * 86_400_000;
 /** A CA with its chain, as PEM: four tiers of RSA 4096. Six such CAs must fit into one resource, and peers follow no longer chain. */
 const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
 
-export interface RootWish {
+export interface RootOptions {
   /** A CA of the team's own, with its chain. Default: Weir makes one. */
   readonly own?: SigningPair | undefined;
   readonly sign: Signer;
   readonly nowMs: number;
 }
 
-export interface Founding extends RootWish {
+export interface Founding extends RootOptions {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
@@ -35,11 +35,11 @@ export interface Founding extends RootWish {
 }
 
 /** @throws MeshError INVALID_ARGUMENT for a CA that cannot be used */
-export async function founded(wish: Founding): Promise<OpenAuthority> {
-  const { trustDomain, mode, leafLifeMs } = wish;
-  const { root, key } = await newRoot(trustDomain, wish);
+export async function founded(params: Founding): Promise<OpenAuthority> {
+  const { trustDomain, mode, leafLifeMs } = params;
+  const { root, key } = await newRoot(trustDomain, params);
   const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
-  const publicKey = publicKeyOf(wish.replicaKey);
+  const publicKey = publicKeyOf(params.replicaKey);
   const holder = holderOf(newTokenId(), publicKey);
   const authority = {
     ...{
@@ -48,27 +48,27 @@ export async function founded(wish: Founding): Promise<OpenAuthority> {
       mode,
       leafLifeMs,
       longLeavesUntilMs: 0,
-      passedMs: wish.nowMs,
+      passedMs: params.nowMs,
     },
     ...{ version: 1, trustVersion: 1, generation: 1, roots: [root], tokens: [], revoked: [] },
     replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
   };
-  if (wish.own !== undefined) await checkWorks({ authority, secrets }, wish);
+  if (params.own !== undefined) await checkWorks({ authority, secrets }, params);
   return { authority, secrets };
 }
 
 /** With a new root, whose key only the present replicas can open. @throws MeshError INVALID_ARGUMENT */
 export async function rotated(
   { authority, secrets: former }: OpenAuthority,
-  wish: RootWish & {
+  params: RootOptions & {
     readonly isCompromised: boolean;
     /** The public key that replaces that of the only replica. */
     readonly replicaKey?: string | undefined;
   },
 ): Promise<OpenAuthority> {
-  const { sign, nowMs, isCompromised } = wish;
+  const { sign, nowMs, isCompromised } = params;
   const old = activeRoot(authority);
-  const { root, key } = await newRoot(authority.trustDomain, wish, authority.passedMs);
+  const { root, key } = await newRoot(authority.trustDomain, params, authority.passedMs);
   if (authority.roots.some(({ pin }) => pin === root.pin))
     throw unusable("the cluster has already used it as its root; give a new one");
   const by = { cert: old.cert, key: former.rootKey };
@@ -81,15 +81,15 @@ export async function rotated(
     authority: next,
     secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
   };
-  if (root.isOwn) await checkWorks(open, wish);
+  if (root.isOwn) await checkWorks(open, params);
   // Weir's own roots restrict nothing below them.
   const isVouchedFor =
-    isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, wish)) === "";
+    isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, params)) === "";
   const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
   const secrets =
     announced === next ? open.secrets : { ...open.secrets, formerKey: former.rootKey };
   const replicas = next.replicas.map((one) => {
-    const { replicaKey: publicKey = one.publicKey } = wish;
+    const { replicaKey: publicKey = one.publicKey } = params;
     const holder = publicKey === one.publicKey ? one.holder : holderOf(newTokenId(), publicKey);
     return { ...one, holder, publicKey, sealed: seal(secrets, publicKey) };
   });
@@ -97,8 +97,8 @@ export async function rotated(
 }
 
 /** @throws MeshError INVALID_ARGUMENT unless a replica and a member can connect under the active root */
-async function checkWorks(open: OpenAuthority, wish: RootWish): Promise<void> {
-  const why = await whyNotTrusted(open, activeRoot(open.authority).anchor, wish);
+async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<void> {
+  const why = await whyNotTrusted(open, activeRoot(open.authority).anchor, params);
   if (why === "") return;
   const needs = `name constraints must permit DNS:weir and URI:${open.authority.trustDomain}, and extended key usages serverAuth and clientAuth`;
   throw unusable(`TLS refuses the certificates that it would issue (${why}); its ${needs}`);
@@ -108,7 +108,7 @@ async function checkWorks(open: OpenAuthority, wish: RootWish): Promise<void> {
 async function whyNotTrusted(
   open: OpenAuthority,
   roots: string,
-  { sign, nowMs }: RootWish,
+  { sign, nowMs }: RootOptions,
 ): Promise<string> {
   const [issuer, key] = [new Issuer(sign), newKey()];
   const publicKey = publicKeyOf(key);
@@ -129,7 +129,7 @@ function newMacKey(): string {
 /** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock all members out */
 async function newRoot(
   trustDomain: string,
-  { own, sign, nowMs }: RootWish,
+  { own, sign, nowMs }: RootOptions,
   passedMs = nowMs,
 ): Promise<{ root: Root; key: string }> {
   const key = own === undefined ? newKey() : keyOfOwn(own);

@@ -1,8 +1,8 @@
-import { type Rulebook, roleOf, type Wish } from "./rulebook.ts";
+import { type PermissionRequest, type Rulebook, roleOf } from "./rulebook.ts";
 import type { Subject } from "./subject.ts";
 
 /** As a grant writes it. */
-export function targetOf({ namespace, service }: Wish): string {
+export function targetOf({ namespace, service }: PermissionRequest): string {
   return namespace === "*" ? "*" : `${namespace}/${service}`;
 }
 
@@ -10,12 +10,17 @@ export const NOT_INITIALISED =
   "this cluster has no identities, so it has no tokens, CA or rights: run `weir init` first";
 
 /** Names the identity, the rule and the remedy. @param port that the caller came by, if its clients cannot authenticate */
-export function refusalText(book: Rulebook, subject: Subject, wish: Wish, port?: string): string {
-  if (wish.verb === "identity") {
+export function refusalText(
+  book: Rulebook,
+  subject: Subject,
+  request: PermissionRequest,
+  port?: string,
+): string {
+  if (request.verb === "identity") {
     return `${subject.id} may not change tokens, the CA or rights: only the role operator may; use an operator's identity`;
   }
-  const what = `${subject.id} lacks the right ${wish.verb} on ${targetOf(wish)}`;
-  const grant = `add {to: [${subject.names[0]}], verbs: [${wish.verb}], on: ["${targetOf(wish)}"]} to the grants of a Rights resource`;
+  const what = `${subject.id} lacks the right ${request.verb} on ${targetOf(request)}`;
+  const grant = `add {to: [${subject.names[0]}], verbs: [${request.verb}], on: ["${targetOf(request)}"]} to the grants of a Rights resource`;
   if (subject.role !== undefined) {
     const role = book.describeRole(subject).join(" and ");
     return `${what}: ${roleOf(subject)} allows ${role}, and no grant gives more; ${grant}`;

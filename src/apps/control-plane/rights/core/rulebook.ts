@@ -27,7 +27,7 @@ export type RightsSpec = Optional<{
 }>;
 
 /** `*` stands for all services of a namespace, or for all namespaces. */
-export interface Wish {
+export interface PermissionRequest {
   readonly verb: string;
   readonly namespace: string;
   readonly service: string;
@@ -85,11 +85,11 @@ export class Rulebook {
   }
 
   /** The rule that allows it; `undefined` when none does. */
-  ruleFor(subject: Subject, wish: Wish): string | undefined {
-    return this.#isInRole(subject, wish) ? roleOf(subject) : this.grantFor(subject, wish);
+  ruleFor(subject: Subject, request: PermissionRequest): string | undefined {
+    return this.#isInRole(subject, request) ? roleOf(subject) : this.grantFor(subject, request);
   }
 
-  grantFor(subject: Subject, { verb, namespace, service }: Wish): string | undefined {
+  grantFor(subject: Subject, { verb, namespace, service }: PermissionRequest): string | undefined {
     const targets = ["*", `${namespace}/*`, `${namespace}/${service}`];
     return this.#grants.find(
       ({ to, verbs, on }) =>
@@ -151,8 +151,8 @@ export class Rulebook {
     return this.#specs.find(({ ports }) => ports?.[port] !== undefined)?.ports?.[port];
   }
 
-  #isInRole({ role, services, isController }: Subject, wish: Wish): boolean {
-    const { verb, namespace, service, kind } = wish;
+  #isInRole({ role, services, isController }: Subject, request: PermissionRequest): boolean {
+    const { verb, namespace, service, kind } = request;
     if (role === undefined) return false;
     if (isController)
       return CONTROLLER_VERBS.includes(verb) || (verb === "policy" && kind === ROUTE_KIND);

@@ -4,8 +4,8 @@ import type { TapCodec } from "../ports/tap-service.ts";
 
 /** Replicas use the messages of the public call. */
 export const tapCodec: TapCodec = {
-  encodeWish: (wish) => TapRequest.encode(wish).finish(),
-  decodeWish: (bytes) => TapRequest.decode(bytes),
+  encodeQuery: (query) => TapRequest.encode(query).finish(),
+  decodeQuery: (bytes) => TapRequest.decode(bytes),
   encodeLook: (look) => TapResponse.encode(lookToWire(look)).finish(),
   decodeLook: (bytes) => lookFromWire(TapResponse.decode(bytes)),
 };

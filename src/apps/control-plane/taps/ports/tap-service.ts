@@ -1,15 +1,15 @@
-import type { TapLook, TapWish } from "../../../../core/tap/tap.ts";
+import type { TapLook, TapQuery } from "../../../../core/tap/tap.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 
 /** `weir.v1.TapService`, which documents it. */
 export interface TapService {
-  look(caller: Principal, wish: TapWish): Promise<TapLook>;
+  look(caller: Principal, query: TapQuery): Promise<TapLook>;
 }
 
 /** What replicas send each other. Decoding throws for a damaged message. */
 export interface TapCodec {
-  encodeWish(wish: TapWish): Uint8Array;
-  decodeWish(bytes: Uint8Array): TapWish;
+  encodeQuery(query: TapQuery): Uint8Array;
+  decodeQuery(bytes: Uint8Array): TapQuery;
   encodeLook(look: TapLook): Uint8Array;
   decodeLook(bytes: Uint8Array): TapLook;
 }

@@ -3,8 +3,8 @@ import { channel } from "node:diagnostics_channel";
 import type { Duplex } from "node:stream";
 import type { Dispatcher } from "undici";
 import {
+  REPORT_FORMAT_HEADER,
   REPORT_HEADER,
-  REPORT_WISH,
   readOrcaReport,
 } from "../../../../core/balancing/orca-report.ts";
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
@@ -130,7 +130,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   get rawHeaders() {
     const headers = this.#controller?.rawHeaders ?? null;
     if (!Array.isArray(headers)) return headers;
-    const isWanted = this.header(REPORT_WISH.name) !== "";
+    const isWanted = this.header(REPORT_FORMAT_HEADER.name) !== "";
     const shown = isWanted ? headers : withoutHeader<string | Buffer>(headers, REPORT_HEADER);
     if (this.#status === 0) return shown as typeof headers;
     return withRawAdded(changedRaw(shown, this.#changes?.response), this.#added) as typeof headers;
@@ -303,7 +303,9 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   }: AttemptListener): NonNullable<Dispatcher.DispatchOptions["headers"]> {
     const own = withHeader(this.#options.headers, "host", this.host);
     const headers = this.#changes === undefined ? own : changedHeaders(own, this.#changes);
-    return wantsReport ? withHeader(headers, REPORT_WISH.name, REPORT_WISH.value) : headers;
+    return wantsReport
+      ? withHeader(headers, REPORT_FORMAT_HEADER.name, REPORT_FORMAT_HEADER.value)
+      : headers;
   }
 
   /** The program does not see a report that it did not ask for. */
@@ -312,7 +314,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     if (typeof text !== "string") return;
     const report = readOrcaReport(text);
     if (report !== undefined) listener.reported(report);
-    if (this.header(REPORT_WISH.name) === "") delete headers[REPORT_HEADER];
+    if (this.header(REPORT_FORMAT_HEADER.name) === "") delete headers[REPORT_HEADER];
   }
 
   onResponseData(_inner: Controller, chunk: Buffer): void {

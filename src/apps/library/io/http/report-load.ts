@@ -1,6 +1,10 @@
 import type { Server } from "node:http";
 import onHeaders from "on-headers";
-import { orcaReport, REPORT_HEADER, REPORT_WISH } from "../../../../core/balancing/orca-report.ts";
+import {
+  orcaReport,
+  REPORT_FORMAT_HEADER,
+  REPORT_HEADER,
+} from "../../../../core/balancing/orca-report.ts";
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
 import type { Outcome } from "../../../../core/model/outcome.ts";
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
@@ -35,7 +39,7 @@ export function reportLoadOf(
     });
     onHeaders(response, () => {
       respondedAtMs = clock.nowMs();
-      if (request.headers[REPORT_WISH.name] === undefined) return;
+      if (request.headers[REPORT_FORMAT_HEADER.name] === undefined) return;
       const report = served.report(respondedAtMs, outcomeOfStatus(response.statusCode));
       response.setHeader(REPORT_HEADER, orcaReport(report));
     });
