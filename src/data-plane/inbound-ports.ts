@@ -2,7 +2,7 @@ import type { LocalInstance } from "../client/local-instance.ts";
 import { splitHostPort } from "../core/model/host-port.ts";
 import { serviceKey } from "../core/model/names.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
-import type { InboundEntrance } from "../ports/inbound-entrance.ts";
+import type { InboundListenerSpec } from "../ports/inbound-listener-spec.ts";
 import type { InboundInstance } from "./inbound-address.ts";
 import type { MeshSecurity } from "./mesh-security.ts";
 import { InboundPath, type InboundPathOptions } from "./request/inbound-path.ts";
@@ -10,7 +10,7 @@ import { servedTraffic } from "./telemetry/traffic-reporter.ts";
 
 /** The ports by which callers reach one local instance: one for each port of its program, or none without `inbound`. */
 export class InboundPorts {
-  readonly entrances: readonly (InboundEntrance & { readonly handler: InboundPath })[];
+  readonly listeners: readonly (InboundListenerSpec & { readonly handler: InboundPath })[];
   readonly #local: InboundInstance;
   readonly #security: MeshSecurity | undefined;
 
@@ -25,13 +25,13 @@ export class InboundPorts {
     this.#local = local;
     this.#security = security;
     if (listen === undefined) {
-      this.entrances = [];
+      this.listeners = [];
       return;
     }
     security?.watchPorts(local);
     const gate = security?.gateOf(service);
     const former = security?.formerPorts(service, instance.id) ?? [];
-    this.entrances = instance.ports.map((port) => ({
+    this.listeners = instance.ports.map((port) => ({
       ...placeOf(listen, former.find(({ name }) => name === port.name)?.port),
       service,
       isTcp: port.protocol === "tcp",
@@ -44,7 +44,7 @@ export class InboundPorts {
     }));
   }
 
-  /** The instance as others reach it. @param addresses that were bound, in the order of `entrances` */
+  /** The instance as others reach it. @param addresses that were bound, in the order of `listeners` */
   registered(addresses: readonly string[]): LocalInstance {
     const { instance } = this.#local;
     const ports = instance.ports.map((port, i) => {
@@ -58,12 +58,12 @@ export class InboundPorts {
   located({ programHost }: LocalInstance): void {
     if (programHost === undefined) return;
     this.#security?.watchPorts({ ...this.#local, programHost });
-    for (const { handler } of this.entrances) handler.programIsAt(programHost);
+    for (const { handler } of this.listeners) handler.programIsAt(programHost);
   }
 
   /** What the instance served since the last call. */
   takeServed(): ServiceTraffic[] {
-    return this.entrances.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
+    return this.listeners.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
   }
 }
 

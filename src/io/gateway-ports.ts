@@ -4,8 +4,8 @@ import type { Clock } from "../ports/clock.ts";
 import type { ExchangeHandler } from "../ports/exchange.ts";
 import type { Edge, GatewaySettings, Issued, PublicPort } from "../ports/gateway.ts";
 import type { Log } from "../ports/log.ts";
+import { publicAcceptor } from "./gateway-acceptor.ts";
 import { GatewayCertificates } from "./gateway-certificates.ts";
-import { publicEntrance } from "./gateway-entrance.ts";
 import type { EndpointPools } from "./proxy/endpoint-pools.ts";
 import { ProxyListener } from "./proxy/proxy-listener.ts";
 import { refusalLog } from "./proxy/tcp/tcp-listener.ts";
@@ -46,13 +46,13 @@ export async function openGatewayPorts(settings: GatewaySettings, options: Gatew
       edge: { trusts: edge.trusts, idleTimeoutMs, scheme },
     });
     listeners.push(listener);
-    const entrance = publicEntrance({
+    const acceptor = publicAcceptor({
       isBalancer: edge.isBalancer ?? (() => false),
       refused: refusalLog(log, port.listen, port.route.service),
       certificatesFor: scheme === "https" ? (name) => certificates.chosen(index, name) : undefined,
     });
     const name = scheme.toUpperCase();
-    return listener.listen(port.listen, { name, flag, takeOver, maxConnections, entrance });
+    return listener.listen(port.listen, { name, flag, takeOver, maxConnections, acceptor });
   };
   try {
     const ports: PublicPort[] = [];

@@ -1,5 +1,5 @@
 /** Sends changed requests to one control plane's APIs for Consul, Eureka and Nacos, and reads back what they accepted. */
-import { openConsulDoor } from "../../src/apps/control-plane/compat/consul/consul-door.ts";
+import { openConsulListener } from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
 import { nacosApi } from "../../src/apps/control-plane/compat/nacos/nacos-api.ts";
@@ -55,7 +55,7 @@ export function registryPorts(random: Random, note: (input: string) => void) {
   const plane = aControlPlane(clock);
   const { registry } = plane.access;
   const prober = { probe: async () => ({ ok: true, detail: "" }) };
-  const consul = openConsulDoor({
+  const consul = openConsulListener({
     registry,
     clock,
     random,

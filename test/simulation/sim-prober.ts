@@ -3,7 +3,7 @@ import type { Links } from "./links.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Where instances are: a port with a listener answers even while its process is frozen. */
-export interface Doors {
+export interface Listeners {
   /** @returns the name of the machine, and whether something listens there; `undefined` for no machine */
   find(host: string, port: number): { readonly name: string; readonly isOpen: boolean } | undefined;
 }
@@ -13,7 +13,11 @@ const REFUSED: ProbeResult = { ok: false, detail: "connection refused", isRefuse
 const ACCEPTED: ProbeResult = { ok: true, detail: "" };
 
 /** Asks instances from a replica, over the same links as their clients' connections. */
-export function simProber(links: Links, doors: Doors, process: SimProcess): Prober<TcpProbeTarget> {
+export function simProber(
+  links: Links,
+  listeners: Listeners,
+  process: SimProcess,
+): Prober<TcpProbeTarget> {
   const { timeline, random } = links;
   return {
     probe: ({ host, port }, timeoutMs) =>
@@ -21,7 +25,7 @@ export function simProber(links: Links, doors: Doors, process: SimProcess): Prob
         const answer = (afterMs: number, result: ProbeResult): void => {
           timeline.after(afterMs, () => process.run(() => resolve(result)));
         };
-        const name = doors.find(host, port)?.name;
+        const name = listeners.find(host, port)?.name;
         const ways =
           name === undefined
             ? []
@@ -34,7 +38,7 @@ export function simProber(links: Links, doors: Doors, process: SimProcess): Prob
           answer(timeoutMs, TIMED_OUT);
           return;
         }
-        answer(tripMs, doors.find(host, port)?.isOpen ? ACCEPTED : REFUSED);
+        answer(tripMs, listeners.find(host, port)?.isOpen ? ACCEPTED : REFUSED);
       }),
   };
 }

@@ -167,7 +167,7 @@ export class SimReplica {
 
   /** Alone, a replica has no bus. */
   #cluster(process: SimProcess) {
-    const { bus, plan, random, timeline, network, doors } = this.#world;
+    const { bus, plan, random, timeline, network, listeners } = this.#world;
     if (plan.replicaCount === 1) return {};
     const violate = (error: unknown): void => {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -179,7 +179,7 @@ export class SimReplica {
       subjects: new ClusterSubjects(CLUSTER),
       address: this.address,
       random,
-      prober: simProber(network, doors, process),
+      prober: simProber(network, listeners, process),
     };
     return { cluster };
   }

@@ -8,7 +8,7 @@ import type { Break } from "./breaks.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
-import type { Doors } from "./sim-prober.ts";
+import type { Listeners } from "./sim-prober.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -34,7 +34,7 @@ export interface SimWorld {
   readonly ledger: Ledger;
   /** Outlives every process. */
   readonly resources: ResourceStore;
-  readonly doors: Doors;
+  readonly listeners: Listeners;
   readonly hooks: readonly ReplicaHooks[];
   /** Of the replicas. */
   readonly addresses: string[];

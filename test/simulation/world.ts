@@ -9,7 +9,7 @@ import { Network } from "./network.ts";
 import type { Plan } from "./plan.ts";
 import { SimAgent } from "./sim-agent.ts";
 import { SimClient } from "./sim-client.ts";
-import type { Doors } from "./sim-prober.ts";
+import type { Listeners } from "./sim-prober.ts";
 import { SimReplica } from "./sim-replica.ts";
 import type { ReplicaHooks, SimWorld } from "./sim-world.ts";
 import { Timeline } from "./timeline.ts";
@@ -29,7 +29,7 @@ export class World implements SimWorld {
   readonly resources = memoryStore(clockOf(this.timeline));
   readonly hooks: ReplicaHooks[] = [];
   /** The ports of the machines that features bring, by their addresses. */
-  readonly programs = new Map<string, (port: number) => ReturnType<Doors["find"]>>();
+  readonly programs = new Map<string, (port: number) => ReturnType<Listeners["find"]>>();
   readonly replicas: SimReplica[];
   readonly agents: SimAgent[];
   readonly clients: SimClient[];
@@ -72,7 +72,7 @@ export class World implements SimWorld {
     return this.replicas.map(({ address }) => address);
   }
 
-  readonly doors: Doors = {
+  readonly listeners: Listeners = {
     find: (host, port) => {
       const replica = this.replicas.find(({ name }) => name === host);
       if (replica !== undefined) return { name: host, isOpen: replica.plane !== undefined };

@@ -26,8 +26,8 @@ export async function inboundTo(
   });
   const pools = new EndpointPools();
   const service = serviceKey("default", "orders");
-  const entrance = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
-  const { address, stop } = await openInbound(entrance, { pools, identity });
+  const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
+  const { address, stop } = await openInbound(listener, { pools, identity });
   onTestFinished(async () => {
     await stop(0);
     pools.destroy();

@@ -123,5 +123,5 @@ export function clientSocket<One extends Socket>(socket: One): One {
 export const closed = (socket: { once(event: "close", listener: () => void): unknown }) =>
   new Promise<void>((resolve) => socket.once("close", resolve));
 
-export const TCP_ENTRANCE = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";
+export const TCP_LISTENER_SPEC = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";
 export const AS_TCP = "defaults: { protocol: tcp }";

@@ -4,7 +4,7 @@ import { onTestFinished, vi } from "vitest";
 import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
 import { type ConnectOptions, Mesh } from "../../src/apps/library/main.ts";
-import type { DoorAddresses } from "../../src/core/model/door.ts";
+import type { CompatListenerAddresses } from "../../src/core/model/compat-listeners.ts";
 import type { Protocol, ServiceDefaults } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
@@ -16,7 +16,7 @@ import { quietLog } from "./control-plane.ts";
 export async function aControlPlaneServer(more: Readonly<Record<string, string>> = {}): Promise<{
   address: string;
   adminAddress: string;
-  doors: DoorAddresses;
+  compatListeners: CompatListenerAddresses;
   stop(): Promise<void>;
 }> {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
@@ -31,8 +31,8 @@ export async function aControlPlaneServer(more: Readonly<Record<string, string>>
     await stop();
     vi.unstubAllEnvs();
   });
-  const { grpcAddress: address, adminAddress, doors } = server;
-  return { address, adminAddress, doors, stop };
+  const { grpcAddress: address, adminAddress, compatListeners } = server;
+  return { address, adminAddress, compatListeners, stop };
 }
 
 /** A mesh that is closed when the test ends. */

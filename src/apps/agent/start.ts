@@ -16,7 +16,7 @@ import { RequestTap } from "../../data-plane/telemetry/request-tap.ts";
 import { Tracing } from "../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Edge, GatewaySettings } from "../../ports/gateway.ts";
-import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
+import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
@@ -55,7 +55,7 @@ export interface Agent {
   readonly handler: RequestPath;
   /** Takes the requests of a gateway's public ports. */
   readonly edge: Edge | undefined;
-  readonly inbound: readonly InboundEntrance[];
+  readonly inbound: readonly InboundListenerSpec[];
   readonly pages: PlainRoutes;
   readonly tap: RequestTap;
   /** Whether all instances are healthy and registered, and the clients of all replicas can learn of them. */
@@ -103,26 +103,26 @@ export function assembleAgent(
     tracing,
   };
   const takeServed = () => inbound.flatMap((ports) => ports.takeServed());
-  const taps = tapsOf(tap, deps, () => ({ plane, entrances }));
+  const taps = tapsOf(tap, deps, () => ({ plane, listeners }));
   const plane: DataPlane = new DataPlane({ ...options, takeServed, taps }, deps);
   const serving = { clock, accessLog, tracing, connectTimeoutMs: config.timeouts.connect };
   const inbound: InboundPorts[] = config.instances.map(
     (local) => new InboundPorts(local, { ...serving, ...limitingOf(plane) }, plane.security),
   );
-  const entrances: InboundPorts["entrances"] = inbound.flatMap((ports) => ports.entrances);
+  const listeners: InboundPorts["listeners"] = inbound.flatMap((ports) => ports.listeners);
   const pages = adminPages({
-    ...figuresOf(plane, entrances, () => bound, deps),
+    ...figuresOf(plane, listeners, () => bound, deps),
     whyNotReady: () => whyNotReady(plane, config, bound, deps),
     agentId: () => agentId,
     config: () => config.sources,
     tap,
-    inboundServices: new Set(entrances.map(({ service }) => service)),
+    inboundServices: new Set(listeners.map(({ service }) => service)),
   });
   return {
     plane,
     handler: plane.path,
     edge: config.gateway && edgeFor(plane, config.gateway),
-    inbound: entrances,
+    inbound: listeners,
     pages,
     tap,
     isServing: () => whyNotServing(plane.instances()).length === 0,
@@ -160,12 +160,12 @@ function limitingOf({ limitsOf, path }: DataPlane) {
 function tapsOf(
   tap: RequestTap,
   { clock, workers }: AgentDependencies,
-  parts: () => { readonly plane: DataPlane; readonly entrances: readonly InboundEntrance[] },
+  parts: () => { readonly plane: DataPlane; readonly listeners: readonly InboundListenerSpec[] },
 ): NonNullable<DataPlaneOptions["taps"]> {
   const services = () => parts().plane.table.entries();
   const answers = new TapAnswers({ clock, tap, services, workers });
   return {
-    served: () => [...new Set(parts().entrances.map(({ service }) => service))],
+    served: () => [...new Set(parts().listeners.map(({ service }) => service))],
     answer: (question) => answers.answer(question),
   };
 }
@@ -178,7 +178,7 @@ function addInstances(
 ): void {
   const rest = [...bound];
   for (const ports of inbound)
-    plane.add(ports.registered(rest.splice(0, ports.entrances.length)), (at) => ports.located(at));
+    plane.add(ports.registered(rest.splice(0, ports.listeners.length)), (at) => ports.located(at));
 }
 
 function whyNotReady(
@@ -218,7 +218,7 @@ function routesOf(gateway: GatewaySettings | undefined): ServiceKey[] {
 /** What the admin pages show of the data plane. */
 function figuresOf(
   plane: DataPlane,
-  entrances: InboundPorts["entrances"],
+  listeners: InboundPorts["listeners"],
   bound: () => BoundPorts,
   { clock, softwareVersion: version, processFigures, identity }: AgentDependencies,
 ) {
@@ -235,7 +235,7 @@ function figuresOf(
         watch: plane.connection,
         lastHeardAtMs: plane.lastHeardAtMs,
         services: plane.table.entries(),
-        served: entrances.map(({ service, handler }) => [service, handler.counter.requests.totals]),
+        served: listeners.map(({ service, handler }) => [service, handler.counter.requests.totals]),
         inFlight: plane.path.inFlight,
         rejectedCount: plane.path.accessLog.rejectedCount,
         process: processFigures(),

@@ -174,7 +174,7 @@ export function serverConfigFrom(
   const { violations: ofOwnNats, ...parsed } = withOwnNats(raw, isInitialised, seatIn);
   const { settings } = parsed;
   const { listen, admin, dns, consul, eureka, nacos, nacosHttp } = settings;
-  const doors = {
+  const compatListeners = {
     ...(consul && { consul }),
     ...(eureka && { eureka }),
     ...(nacos && { nacos }),
@@ -186,7 +186,7 @@ export function serverConfigFrom(
     stateDir !== undefined &&
     ((join ?? settings.kubernetesFounder) !== undefined || isInitialised(stateDir));
   const violations = [
-    ...securityViolations(settings, hasCa ? {} : { listen, admin, ...doors }),
+    ...securityViolations(settings, hasCa ? {} : { listen, admin, ...compatListeners }),
     ...(settings.requireCa && !hasCa ? [{ path: ["requireCa"], description: NO_CA }] : []),
     ...ofOwnNats,
     ...joinViolations(settings, (folder) => isInitialised(folder) && !seatIn(folder)),

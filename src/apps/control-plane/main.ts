@@ -1,6 +1,6 @@
 import { planReload, type Reloaded } from "../../config/reload.ts";
 import { liveKeysOf } from "../../config/setting.ts";
-import type { DoorAddresses } from "../../core/model/door.ts";
+import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
 import { ALARMS_FILE } from "../../io/file/formats.ts";
@@ -35,7 +35,7 @@ import { alarmChannels } from "./alarms/io/alarm-channels.ts";
 import { parseAlarmSettings } from "./alarms/settings.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
-import { openDoors } from "./compat/main.ts";
+import { openCompatListeners } from "./compat/main.ts";
 import { type ServerConfig, schema } from "./config.ts";
 import { authorityStore, lackingIn } from "./identity/authority-store.ts";
 import { controllerNames } from "./identity/core/accounts.ts";
@@ -63,7 +63,7 @@ export interface RunningServer {
   /** `host:port` as bound. */
   readonly grpcAddress: string;
   readonly adminAddress: string;
-  readonly doors: DoorAddresses;
+  readonly compatListeners: CompatListenerAddresses;
   /** Whether its ports speak TLS. */
   readonly isTls: boolean;
   readonly isInitialised: boolean;
@@ -332,9 +332,9 @@ async function startServer(
     const grpc = await startGrpcServer(config.listen, services, security, calls);
     open.push(grpc);
     const deps = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
-    const doors = await openDoors(config, { ...deps, ...registryOf(plane) });
+    const compatListeners = await openCompatListeners(config, { ...deps, ...registryOf(plane) });
     const isTls = (security.certificates ?? security.ca) !== undefined;
-    const addresses = { grpc: grpc.address, admin: admin.address, ...doors.addresses };
+    const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners.addresses };
     for (const [name, address] of Object.entries(addresses)) {
       host.listens({ name, address, isTls: isTls && name !== "dns" });
     }
@@ -342,7 +342,7 @@ async function startServer(
     return {
       grpcAddress: grpc.address,
       adminAddress: admin.address,
-      doors: doors.addresses,
+      compatListeners: compatListeners.addresses,
       isTls,
       isInitialised: security.ca !== undefined,
       ended: fence.promise.then(() => 1),
@@ -352,7 +352,7 @@ async function startServer(
         endAlarms();
         stopHealth();
         health.set(false);
-        await doors.stop();
+        await compatListeners.stop();
         await stop();
         health.end();
         await grpc.stop();

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { SettingSource } from "../../config/parse-settings.ts";
 import { setting } from "../../config/setting.ts";
-import { DOOR_NAMES } from "../../core/model/door.ts";
+import { COMPAT_LISTENER_NAMES } from "../../core/model/compat-listeners.ts";
 import { type AgentConfig, agentConfigFrom, SCHEMAS } from "../agent/config.ts";
 import {
   type ServerConfig,
@@ -87,7 +87,7 @@ export function devConfigFrom({ flags, env, file }: DevConfigInput): DevConfig {
   const server = serverConfigFrom({
     flags: {
       ...Object.fromEntries(
-        [...DOOR_NAMES, "logFormat" as const].map((name) => [name, given(name)]),
+        [...COMPAT_LISTENER_NAMES, "logFormat" as const].map((name) => [name, given(name)]),
       ),
       listen: given("serverListen"),
       admin: given("serverAdmin"),

@@ -1,5 +1,5 @@
 import type { Reloaded } from "../../config/reload.ts";
-import type { DoorAddresses } from "../../core/model/door.ts";
+import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
 import { runAgent } from "../agent/main.ts";
 import { runServer } from "../control-plane/main.ts";
 import type { DevConfig } from "./config.ts";
@@ -9,7 +9,7 @@ export interface RunningDev {
   readonly server: {
     readonly grpcAddress: string;
     readonly adminAddress: string;
-    readonly doors: DoorAddresses;
+    readonly compatListeners: CompatListenerAddresses;
     readonly isTls: boolean;
   };
   readonly agent: {

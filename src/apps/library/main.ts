@@ -113,7 +113,7 @@ function meshDependencies(
     hostName,
     identity: member,
     // Loaded on demand, because programs without an identity rarely need the relay.
-    openEntrances: async (all) => (await import("./io/inbound.ts")).openEntrances(all, member),
+    openListeners: async (all) => (await import("./io/inbound.ts")).openListeners(all, member),
     release: joined?.stop,
     servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),

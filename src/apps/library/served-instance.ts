@@ -4,10 +4,10 @@ import { type InboundInstance, withInboundAddress } from "../../data-plane/inbou
 import { InboundPorts } from "../../data-plane/inbound-ports.ts";
 import type { DataPlaneConfig } from "../../data-plane/settings.ts";
 import { AccessLog } from "../../data-plane/telemetry/access-log.ts";
-import type { InboundEntrance, OpenEntrances } from "../../ports/inbound-entrance.ts";
+import type { InboundListenerSpec, OpenListeners } from "../../ports/inbound-listener-spec.ts";
 
 export interface ServingDependencies extends DataPlaneDependencies {
-  readonly openEntrances: (entrances: readonly InboundEntrance[]) => Promise<OpenEntrances>;
+  readonly openListeners: (listeners: readonly InboundListenerSpec[]) => Promise<OpenListeners>;
 }
 
 /** An instance of this program behind inbound ports of its own. */
@@ -23,7 +23,7 @@ export async function serve(
   given: InboundInstance,
   { controlPlane, timeouts }: DataPlaneConfig,
   plane: DataPlane,
-  { network, identity, clock, log, openEntrances }: ServingDependencies,
+  { network, identity, clock, log, openListeners }: ServingDependencies,
 ): Promise<ServedInstance | undefined> {
   if (network === undefined) return undefined;
   const context = { controlPlanes: controlPlane, network, isJoined: identity !== undefined };
@@ -31,7 +31,7 @@ export async function serve(
   if (placed.inbound === undefined) return undefined;
   const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
-  const { addresses, stop } = await openEntrances(ports.entrances).catch((error: unknown) => {
+  const { addresses, stop } = await openListeners(ports.listeners).catch((error: unknown) => {
     plane.security?.forget(given.key);
     throw error;
   });

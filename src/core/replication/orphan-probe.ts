@@ -13,7 +13,7 @@ export interface ProbeAddress {
  *   reaches another process
  * @returns `undefined` when the instance cannot be probed from here
  */
-export function doorOf(
+export function probeAddressOf(
   { address, ports }: Instance,
   isOneMachine: boolean,
 ): ProbeAddress | undefined {

@@ -16,7 +16,7 @@ const SPARE_CONNECTIONS = 1_024;
 const SPARE_MS = 5_000;
 
 /** Gets each new connection of a port, and calls `accept` with it, or with the TLS socket that it carries. */
-export type Entrance = (accept: (socket: Socket) => void) => (socket: Socket) => void;
+export type Acceptor = (accept: (socket: Socket) => void) => (socket: Socket) => void;
 
 export interface ListenOptions extends SocketOptions {
   /** For errors: `the admin port`. */
@@ -32,7 +32,7 @@ export interface ListenOptions extends SocketOptions {
   /** Replaces options of the handshake, such as `MESH_SERVER_TLS`. */
   readonly tls?: TlsOptions | undefined;
   /** In place of `certificates`, for a port that reads something before the handshake. */
-  readonly entrance?: Entrance;
+  readonly acceptor?: Acceptor;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -124,7 +124,7 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
 /** Also for connections that were accepted elsewhere: emit `connection` with each. */
 export function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
   const { certificates, protocols = [], tls = {}, alsoPlaintext } = port;
-  const enter = port.entrance?.(accept);
+  const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
   const context = () => ({ ...serverContext(certificates), ...tls });

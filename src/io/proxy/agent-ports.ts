@@ -1,18 +1,18 @@
-import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
+import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { BindOptions } from "../listener/bound-port.ts";
 import { openInbound } from "./inbound-listener.ts";
 import { ProxyListener, type UpstreamPort } from "./proxy-listener.ts";
-import { type TcpEntrance, TcpListener, type TcpListenerOptions } from "./tcp/tcp-listener.ts";
+import { TcpListener, type TcpListenerOptions, type TcpListenerSpec } from "./tcp/tcp-listener.ts";
 
 export interface AgentPortsOptions extends TcpListenerOptions, BindOptions {
   /** The port for requests, which `security` and `mayMove` apply to. */
   readonly listen: string;
   readonly security: ListenerSecurity;
-  readonly tcp: readonly TcpEntrance[];
+  readonly tcp: readonly TcpListenerSpec[];
   readonly upstreamPorts?: readonly UpstreamPort[] | undefined;
-  readonly inbound: readonly InboundEntrance[];
+  readonly inbound: readonly InboundListenerSpec[];
   /** Adds mutual TLS to the inbound ports. */
   readonly identity?: MeshIdentity | undefined;
 }

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { MESH_TCP_PROTOCOL } from "../../core/model/mesh-tls.ts";
-import type { InboundEntrance } from "../../ports/inbound-entrance.ts";
+import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
 import type { BindOptions } from "../listener/bound-port.ts";
@@ -44,27 +44,27 @@ export interface InboundListener {
 
 /** Opens the port by which callers reach one port of a local program. @throws MeshError */
 export async function openInbound(
-  entrance: InboundEntrance,
+  spec: InboundListenerSpec,
   { pools, identity, takeOver = false }: InboundListenerOptions,
 ): Promise<InboundListener> {
-  const { service, handler, mayMove = false } = entrance;
+  const { service, handler, mayMove = false } = spec;
   const mesh = identity && new MeshPort(identity, service);
   const port = { takeOver, mayMove, name: service, flag: "--inbound" };
-  if (!entrance.isTcp) {
+  if (!spec.isTcp) {
     const listener = new ProxyListener({ handler, pools, mesh });
-    const address = await listener.listen(entrance.listen, { ...port, ...secured(mesh, {}) });
+    const address = await listener.listen(spec.listen, { ...port, ...secured(mesh, {}) });
     return { address, stop: (...times) => listener.stop(...times) };
   }
   const options = {
     ...port,
     ...secured(mesh, {
       requiredProtocol: MESH_TCP_PROTOCOL,
-      silenceMs: () => SILENCE_MS[entrance.isStrict() ? "strict" : "permissive"],
+      silenceMs: () => SILENCE_MS[spec.isStrict() ? "strict" : "permissive"],
     }),
     errorCode: "INVALID_ARGUMENT",
     protocols: [TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
   } as const;
-  const listener = await listen(entrance.listen, options, (socket) => {
+  const listener = await listen(spec.listen, options, (socket) => {
     handler.handle(new TcpExchange(service, tunnelClient(socket, mesh), pools));
   });
   return { address: listener.bound, stop: (graceMs) => listener.stop(graceMs) };

@@ -20,7 +20,7 @@ const REPORT_EVERY_MS = 20;
 const SLOW_MS = 2_000;
 
 /** An instance's HTTP server. */
-interface Door {
+interface Listener {
   readonly server: Server;
   readonly sockets: Set<Socket>;
 }
@@ -29,7 +29,7 @@ class Fleet {
   readonly #host: string;
   readonly #leaseMs: number;
   readonly #clients: RegistrationClient[];
-  readonly #doors = new Map<string, Door>();
+  readonly #compatListeners = new Map<string, Listener>();
   readonly #names = new Map<number, string>();
   /** The process that this run knows, by client and instance. */
   readonly #processes = new Map<string, string>();
@@ -77,10 +77,10 @@ class Fleet {
     const registrations = this.#clients[client];
     const isKept = registrations?.views().some((view) => view.registrationId === registrationId);
     if (isKept) void registrations?.remove(keyOf({ service, id }));
-    const door = this.#doors.get(registrationId);
-    this.#doors.delete(registrationId);
-    door?.server.close();
-    for (const socket of door?.sockets ?? []) socket.destroy();
+    const listener = this.#compatListeners.get(registrationId);
+    this.#compatListeners.delete(registrationId);
+    listener?.server.close();
+    for (const socket of listener?.sockets ?? []) socket.destroy();
   }
 
   #newClient(replicas: readonly string[], client: number): RegistrationClient {
@@ -134,7 +134,7 @@ class Fleet {
       server.once("error", reject);
       server.listen(0, this.#host, resolve);
     });
-    this.#doors.set(registrationId, { server, sockets });
+    this.#compatListeners.set(registrationId, { server, sockets });
     const { port } = server.address() as AddressInfo;
     this.#names.set(port, id);
     return port;

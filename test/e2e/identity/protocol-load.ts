@@ -67,7 +67,7 @@ export async function startPrograms(stage: Stage, seen: (word: string) => void) 
 }
 
 /** The ports of a caller's agent. */
-export interface Entrance {
+export interface Listener {
   readonly port: number;
   readonly tcpPort: number;
 }
@@ -78,7 +78,7 @@ interface Caller {
   close(): void;
 }
 
-const CALLERS: Record<Protocol, (at: Entrance) => Caller> = {
+const CALLERS: Record<Protocol, (at: Listener) => Caller> = {
   http1({ port }) {
     const agent = new HttpAgent({ keepAlive: true });
     const options = {
@@ -151,7 +151,7 @@ export class ProtocolLoad {
   #isStopped = false;
 
   /** @param name begins each word */
-  constructor(name: string, at: Entrance, pauseMs: number) {
+  constructor(name: string, at: Listener, pauseMs: number) {
     this.#running = Promise.all(
       PROTOCOLS.map((protocol) => this.#run(name, protocol, at, pauseMs)),
     );
@@ -166,7 +166,7 @@ export class ProtocolLoad {
     await this.#running;
   }
 
-  async #run(name: string, protocol: Protocol, at: Entrance, pauseMs: number): Promise<void> {
+  async #run(name: string, protocol: Protocol, at: Listener, pauseMs: number): Promise<void> {
     const lifeMs = protocol === "tcp" || protocol === "websocket" ? TUNNEL_LIFE_MS : Infinity;
     for (let count = 0; !this.#isStopped; ) {
       const caller = CALLERS[protocol](at);

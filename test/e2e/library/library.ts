@@ -8,7 +8,7 @@ import {
 } from "../harness/control-plane.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import { LibraryClient } from "./library-door.ts";
+import { LibraryClient } from "./library-listener.ts";
 import {
   type ClientReport,
   GRPC_SERVICE,

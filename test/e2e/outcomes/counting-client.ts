@@ -26,7 +26,7 @@ const BY_CODE: Readonly<Record<number, string>> = {
   [status.DEADLINE_EXCEEDED]: "no_response",
 };
 
-export interface Entrances {
+export interface Listeners {
   /** `HOST:PORT`. */
   readonly agent: string;
   readonly gateway: string;
@@ -44,21 +44,21 @@ export class CountingClient {
   readonly close: () => void;
   #sentCount = 0;
 
-  constructor(cell: Cell, entrances: Entrances) {
+  constructor(cell: Cell, listeners: Listeners) {
     this.cell = cell;
     const { service, way, protocol } = cell;
     const host = way === "gateway" ? `${service}.test` : `${service}.weir`;
     if (protocol === "grpc") {
-      const target = way === "library" ? `weir:${service}` : entrances[way];
+      const target = way === "library" ? `weir:${service}` : listeners[way];
       const options = { "grpc.default_authority": host, "grpc.enable_http_proxy": 0 };
       const client = new Client(target, credentials.createInsecure(), options);
       this.#send = (behaviour, id) => call(client, behaviour, id);
       this.close = () => client.close();
       return;
     }
-    const pool = way === "library" ? undefined : new Pool(`http://${entrances[way]}`);
-    const origin = way === "library" ? host : entrances[way];
-    const options = { dispatcher: pool ?? entrances.dispatcher, headers: { host } };
+    const pool = way === "library" ? undefined : new Pool(`http://${listeners[way]}`);
+    const origin = way === "library" ? host : listeners[way];
+    const options = { dispatcher: pool ?? listeners.dispatcher, headers: { host } };
     this.#send = (behaviour, id) =>
       get(`http://${origin}/${behaviour}/${id}`, options, patienceFor(behaviour));
     this.close = () => void pool?.destroy();

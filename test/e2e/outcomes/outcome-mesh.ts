@@ -6,7 +6,7 @@ import { waitUntil } from "../../support/wait-until.ts";
 import { weirAlarms } from "../alarms/told-alerts.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
-import type { Entrances } from "./counting-client.ts";
+import type { Listeners } from "./counting-client.ts";
 import { startInstances } from "./instances.ts";
 import type { Cell } from "./situations.ts";
 
@@ -16,7 +16,7 @@ export const PATIENCE_MS = 120_000;
 const RETENTION = "20s";
 
 export interface OutcomeMesh {
-  readonly entrances: Entrances;
+  readonly listeners: Listeners;
   readonly admin: string;
   /** Of a reader. */
   readonly token: string;
@@ -82,7 +82,7 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
   });
   stage.onClose(() => library.close());
   return {
-    entrances: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
+    listeners: { agent: new URL(agent.origin).host, gateway: edge, dispatcher: library.dispatcher },
     token: await weir("token", "create", "--role", "reader", "--name", "monitor", "--bearer"),
     leaving: providers.get("leaving") as Agent,
     ...{ admin, weir },

@@ -45,7 +45,7 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
   return Stage.run(say, async (stage) => {
     const cells = cellsOf(scale.isSmall ? ["agent"] : WAYS);
     const mesh = await startMesh(stage, cells);
-    const clients = cells.map((cell) => new CountingClient(cell, mesh.entrances));
+    const clients = cells.map((cell) => new CountingClient(cell, mesh.listeners));
     stage.onClose(async () => {
       for (const client of clients) client.close();
     });

@@ -11,8 +11,8 @@ import {
   type TestProxy,
 } from "../../support/proxy.ts";
 import { clientOf } from "../../support/relayed-grpc.ts";
-import { openEntrance } from "../../support/tcp-entrance.ts";
 import { tcpService, textOf } from "../../support/tcp-service.ts";
+import { openListener } from "../../support/tcp-test-listener.ts";
 import { textServer } from "../../support/text-server.ts";
 import { connectThrough } from "../../support/tunnel.ts";
 
@@ -73,9 +73,9 @@ const WAYS: readonly Way[] = [
     protocol: "tcp",
     serve: serveTcp,
     async client(proxy) {
-      const entrance = await openEntrance(proxy);
+      const listener = await openListener(proxy);
       return async () => {
-        const socket = entrance.open();
+        const socket = listener.open();
         const text = textOf(socket, "alive");
         await once(socket, "connect");
         return text;

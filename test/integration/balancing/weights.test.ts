@@ -44,12 +44,14 @@ test("an operator's weight reaches the library, DNS and Consul, and survives res
   };
   await expect.poll(toA).toBe(30);
   const resolver = new Resolver();
-  resolver.setServers([first.doors.dns ?? ""]);
+  resolver.setServers([first.compatListeners.dns ?? ""]);
   const [light = 0, heavy = 0] = (await resolver.resolveSrv("orders.weir"))
     .map(({ weight }) => weight)
     .sort((x, y) => x - y);
   expect(heavy / light).toBeCloseTo(1.5);
-  expect(await json(`http://${first.doors.consul}/v1/health/service/orders`)).toMatchObject([
+  expect(
+    await json(`http://${first.compatListeners.consul}/v1/health/service/orders`),
+  ).toMatchObject([
     { Service: { Weights: { Passing: 3 } } },
     { Service: { Weights: { Passing: 2 } } },
   ]);

@@ -16,7 +16,7 @@ async function aConsul(folder: string) {
   const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
   onTestFinished(() => server.stop());
   const ask = (path: string, init: RequestInit = {}) =>
-    fetch(`http://${server.doors.consul}/v1/${path}`, {
+    fetch(`http://${server.compatListeners.consul}/v1/${path}`, {
       ...{ headers: { "x-consul-token": TOKEN, "content-type": "text/plain" } },
       ...init,
     });

@@ -30,7 +30,7 @@ async function aMeshWith(ports: readonly number[]) {
   const {
     address,
     adminAddress,
-    doors: { dns: dnsAddress = "" },
+    compatListeners: { dns: dnsAddress = "" },
   } = await aControlPlaneServer({ dns: "127.0.0.1:0" });
   for (const port of ports) await registered(address, `o-${port}`, port);
   const resolver = new Resolver();
@@ -53,7 +53,7 @@ test("Node finds instances by the names of Weir and of Consul", async () => {
 
 test("a replica that has just started says of no name that it does not exist", async () => {
   const {
-    doors: { dns: dnsAddress = "" },
+    compatListeners: { dns: dnsAddress = "" },
   } = await aControlPlaneServer({ dns: "127.0.0.1:0", settleAfter: "1h" });
   const resolver = new Resolver();
   resolver.setServers([dnsAddress]);

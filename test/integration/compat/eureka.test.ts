@@ -14,7 +14,7 @@ function anInstance(port: number): string {
 test("programs with a Eureka client and those with Weir's find each other", async () => {
   const server = await aControlPlaneServer({ eureka: "127.0.0.1:0" });
   const { port } = await aServer((_request, response) => response.end("hello"));
-  const url = `http://${server.doors.eureka}/eureka/apps`;
+  const url = `http://${server.compatListeners.eureka}/eureka/apps`;
   const answer = await fetch(`${url}/GREETER`, { method: "POST", body: anInstance(port) });
   expect(answer.status).toBe(204);
 
@@ -30,12 +30,12 @@ test("programs with a Eureka client and those with Weir's find each other", asyn
 test("a server that lost its instances gives no list, and one that kept them does at once", async () => {
   const settings = { eureka: "127.0.0.1:0", stateDir: scratchFolder(), settleAfter: "30s" };
   const first = await aControlPlaneServer(settings);
-  const url = `http://${first.doors.eureka}/eureka/apps`;
+  const url = `http://${first.compatListeners.eureka}/eureka/apps`;
   await fetch(`${url}/GREETER`, { method: "POST", body: anInstance(5001) });
   expect((await fetch(url)).status).toBe(503);
   await first.stop();
   const second = await aControlPlaneServer(settings);
-  const list = await fetch(`http://${second.doors.eureka}/eureka/apps`);
+  const list = await fetch(`http://${second.compatListeners.eureka}/eureka/apps`);
   expect(await list.text()).toContain("<instanceId>greeter-1</instanceId>");
 });
 
@@ -43,7 +43,7 @@ test("the password in a Eureka URL is a token", async () => {
   const tokenFile = join(scratchFolder(), "tokens");
   writeFileSync(tokenFile, "shop:a-long-and-secret-token\n", { mode: 0o600 });
   const server = await aControlPlaneServer({ eureka: "127.0.0.1:0", tokenFile });
-  const url = `http://${server.doors.eureka}/eureka/apps`;
+  const url = `http://${server.compatListeners.eureka}/eureka/apps`;
   expect((await fetch(url)).status).toBe(403);
   const authorization = `Basic ${btoa("weir:a-long-and-secret-token")}`;
   expect((await fetch(url, { headers: { authorization } })).status).toBe(200);

@@ -50,7 +50,7 @@ function aClient(address = "") {
 test("programs with a Nacos client and those with Weir's find each other, until one leaves", async () => {
   const server = await aControlPlaneServer({ nacos: "127.0.0.1:0" });
   const { port } = await aServer((_request, response) => response.end("hello"));
-  const client = aClient(server.doors.nacos);
+  const client = aClient(server.compatListeners.nacos);
   expect(await client.ask("ServerCheckRequest", {})).toMatchObject({ resultCode: 200 });
   const instance = { ip: "127.0.0.1", port };
   const registration = { type: "registerInstance", serviceName: "greeter", instance };
@@ -81,7 +81,7 @@ test("programs with a Nacos client and those with Weir's find each other, until 
 test("a server that restarts still has the instances of its Nacos clients", async () => {
   const settings = { nacos: "127.0.0.1:0", stateDir: scratchFolder() };
   const first = await aControlPlaneServer(settings);
-  const client = aClient(first.doors.nacos);
+  const client = aClient(first.compatListeners.nacos);
   const instance = { ip: "127.0.0.1", port: 5001 };
   const registration = { type: "registerInstance", serviceName: "greeter", instance };
   await client.ask("InstanceRequest", registration);

@@ -75,11 +75,14 @@ test.skipIf(isMissing)(
 );
 
 test.skipIf(isMissing)("HAProxy and DNS leave out the version that a rollout retires", async () => {
-  const { address, doors } = await aControlPlaneServer({ dns: "127.0.0.1:0", settleAfter: "0s" });
+  const { address, compatListeners } = await aControlPlaneServer({
+    dns: "127.0.0.1:0",
+    settleAfter: "0s",
+  });
   const haproxy = await aHaproxy();
   onTestFinished(await runHaproxy(settingsOf(address, haproxy.socket), "test"));
   const resolver = new Resolver();
-  resolver.setServers([doors.dns ?? ""]);
+  resolver.setServers([compatListeners.dns ?? ""]);
   const ports = async () =>
     (await resolver.resolveSrv("orders.weir")).map(({ port }) => port).sort();
   await registered(address, "a", 8081, { version: "v1" });

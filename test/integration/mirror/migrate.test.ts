@@ -53,14 +53,17 @@ test("programs find each other while one moves from Consul to Weir and back", as
     aControlPlaneServer({ consul: "127.0.0.1:0" }),
     aControlPlaneServer({ consul: "127.0.0.1:0" }),
   ]);
-  const [there, here] = [consulAt(old.doors.consul), consulAt(weir.doors.consul)];
+  const [there, here] = [
+    consulAt(old.compatListeners.consul),
+    consulAt(weir.compatListeners.consul),
+  ];
   const both = (wanted: string, service = SHOP.Name) =>
     waitUntil(`both list "${wanted}" of ${service}`, WITHIN_MS, async () => {
       return (await there.find(service)) === wanted && (await here.find(service)) === wanted;
     });
   await there.register();
   await registered(weir.address, "a", 8081);
-  const flags = ["--from", `http://${old.doors.consul}`, "--server", weir.address];
+  const flags = ["--from", `http://${old.compatListeners.consul}`, "--server", weir.address];
   const migration = aMigration(["consul", ...flags, "--run"]);
   await both("7001 v1");
   await both("8081", "orders");
@@ -81,9 +84,12 @@ test("programs find each other while one moves from Consul to Weir and back", as
 });
 
 test("Eureka's clients find the instances of both sides, under the names that they know", async () => {
-  const doors = { eureka: "127.0.0.1:0" };
-  const [old, weir] = await Promise.all([aControlPlaneServer(doors), aControlPlaneServer(doors)]);
-  const [there, here] = [old, weir].map((one) => `http://${one.doors.eureka}/eureka`);
+  const compatListeners = { eureka: "127.0.0.1:0" };
+  const [old, weir] = await Promise.all([
+    aControlPlaneServer(compatListeners),
+    aControlPlaneServer(compatListeners),
+  ]);
+  const [there, here] = [old, weir].map((one) => `http://${one.compatListeners.eureka}/eureka`);
   /** `vipAddress port` of all instances. */
   const listed = async (url = "") => {
     const text = await (await fetch(`${url}/apps/`)).text();

@@ -9,8 +9,8 @@ import {
   type TestProxy,
   type TestProxyOptions,
 } from "../../support/proxy.ts";
-import { openEntrance } from "../../support/tcp-entrance.ts";
 import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
+import { openListener } from "../../support/tcp-test-listener.ts";
 
 /** More than all buffers on the way. */
 const MANY_BYTES = 10 * 1024 * 1024;
@@ -18,7 +18,7 @@ const MANY_BYTES = 10 * 1024 * 1024;
 test("connections go where the fewest are open, and what is refused goes elsewhere", async () => {
   const services = [await tcpService(greet), await tcpService(greet)];
   const proxy = await proxyTo([await closedPort(), ...services.map(({ port }) => port)]);
-  const { open } = await openEntrance(proxy);
+  const { open } = await openListener(proxy);
   const sockets: Socket[] = [];
   for (let i = 0; i < 6; i++) {
     const socket = open();
@@ -43,7 +43,7 @@ test.each([
   },
 ])("a client is cut off when $when, and the log says why", async ({ ports, says }) => {
   const proxy = await proxyTo(await ports());
-  const { open, warnings } = await openEntrance(proxy);
+  const { open, warnings } = await openListener(proxy);
   for (let i = 0; i < 2; i++) await expect(allOf(open())).rejects.toThrow("ECONNRESET");
   // Once: nobody reads thousands of lines.
   expect(warnings).toEqual([expect.objectContaining({ why: expect.stringContaining(says) })]);
@@ -59,11 +59,11 @@ test("each side may end first, and hears the rest of the other", async () => {
     allOf(socket).then((all) => heard.push(String(all)), raise);
   });
   const heard: string[] = [];
-  const first = (await openEntrance(await proxyTo([answering.port]))).open();
+  const first = (await openListener(await proxyTo([answering.port]))).open();
   first.end("question");
   expect(String(await allOf(first))).toBe("heard question");
   const proxy = await proxyTo([telling.port]);
-  const second = (await openEntrance(proxy)).open();
+  const second = (await openListener(proxy)).open();
   expect(String(await allOf(second))).toBe("bye");
   second.end("late");
   await expect.poll(() => heard).toEqual(["late"]);
@@ -73,7 +73,7 @@ test("each side may end first, and hears the rest of the other", async () => {
 test("an instance that dies in the middle is a failure for its client, and none elsewhere", async () => {
   const service = await tcpService(greet);
   const proxy = await proxyTo([service.port]);
-  const socket = (await openEntrance(proxy)).open();
+  const socket = (await openListener(proxy)).open();
   await textOf(socket, "ready");
   const ended = allOf(socket);
   for (const open of service.sockets) open.resetAndDestroy();
@@ -90,7 +90,7 @@ test("an instance hears that its client broke off", async () => {
     socket.on("error", ({ message }) => endings.push(message));
   });
   const proxy = await proxyTo([service.port]);
-  const socket = (await openEntrance(proxy)).open();
+  const socket = (await openListener(proxy)).open();
   await textOf(socket, "ready");
   socket.resetAndDestroy();
   await expect.poll(() => endings).toEqual([expect.stringContaining("ECONNRESET")]);
@@ -105,7 +105,7 @@ test("10 MB each way wait for slow readers", async () => {
     readSlowly(socket).then((all) => received.push(all), raise);
   });
   const proxy = await proxyTo([service.port]);
-  const socket = (await openEntrance(proxy)).open();
+  const socket = (await openListener(proxy)).open();
   socket.end(bytes);
   const answer = await readSlowly(socket);
   await expect.poll(() => received.length).toBe(1);
@@ -116,7 +116,7 @@ test("10 MB each way wait for slow readers", async () => {
 test("a connection outlives its instance's place in the mesh", async () => {
   const service = await tcpService(echo);
   const proxy = await proxyTo([service.port]);
-  const socket = (await openEntrance(proxy)).open();
+  const socket = (await openListener(proxy)).open();
   socket.write("before");
   await textOf(socket, "before");
   proxy.service.update([]);
@@ -131,7 +131,7 @@ test("a connection outlives its instance's place in the mesh", async () => {
 test("an instance gets no more connections than it may have", async () => {
   const service = await tcpService(greet);
   const proxy = await proxyTo([service.port], { settings: { maxConnectionsPerEndpoint: 1 } });
-  const { open, warnings } = await openEntrance(proxy);
+  const { open, warnings } = await openListener(proxy);
   const first = open();
   await textOf(first, "ready");
   await expect(allOf(open())).rejects.toThrow("ECONNRESET");
@@ -145,12 +145,12 @@ test("an instance gets no more connections than it may have", async () => {
 
 test("who stops closes the port at once, and lets connections end", async () => {
   const proxy = await proxyTo([(await tcpService(echo)).port]);
-  const entrance = await openEntrance(proxy);
-  const socket = entrance.open();
+  const listener = await openListener(proxy);
+  const socket = listener.open();
   socket.write("1");
   await textOf(socket, "1");
-  const stopped = entrance.listener.stop(60_000);
-  await expect(allOf(entrance.open())).rejects.toThrow("ECONNREFUSED");
+  const stopped = listener.listener.stop(60_000);
+  await expect(allOf(listener.open())).rejects.toThrow("ECONNREFUSED");
   socket.write("2");
   await textOf(socket, "2");
   socket.end();
@@ -159,22 +159,22 @@ test("who stops closes the port at once, and lets connections end", async () => 
 
 test("who stops cuts what does not end", async () => {
   const proxy = await proxyTo([(await tcpService(greet)).port]);
-  const entrance = await openEntrance(proxy);
-  const socket = entrance.open();
+  const listener = await openListener(proxy);
+  const socket = listener.open();
   await textOf(socket, "ready");
   const closed = once(socket, "close");
-  await entrance.listener.stop(1);
+  await listener.listener.stop(1);
   socket.end();
   await closed;
   await nothingIsLeft(proxy);
 });
 
 test.runIf(process.platform === "linux")("a successor takes the port over", async () => {
-  const old = await openEntrance(await proxyTo([(await tcpService(greet)).port]));
+  const old = await openListener(await proxyTo([(await tcpService(greet)).port]));
   const proxy = await proxyTo([(await tcpService(greet)).port]);
   const listen = `127.0.0.1:${old.port}`;
-  await expect(openEntrance(proxy, { listen })).rejects.toThrow("another process holds it");
-  const successor = await openEntrance(proxy, { listen }, true);
+  await expect(openListener(proxy, { listen })).rejects.toThrow("another process holds it");
+  const successor = await openListener(proxy, { listen }, true);
   await old.listener.stop(0);
   await textOf(successor.open(), "ready");
   expect(proxy.path.inFlight).toBe(1);

@@ -10,8 +10,8 @@ import { nothingIsLeft } from "../../support/nothing-left.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
 import { RunningProcess } from "../../support/running-process.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
-import { openEntrance } from "../../support/tcp-entrance.ts";
 import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
+import { openListener } from "../../support/tcp-test-listener.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
 const START_TIMEOUT_MS = 10_000;
@@ -27,7 +27,7 @@ function headerOf(client: string, port = 4_711): Buffer {
 test("a client behind a proxy is known by its own address", async () => {
   const services = [await tcpService(echo), await tcpService(echo), await tcpService(echo)];
   const proxy = await proxyTo(services.map(({ port }) => port));
-  const { open } = await openEntrance(proxy, { acceptProxyProtocol: true });
+  const { open } = await openListener(proxy, { acceptProxyProtocol: true });
   const chosen = async (client: string) => {
     const before = services.map(({ acceptedCount }) => acceptedCount);
     const socket = open();
@@ -56,7 +56,7 @@ test.each([
   async ({ bytes, says, isEnding = false }) => {
     const service = await tcpService(echo);
     const proxy = await proxyTo([service.port]);
-    const { open, warnings } = await openEntrance(proxy, { acceptProxyProtocol: true });
+    const { open, warnings } = await openListener(proxy, { acceptProxyProtocol: true });
     const socket = open();
     socket.write(bytes);
     if (isEnding) socket.end();
@@ -68,8 +68,8 @@ test.each([
 
 test.skipIf(findNginx() === undefined)("nginx hears who the client is", async () => {
   const proxy = await proxyTo([await nginxThatTells()]);
-  const direct = await openEntrance(proxy, { sendProxyProtocol: true });
-  const behind = await openEntrance(proxy, { acceptProxyProtocol: true, sendProxyProtocol: true });
+  const direct = await openListener(proxy, { sendProxyProtocol: true });
+  const behind = await openListener(proxy, { acceptProxyProtocol: true, sendProxyProtocol: true });
   const ask = "GET / HTTP/1.0\r\n\r\n";
   const socket = direct.open();
   socket.write(ask);

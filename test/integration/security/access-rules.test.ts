@@ -5,7 +5,7 @@ import { EchoClient } from "../../support/echo-client.ts";
 import { echoServers } from "../../support/echo-server.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ask, echo } from "../../support/http-client.ts";
-import { AS_TCP, aJoinedMesh, closed, idOf, TCP_ENTRANCE } from "../../support/joined-mesh.ts";
+import { AS_TCP, aJoinedMesh, closed, idOf, TCP_LISTENER_SPEC } from "../../support/joined-mesh.ts";
 import { aServer } from "../../support/mesh.ts";
 import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp-service.ts";
 import { testAuthority } from "../../support/test-identity.ts";
@@ -17,8 +17,8 @@ const ONLY_WEB = { allow: [{ callers: ["web"] }] };
 async function twoCallers(port: number, more = "") {
   const mesh = await aJoinedMesh();
   const orders = await mesh.beside(await ca.identity("orders"), port, more);
-  const web = await mesh.agent(await ca.identity("web"), TCP_ENTRANCE);
-  const carts = await mesh.agent(await ca.identity("carts"), TCP_ENTRANCE);
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
+  const carts = await mesh.agent(await ca.identity("carts"), TCP_LISTENER_SPEC);
   const [[inbound = 0]] = [await web.sees(), await carts.sees()];
   return { mesh, orders, web, carts, inbound };
 }

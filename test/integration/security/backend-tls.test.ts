@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TestCa } from "../../support/certificates.ts";
 import { EchoClient } from "../../support/echo-client.ts";
 import { echoServers } from "../../support/echo-server.ts";
-import { aJoinedMesh, TCP_ENTRANCE } from "../../support/joined-mesh.ts";
+import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/joined-mesh.ts";
 import { aMesh, registered } from "../../support/mesh.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { allOf } from "../../support/tcp-service.ts";
@@ -74,7 +74,7 @@ test("TCP connections and the library's gRPC calls get TLS too", async () => {
   );
   const mesh = await aJoinedMesh();
   await registered(mesh.address, "b", await portOf(server), { protocol: "tcp" });
-  const agent = await mesh.agent(undefined, TCP_ENTRANCE);
+  const agent = await mesh.agent(undefined, TCP_LISTENER_SPEC);
   await mesh.apply("BackendTls", { ca, serverName: NAME });
   expect(String(await allOf(agent.connect().end("x")))).toBe("x");
   await aMesh(mesh.address);

@@ -169,7 +169,7 @@ test("Consul's port", { timeout: 120_000 }, async () => {
   const ask = (caller: Caller, route: string, name = "", body?: object) =>
     http(
       caller,
-      server().doors.consul ?? "",
+      server().compatListeners.consul ?? "",
       route.replace(" ", " /v1/") + name,
       JSON.stringify(body),
     );
@@ -203,7 +203,12 @@ test.each([
     instance: { instanceId: "a", hostName: "127.0.0.1", port: 80 },
   });
   const ask = (caller: Caller, call: string) =>
-    http(caller, server().doors[port] ?? "", call, call.startsWith("POST /eureka") ? instance : "");
+    http(
+      caller,
+      server().compatListeners[port] ?? "",
+      call,
+      call.startsWith("POST /eureka") ? instance : "",
+    );
   const remove = Object.keys(calls).find((call) => call.startsWith("DELETE")) ?? "";
   const rows = Object.entries(calls).map(
     ([call, need]): Row => [
@@ -265,7 +270,7 @@ test.each(PORT_IDENTITIES)("Nacos' gRPC port as %s", async (as, nacos) => {
 test("DNS refuses until its port has an identity", { timeout: 120_000 }, async () => {
   const { server, api } = await clusterWithCallers();
   const resolver = new Resolver({ timeout: 20_000, tries: 1 });
-  resolver.setServers([server().doors.dns ?? ""]);
+  resolver.setServers([server().compatListeners.dns ?? ""]);
   await expect(resolver.resolve4("consul.service.consul")).rejects.toThrow("EREFUSED");
   const name = { kind: "Rights", namespace: "default", name: "dns" };
   const rights = {

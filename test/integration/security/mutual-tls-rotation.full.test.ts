@@ -10,7 +10,7 @@ import {
   aJoinedMesh,
   clientSocket,
   closed,
-  TCP_ENTRANCE,
+  TCP_LISTENER_SPEC,
   WITHIN_MS,
 } from "../../support/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh.ts";
@@ -120,7 +120,7 @@ test.each([
     orders: await ca.identity("orders"),
   };
   await mesh.beside(both.orders, (await tcpService(echo)).port, AS_TCP);
-  const web = await mesh.agent(both.web, TCP_ENTRANCE);
+  const web = await mesh.agent(both.web, TCP_LISTENER_SPEC);
   await web.sees();
   const socket = web.connect();
   socket.write("1");
@@ -139,7 +139,7 @@ test("strict mode ends open tunnels in plaintext, at the instance and at the cal
   const both = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   for (const identity of Object.values(both)) identity.change({ mode: "permissive" });
   await registered(mesh.address, "a-old", port, { protocol: "tcp" });
-  const web = await mesh.agent(both.web, TCP_ENTRANCE);
+  const web = await mesh.agent(both.web, TCP_LISTENER_SPEC);
   await web.sees();
   const outgoing = web.connect();
   outgoing.write("1");

@@ -14,7 +14,7 @@ import {
   aJoinedMesh,
   clientSocket,
   idOf,
-  TCP_ENTRANCE,
+  TCP_LISTENER_SPEC,
   WITHIN_MS,
 } from "../../support/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh.ts";
@@ -32,7 +32,7 @@ async function aPair(port: number, more = "") {
   const mesh = await aJoinedMesh();
   const identities = { web: await ca.identity("web"), orders: await ca.identity("orders") };
   const orders = await mesh.beside(identities.orders, port, more);
-  const web = await mesh.agent(identities.web, TCP_ENTRANCE);
+  const web = await mesh.agent(identities.web, TCP_LISTENER_SPEC);
   const [inbound = 0] = await web.sees();
   return { mesh, identities, orders, web, inbound };
 }
@@ -132,7 +132,7 @@ test("each port of an instance gets an inbound port", async () => {
     await ca.identity("orders"),
     `instances: [{ service: orders, id: o, ports: ${ports}, probe: { none: true } }]`,
   );
-  const web = await mesh.agent(await ca.identity("web"), TCP_ENTRANCE);
+  const web = await mesh.agent(await ca.identity("web"), TCP_LISTENER_SPEC);
   await web.sees();
   expect(callersIn(await web.ask())).toEqual([[CALLER, idOf("web")]]);
   expect(String(await allOf(web.connect().end("x")))).toBe("x");

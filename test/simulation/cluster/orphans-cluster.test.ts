@@ -15,7 +15,7 @@ let two: ControlPlane;
 let three: ControlPlane;
 let four: ControlPlane;
 
-const doorOf = (i: number) => ({ kind: "ip" as const, value: `10.0.0.${i + 1}` });
+const probeAddressOf = (i: number) => ({ kind: "ip" as const, value: `10.0.0.${i + 1}` });
 
 /** A process that keeps `i0`, `i1`... at one replica, in one session. */
 class Client {
@@ -40,7 +40,11 @@ class Client {
   register(): void {
     this.#generation++;
     for (let i = 0; i < this.#count; i++) {
-      const of = { id: `i${i}`, registrationId: `r${i}` as RegistrationId, address: doorOf(i) };
+      const of = {
+        id: `i${i}`,
+        registrationId: `r${i}` as RegistrationId,
+        address: probeAddressOf(i),
+      };
       this.#session?.register(anInput({ ...of, generation: this.#generation }));
     }
     this.#session?.flush();

@@ -1,5 +1,5 @@
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
-import { openConsulDoor } from "../../../src/apps/control-plane/compat/consul/consul-door.ts";
+import { openConsulListener } from "../../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { nacosHttpApi } from "../../../src/apps/control-plane/compat/nacos/nacos-http.ts";
 import type { Contact } from "../../../src/apps/control-plane/contact.ts";
@@ -57,8 +57,8 @@ export function openPorts(
 ): Ports {
   const { clock } = process;
   const { registry } = plane.access;
-  const tcp = simProber(world.network, world.doors, process);
-  const { api: consul } = openConsulDoor({
+  const tcp = simProber(world.network, world.listeners, process);
+  const { api: consul } = openConsulListener({
     ...{ registry, clock, contact, linearRegExp, random: world.random, log: quietLog },
     prober: { probe: ({ host, port }, ...rest) => tcp.probe({ kind: "tcp", host, port }, ...rest) },
     ...{

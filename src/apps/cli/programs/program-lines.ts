@@ -1,13 +1,13 @@
 /** What a program prints once it is up: its addresses, and what to try next. */
 
-import type { DoorAddresses } from "../../../core/model/door.ts";
+import type { CompatListenerAddresses } from "../../../core/model/compat-listeners.ts";
 import { joinHostPort, portOf, splitHostPort } from "../../../core/model/host-port.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 
 export interface ServerAddresses {
   readonly grpcAddress: string;
   readonly adminAddress: string;
-  readonly doors: DoorAddresses;
+  readonly compatListeners: CompatListenerAddresses;
   readonly isInitialised?: boolean;
   readonly isTls: boolean;
 }
@@ -30,7 +30,7 @@ export function serverLines(addresses: ServerAddresses): string[] {
     `gRPC API          ${grpcAddress}`,
     `health, metrics   ${scheme(addresses)}://${adminAddress}`,
     `dashboard         ${scheme(addresses)}://${adminAddress}/`,
-    ...doorLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
+    ...compatListenerLines(addresses).map(([title, url]) => `${title.padEnd(18)}${url}`),
     "",
     "Try next, in another terminal:",
     ...(addresses.isInitialised === true ? joinLines(grpcAddress) : firstSteps(grpcAddress, isTls)),
@@ -139,7 +139,7 @@ export function devLines(dev: {
   return [
     "Weir is up.",
     `  control plane   ${grpcAddress} (gRPC), ${scheme(server)}://${server.adminAddress} (dashboard, health, metrics)`,
-    ...doorLines(server).map(([title, url]) => `  ${title.padEnd(16)}${url}`),
+    ...compatListenerLines(server).map(([title, url]) => `  ${title.padEnd(16)}${url}`),
     `  agent           ${scheme(agent)}://${agent.listenAddress} (requests), ${scheme(agent)}://${agent.adminAddress} (readiness, metrics)`,
     "",
     "Try next, in another terminal, in this folder:",
@@ -151,8 +151,8 @@ export function devLines(dev: {
 }
 
 /** What programs that were written for another registry are given. */
-function doorLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
-  const { dns, consul, eureka, nacos, nacosHttp } = server.doors;
+function compatListenerLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
+  const { dns, consul, eureka, nacos, nacosHttp } = server.compatListeners;
   const url = (address: string) => `${scheme(server)}://${address}`;
   return [
     ...(dns === undefined ? [] : [["DNS", dns] as const]),

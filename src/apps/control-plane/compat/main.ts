@@ -1,6 +1,10 @@
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { linearRegExp } from "../../../config/linear-regexp.ts";
-import { DOOR_NAMES, type DoorAddresses, type DoorName } from "../../../core/model/door.ts";
+import {
+  COMPAT_LISTENER_NAMES,
+  type CompatListenerAddresses,
+  type CompatListenerName,
+} from "../../../core/model/compat-listeners.ts";
 import type { Tally } from "../../../core/model/tally.ts";
 import { CONSUL_FILE } from "../../../io/file/formats.ts";
 import type { StateFiles } from "../../../io/file/state-files.ts";
@@ -16,7 +20,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
 import type { ServerConfig } from "../config.ts";
 import { closingWhileCutOff } from "./closing-while-cut-off.ts";
-import { type ConsulDoorOptions, openConsulDoor } from "./consul/consul-door.ts";
+import { type ConsulListenerOptions, openConsulListener } from "./consul/consul-listener.ts";
 import type { DnsCode } from "./dns/core/dns-answer.ts";
 import { startDns } from "./dns/io/dns-server.ts";
 import { eurekaApi } from "./eureka/eureka-api.ts";
@@ -25,14 +29,14 @@ import { nacosApi } from "./nacos/nacos-api.ts";
 import { nacosHttpApi } from "./nacos/nacos-http.ts";
 
 /** A port for programs that were written for another registry. */
-interface OpenDoor {
+interface CompatListener {
   /** `host:port` as bound. */
   readonly address: string;
   stop(): Promise<void>;
 }
 
-interface DoorsDependencies
-  extends Pick<ConsulDoorOptions, "records" | "peers" | "replicas" | "contact"> {
+interface CompatDependencies
+  extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
   readonly security: ListenerSecurity;
   readonly log: Log;
@@ -42,24 +46,28 @@ interface DoorsDependencies
   readonly dnsAnswers: Tally<DnsCode>;
 }
 
-type OpenOne = (listen: string, deps: DoorsDependencies, config: ServerConfig) => Promise<OpenDoor>;
+type OpenOne = (
+  listen: string,
+  deps: CompatDependencies,
+  config: ServerConfig,
+) => Promise<CompatListener>;
 
 /** By their settings. */
-const DOORS: Readonly<Record<DoorName, OpenOne>> = {
+const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   dns: (listen, { registry, dnsAnswers, replicas }) =>
     startDns(listen, registry, dnsAnswers, replicas),
   async consul(listen, { security, stateFiles, ...deps }, { advertise, registryHosts: hostNames }) {
     const prober = proberByKind({ http: httpProber, tcp: tcpProber, grpc: grpcProber });
     const baseDeps = { clock: systemClock, random: Math.random, prober, linearRegExp };
     const memory = stateFiles?.document("consul", CONSUL_FILE);
-    const door = openConsulDoor({ ...baseDeps, ...deps, memory, advertise });
+    const listener = openConsulListener({ ...baseDeps, ...deps, memory, advertise });
     const port = { name: "the Consul API", flag: "--consul", security, hostNames };
-    const api = closingWhileCutOff(door.api, deps.contact, failed);
+    const api = closingWhileCutOff(listener.api, deps.contact, failed);
     const http = await startRegistryHttp(listen, api, port).catch(async (error: unknown) => {
-      await door.stop();
+      await listener.stop();
       throw error;
     });
-    return { address: http.address, stop: () => http.stop().then(() => door.stop()) };
+    return { address: http.address, stop: () => http.stop().then(() => listener.stop()) };
   },
   eureka: (listen, { registry, security, contact }, { registryHosts: hostNames }) => {
     const port = { name: "the Eureka API", flag: "--eureka", security, hostNames };
@@ -80,21 +88,24 @@ const DOORS: Readonly<Record<DoorName, OpenOne>> = {
   },
 };
 
-export interface OpenDoors {
-  readonly addresses: DoorAddresses;
+export interface CompatListeners {
+  readonly addresses: CompatListenerAddresses;
   stop(): Promise<void>;
 }
 
 /** Opens the doors that the settings name. @throws MeshError LISTEN_FAILED */
-export async function openDoors(config: ServerConfig, deps: DoorsDependencies): Promise<OpenDoors> {
-  const open = new Map<string, OpenDoor>();
+export async function openCompatListeners(
+  config: ServerConfig,
+  deps: CompatDependencies,
+): Promise<CompatListeners> {
+  const open = new Map<string, CompatListener>();
   const stop = async (): Promise<void> => {
-    for (const door of open.values()) await door.stop();
+    for (const listener of open.values()) await listener.stop();
   };
   try {
-    for (const name of DOOR_NAMES) {
+    for (const name of COMPAT_LISTENER_NAMES) {
       const listen = config[name];
-      if (listen !== undefined) open.set(name, await DOORS[name](listen, deps, config));
+      if (listen !== undefined) open.set(name, await COMPAT_LISTENERS[name](listen, deps, config));
     }
   } catch (error) {
     await stop();

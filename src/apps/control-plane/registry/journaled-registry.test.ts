@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../test/support/consul-listener.ts";
 import { aControlPlane } from "../../../../test/support/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { noRegistryStore } from "../../../io/no-registry-store.ts";

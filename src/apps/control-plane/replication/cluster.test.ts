@@ -15,7 +15,7 @@ function two() {
   return { cluster, network, pass, one: cluster.replica("one"), other: cluster.replica("two") };
 }
 
-const DOOR = { kind: "ip", value: "10.0.0.1" } as const;
+const PROBE_ADDRESS = { kind: "ip", value: "10.0.0.1" } as const;
 
 function statesAt(plane: ControlPlane): string[] {
   return plane.replica
@@ -164,7 +164,7 @@ test("of a dead replica's instances, one of the others keeps those that answer a
     ["c", 8083],
   ] as const) {
     one.replica.register(
-      anInput({ id, address: DOOR, ports: [{ name: "http", port, protocol: "http1" }] }),
+      anInput({ id, address: PROBE_ADDRESS, ports: [{ name: "http", port, protocol: "http1" }] }),
     );
   }
   cluster.refused.add("10.0.0.1:8082");
@@ -176,7 +176,7 @@ test("of a dead replica's instances, one of the others keeps those that answer a
   expect(statesAt(other)).toEqual(["a:suspect", "c:suspect"]);
   expect(statesAt(third)).toEqual(statesAt(other));
   // A client that comes later takes its registration along.
-  other.replica.register(anInput({ id: "a", address: DOOR, generation: 2 }));
+  other.replica.register(anInput({ id: "a", address: PROBE_ADDRESS, generation: 2 }));
   await pass(100);
   expect(statesAt(third)).toEqual(["a:healthy", "c:suspect"]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aLease } from "../../../../test/support/builders.ts";
-import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../test/support/consul-listener.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";

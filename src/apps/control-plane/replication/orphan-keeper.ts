@@ -4,7 +4,7 @@ import { isLive, type ReplicaState } from "../../../core/model/replica-state.ts"
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { DEAD_AFTER_MS } from "../../../core/replication/membership.ts";
-import { doorOf } from "../../../core/replication/orphan-probe.ts";
+import { probeAddressOf } from "../../../core/replication/orphan-probe.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ProbeResult, Prober, TcpProbeTarget } from "../../../ports/prober.ts";
@@ -191,14 +191,14 @@ export class OrphanKeeper {
 
   #ask(record: InstanceRecord): void {
     const { prober, isOneMachine, log } = this.#options;
-    const door = doorOf(record.instance, isOneMachine());
-    if (door === undefined) {
+    const probeAddress = probeAddressOf(record.instance, isOneMachine());
+    if (probeAddress === undefined) {
       this.#judge(record, UNASKED);
       return;
     }
     this.#underWay.add(record);
     prober
-      .probe({ kind: "tcp", ...door }, PROBE_TIMEOUT_MS, this.#abort.signal)
+      .probe({ kind: "tcp", ...probeAddress }, PROBE_TIMEOUT_MS, this.#abort.signal)
       .catch((error: unknown): ProbeResult => ({ ok: false, detail: String(error) }))
       .then((result) => this.#answered(record, result))
       .catch((error: unknown) => log.error({ err: error }, "an orphan was not judged"));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../test/support/consul-listener.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
 import { nacosApi } from "../compat/nacos/nacos-api.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../test/support/consul-listener.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
 import { XdsTestClient } from "../../../../test/support/xds-client.ts";

@@ -1,16 +1,16 @@
 import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { type InboundListener, openInbound } from "../../../io/proxy/inbound-listener.ts";
-import type { InboundEntrance, OpenEntrances } from "../../../ports/inbound-entrance.ts";
+import type { InboundListenerSpec, OpenListeners } from "../../../ports/inbound-listener-spec.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 
 /** After a drain no caller is about to use an idle connection. */
 const IDLE_GRACE_MS = 100;
 
 /** Opens the inbound ports of one instance in this process, as an agent beside it would. @throws MeshError */
-export async function openEntrances(
-  entrances: readonly InboundEntrance[],
+export async function openListeners(
+  listeners: readonly InboundListenerSpec[],
   identity: MeshIdentity | undefined,
-): Promise<OpenEntrances> {
+): Promise<OpenListeners> {
   const pools = new EndpointPools();
   const open: InboundListener[] = [];
   const stop = async (graceMs: number): Promise<void> => {
@@ -18,7 +18,7 @@ export async function openEntrances(
     pools.destroy();
   };
   try {
-    for (const entrance of entrances) open.push(await openInbound(entrance, { pools, identity }));
+    for (const spec of listeners) open.push(await openInbound(spec, { pools, identity }));
   } catch (error) {
     await stop(0);
     throw error;

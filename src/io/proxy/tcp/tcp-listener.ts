@@ -10,7 +10,7 @@ import { type ProxiedAddresses, proxyHeader } from "./proxy-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
 /** A TCP port for one service. */
-export interface TcpEntrance {
+export interface TcpListenerSpec {
   /** `127.0.0.1:5432`; port 0 lets the system choose. */
   readonly listen: string;
   /** The service by its name in the mesh: `postgres.default.weir`. */
@@ -35,19 +35,19 @@ const NOTHING = Buffer.alloc(0);
 /** Forwards each accepted connection to an instance of one service, for any protocol. */
 export class TcpListener {
   readonly #options: TcpListenerOptions;
-  readonly #entrance: TcpEntrance;
+  readonly #spec: TcpListenerSpec;
   #listener: Listener | undefined;
   readonly #refused: (why: string) => void;
 
-  constructor(entrance: TcpEntrance, options: TcpListenerOptions) {
+  constructor(spec: TcpListenerSpec, options: TcpListenerOptions) {
     this.#options = options;
-    this.#entrance = entrance;
-    this.#refused = refusalLog(options.log, entrance.listen, entrance.host);
+    this.#spec = spec;
+    this.#refused = refusalLog(options.log, spec.listen, spec.host);
   }
 
   /** @returns the address with the port that was bound. @throws MeshError when it cannot be bound. */
   async listen(takeOver: boolean): Promise<string> {
-    const { listen: address, host } = this.#entrance;
+    const { listen: address, host } = this.#spec;
     const port = {
       name: host,
       flag: "the setting tcp",
@@ -68,7 +68,7 @@ export class TcpListener {
   }
 
   #accept(socket: Socket): void {
-    if (!this.#entrance.acceptProxyProtocol) {
+    if (!this.#spec.acceptProxyProtocol) {
       this.#connect(socket, addressesOf(socket));
       return;
     }
@@ -81,7 +81,7 @@ export class TcpListener {
   /** @param addresses `undefined` for a connection of the proxy itself. */
   #connect(socket: Socket, addresses: ProxiedAddresses | undefined): void {
     const { handler, pools } = this.#options;
-    const { host, sendProxyProtocol } = this.#entrance;
+    const { host, sendProxyProtocol } = this.#spec;
     const client = {
       socket,
       address: addresses?.source.address ?? socket.remoteAddress ?? "",

@@ -7,7 +7,7 @@ import { enrol, request, type Verdict } from "./attempts.ts";
 import type { Credential } from "./credentials.ts";
 
 /** A port, and the kinds of credentials that are tried at it. */
-interface Door {
+interface ProbeTarget {
   readonly door: string;
   readonly kinds: readonly Credential["kind"][];
   /** Most attempts cost a handshake. */
@@ -72,10 +72,10 @@ export class Probes {
     ]);
   }
 
-  #keepTrying(viewer: string, doors: readonly Door[]): () => void {
+  #keepTrying(viewer: string, targets: readonly ProbeTarget[]): () => void {
     const { recorder } = this.#mesh;
     let isStopped = false;
-    for (const { door, kinds, pauseMs, attempt } of doors) {
+    for (const { door, kinds, pauseMs, attempt } of targets) {
       recorder.repeat(pauseMs, async () => {
         const fitting = this.#credentials.filter(({ kind }) => kinds.includes(kind));
         if (isStopped || fitting.length === 0) return !isStopped;

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../../test/support/consul-listener.ts";
 import { FakeCluster } from "../../../../../test/support/fake-cluster.ts";
 import { closingWhileCutOff } from "../closing-while-cut-off.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../../test/support/consul-listener.ts";
 import { FakeCluster } from "../../../../../test/support/fake-cluster.ts";
 
 test("a failing service stays gone when its successor on the other side has deregistered", async () => {

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../../test/support/consul-listener.ts";
 import { aControlPlane } from "../../../../../test/support/control-plane.ts";
 import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
 
@@ -90,7 +90,7 @@ test("another replica runs the checks of a dead one, and the service is listed a
   );
   await pair.pass(3_000);
   pair.network.kill("one");
-  await one.door.stop();
+  await one.listener.stop();
   for (let second = 0; second < 60; second++) {
     await pair.pass(1_000);
     expect([second, await listed(two)]).toEqual([second, [BOTH[0]]]);
@@ -110,7 +110,7 @@ test("an adopted service is never without an owner, where a closed port would ex
     await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
   await pair.pass(3_000);
   pair.network.kill("one");
-  await one.door.stop();
+  await one.listener.stop();
   for (let ms = 0; ms < 70_000; ms += 100) {
     await pair.pass(100);
     const unowned = planes.slice(1).map((plane) => plane.registry.records.unowned.group.size);

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../../test/support/consul-listener.ts";
 import { aControlPlane } from "../../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
 import type { JournalEntry, RegistryStore } from "../../../../ports/registry-store.ts";
@@ -105,7 +105,7 @@ test("a stop leaves the file that release 0.1 reads, and a start takes its servi
   const first = aRun();
   await first.consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: { TTL: "20s" } });
   await first.consul.put("/v1/agent/check/pass/service:a?note=fine");
-  await first.consul.door.stop();
+  await first.consul.listener.stop();
   journal = [];
   const next = aRun();
   await next.pass(7);

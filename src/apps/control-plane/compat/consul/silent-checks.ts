@@ -3,7 +3,7 @@ import type { ServiceKey } from "../../../../core/model/names.ts";
 import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import { type ScopeCount, SelfPreservation } from "../../../../core/registry/self-preservation.ts";
 import { UNREACHABLE_AFTER_MS } from "../../../../core/registry/unowned.ts";
-import { doorOf, type ProbeAddress } from "../../../../core/replication/orphan-probe.ts";
+import { type ProbeAddress, probeAddressOf } from "../../../../core/replication/orphan-probe.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Prober } from "../../../../ports/prober.ts";
 import type { Contact } from "../../contact.ts";
@@ -26,7 +26,7 @@ export interface SilentChecksOptions {
 interface Doubted {
   readonly record: InstanceRecord;
   readonly check: RunningCheck;
-  readonly door: ProbeAddress;
+  readonly probeAddress: ProbeAddress;
 }
 
 /**
@@ -74,18 +74,26 @@ export class SilentChecks {
     const doubted: Doubted[] = [];
     for (const [record, kept] of this.#options.kept) {
       for (const check of kept.isProvisional ? kept.checks.values() : []) {
-        const door = check.isInDoubt ? this.#doorOf(record.instance, kept, check) : undefined;
-        if (door !== undefined) doubted.push({ record, check, door });
+        const probeAddress = check.isInDoubt
+          ? this.#probeAddressOf(record.instance, kept, check)
+          : undefined;
+        if (probeAddress !== undefined) doubted.push({ record, check, probeAddress });
       }
     }
     return doubted;
   }
 
-  #doorOf(instance: Instance, kept: KeptService, check: RunningCheck): ProbeAddress | undefined {
+  #probeAddressOf(
+    instance: Instance,
+    kept: KeptService,
+    check: RunningCheck,
+  ): ProbeAddress | undefined {
     const target = check.definition.plan?.target;
     if (target !== undefined) return { host: target.host, port: target.port };
     const { machine, definition } = kept.registration;
-    return definition.port === 0 ? undefined : doorOf(instance, machine === this.#options.host);
+    return definition.port === 0
+      ? undefined
+      : probeAddressOf(instance, machine === this.#options.host);
   }
 
   #isKept({ record, check }: Doubted): boolean {
@@ -95,9 +103,9 @@ export class SilentChecks {
 
   /** @returns whether the port responded */
   async #probe(doubted: Doubted, reachableSinceMs?: number): Promise<boolean> {
-    const { check, door } = doubted;
+    const { check, probeAddress } = doubted;
     const { ok, isRefused } = await this.#options.prober.probe(
-      { kind: "tcp", ...door },
+      { kind: "tcp", ...probeAddress },
       PROBE_TIMEOUT_MS,
       this.#abort.signal,
     );

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-door.ts";
+import { TestConsul } from "../../../../../test/support/consul-listener.ts";
 import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
 import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";

@@ -2,7 +2,7 @@ import type { ServiceKey } from "../core/model/names.ts";
 import type { ExchangeHandler } from "./exchange.ts";
 
 /** A port by which callers reach one port of a local program. */
-export interface InboundEntrance {
+export interface InboundListenerSpec {
   /** `10.0.0.7:18081`; port 0 lets the system choose. */
   readonly listen: string;
   /** Any free port will do if that one is in use. */
@@ -15,7 +15,7 @@ export interface InboundEntrance {
   isStrict(): boolean;
 }
 
-export interface OpenEntrances {
+export interface OpenListeners {
   /** As bound, in the order of the entrances. */
   readonly addresses: readonly string[];
   stop(graceMs: number): Promise<void>;

@@ -1,13 +1,13 @@
 import type { Server, Socket } from "node:net";
 import { createServer } from "node:tls";
-import type { Entrance } from "./listener/listen.ts";
+import type { Acceptor } from "./listener/listen.ts";
 import { HANDSHAKE_TIMEOUT_MS } from "./listener/tls-options.ts";
 import { awaitProxyHeader } from "./proxy/tcp/await-proxy-header.ts";
 import type { ProxyHeader } from "./proxy/tcp/proxy-protocol.ts";
 import { awaitServerName } from "./tls/client-hello.ts";
 import type { NamedCertificate } from "./tls/named-certificates.ts";
 
-export interface EntranceOptions {
+export interface AcceptorOptions {
   /** Whether a peer begins its connections with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
@@ -16,11 +16,11 @@ export interface EntranceOptions {
 }
 
 /** What precedes HTTP on a public port: a balancer's PROXY header, and TLS. */
-export function publicEntrance({
+export function publicAcceptor({
   isBalancer,
   refused,
   certificatesFor,
-}: EntranceOptions): Entrance {
+}: AcceptorOptions): Acceptor {
   return (accept) => {
     // By connection, since a TLS socket does not name the one beneath it.
     const clients = new Map<string, { readonly address: string | undefined }>();
@@ -63,7 +63,7 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
  * also offers the default certificate if that has another type of key.
  */
 function handshakes(
-  certificatesFor: NonNullable<EntranceOptions["certificatesFor"]>,
+  certificatesFor: NonNullable<AcceptorOptions["certificatesFor"]>,
   accept: (socket: Socket) => void,
 ): (socket: Socket) => void {
   const root: Choice = { with: new WeakMap() };

@@ -1,8 +1,8 @@
 import {
-  type ConsulDoor,
-  type ConsulDoorOptions,
-  openConsulDoor,
-} from "../../src/apps/control-plane/compat/consul/consul-door.ts";
+  type ConsulListener,
+  type ConsulListenerOptions,
+  openConsulListener,
+} from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import { failed } from "../../src/io/http/http-caller.ts";
@@ -29,15 +29,15 @@ export class TestConsul {
   /** In its place, what probes by TCP find. */
   tcpResult: ProbeResult | undefined;
   caller: Principal = { name: "test", peer: "127.0.0.1:40000" };
-  readonly door: ConsulDoor;
+  readonly listener: ConsulListener;
 
   constructor(
     plane: ControlPlane,
     clock: FakeClock,
     memory?: SavedBody,
-    peers?: ConsulDoorOptions["peers"],
+    peers?: ConsulListenerOptions["peers"],
   ) {
-    this.door = openConsulDoor({
+    this.listener = openConsulListener({
       registry: plane.access.registry,
       clock,
       random: () => 0.5,
@@ -67,7 +67,7 @@ export class TestConsul {
       query: url.searchParams,
       body: typeof body === "string" ? body : JSON.stringify(body),
     };
-    const answer = await Promise.resolve(request).then(this.door.api).catch(failed);
+    const answer = await Promise.resolve(request).then(this.listener.api).catch(failed);
     const text = String(answer.body);
     const isJson = answer.contentType === "application/json";
     return {

@@ -1,10 +1,10 @@
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { type TcpEntrance, TcpListener } from "../../src/io/proxy/tcp/tcp-listener.ts";
+import { TcpListener, type TcpListenerSpec } from "../../src/io/proxy/tcp/tcp-listener.ts";
 import type { TestProxy } from "./proxy.ts";
 
 /** An agent's port that forwards connections to `orders`. */
-export interface TestEntrance {
+export interface TestListener {
   readonly port: number;
   readonly listener: TcpListener;
   /** Logged warnings. */
@@ -14,25 +14,25 @@ export interface TestEntrance {
 }
 
 /** Stays open until the test ends. */
-export async function openEntrance(
+export async function openListener(
   { path, pools }: TestProxy,
-  settings: Partial<TcpEntrance> = {},
+  settings: Partial<TcpListenerSpec> = {},
   takeOver = false,
-): Promise<TestEntrance> {
+): Promise<TestListener> {
   const warnings: object[] = [];
   const quiet = () => {};
   const log = { debug: quiet, info: quiet, warn: keep, error: quiet };
   function keep(fields: object): void {
     warnings.push(fields);
   }
-  const entrance = {
+  const spec = {
     listen: "127.0.0.1:0",
     host: "orders.default.weir",
     acceptProxyProtocol: false,
     sendProxyProtocol: false,
     ...settings,
   };
-  const listener = new TcpListener(entrance, { handler: path, pools, log });
+  const listener = new TcpListener(spec, { handler: path, pools, log });
   const address = await listener.listen(takeOver);
   onTestFinished(() => listener.stop(0));
   const port = Number(address.split(":")[1]);

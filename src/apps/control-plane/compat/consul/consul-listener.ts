@@ -7,7 +7,7 @@ import { Keeper, type KeeperOptions } from "./keeper.ts";
 import { migrate, saveForRollback } from "./legacy-file.ts";
 import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
 
-export interface ConsulDoorOptions
+export interface ConsulListenerOptions
   extends KeeperOptions,
     Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
   /** Left out by a replica that runs alone. */
@@ -17,13 +17,13 @@ export interface ConsulDoorOptions
 }
 
 /** Consul's API and the agent behind it. */
-export interface ConsulDoor {
+export interface ConsulListener {
   readonly api: RegistryApi;
   stop(): Promise<void>;
 }
 
 /** Lets programs that were written for Consul register and discover, with the services of the last run. */
-export function openConsulDoor(options: ConsulDoorOptions): ConsulDoor {
+export function openConsulListener(options: ConsulListenerOptions): ConsulListener {
   const { memory, peers, log } = options;
   if ((memory ?? peers) === undefined) {
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
