@@ -12,7 +12,7 @@ import { TapServiceService } from "../gen/weir/v1/tap.ts";
 import { WeightServiceService } from "../gen/weir/v1/weight.ts";
 import { durationToMs } from "../io/wire/duration.ts";
 import { endpointFromWire, endpointToWire } from "../io/wire/endpoint.ts";
-import { lookFromWire } from "../io/wire/tap.ts";
+import { batchFromWire } from "../io/wire/tap.ts";
 import { AGENT } from "./agents.ts";
 import { ALARMS } from "./alarms.ts";
 import { SERVICE_CALLERS } from "./callers.ts";
@@ -106,6 +106,6 @@ export const SERVICES = {
   rights: { definition: RightsServiceService, methods: {} },
   rollouts: { definition: RolloutServiceService, methods: {} },
   routes: { definition: RouteServiceService, methods: {} },
-  taps: { definition: TapServiceService, methods: { tap: { read: lookFromWire } } },
+  taps: { definition: TapServiceService, methods: { tap: { read: batchFromWire } } },
   weights: { definition: WeightServiceService, methods: {} },
 };

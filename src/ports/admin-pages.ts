@@ -3,7 +3,7 @@ import type { ClusterMember } from "../api/cluster.ts";
 import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
-import type { TapLook } from "../core/tap/tap.ts";
+import type { TapBatch } from "../core/tap/tap.ts";
 import type { RequestFigures } from "../core/telemetry/recent-requests.ts";
 import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
 import type { RouteFigures } from "../core/telemetry/route-book.ts";
@@ -53,7 +53,7 @@ export interface AdminPages {
     /** Those that are left out, because they have fewer requests. */
     readonly moreCount: number;
   };
-  readonly "tap?": Omit<TapLook, "services">;
+  readonly "tap?": Omit<TapBatch, "services">;
   /** Empty without a policy. */
   readonly "policy?": {
     readonly balancing?: string | undefined;

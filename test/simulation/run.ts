@@ -16,7 +16,7 @@ const CONVERGED_WITHIN_MS = { alone: 75_000, several: 150_000 };
 /** Everything holds for longer than the longest lease: each one is renewed where it is kept. */
 const STEADY_MS = 20_000;
 
-const LOOK_EVERY_MS = 500;
+const POLL_EVERY_MS = 500;
 
 export interface RunResult {
   readonly seed: number;
@@ -93,7 +93,7 @@ async function converge(world: World, features: readonly FeatureRun[]): Promise<
   const moreMs = Math.max(0, ...features.map(({ moreTimeMs }) => moreTimeMs ?? 0));
   const withinMs = CONVERGED_WITHIN_MS[world.replicas.length === 1 ? "alone" : "several"] + moreMs;
   while (world.timeline.nowMs - startMs < withinMs + STEADY_MS) {
-    await advance(world, LOOK_EVERY_MS);
+    await advance(world, POLL_EVERY_MS);
     if (world.violation !== undefined) return 0;
     const why =
       whyNotConverged(world) ?? features.map((one) => one.whyNotConverged?.()).find(Boolean);

@@ -32,7 +32,7 @@ export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   for (let nowMs = 0; ; nowMs += 1_000 * seconds) {
     const { spec, traffic } = rollout;
     if (isOver(spec) || nowMs - spec.changedAtMs > MAX_STEP_MS) return spec;
-    const absences = rollout.look(members, nowMs);
+    const absences = rollout.poll(members, nowMs);
     rollout.count(service.report(seconds, spec.percent ?? 0), nowMs);
     const facts = { nowMs, wallMs: nowMs, traffic, members, isDelivered: true, isOverruled: false };
     const next = advanced(spec, { ...facts, ...absences });

@@ -12,14 +12,17 @@ import type { UpstreamService } from "../../src/data-plane/upstream/upstream-ser
 import { systemClock } from "../../src/io/system-clock.ts";
 import type { Clock } from "../../src/ports/clock.ts";
 import type { EchoServer } from "./echo-server.ts";
-import { BASE, EPOCH, endpoint, type Looks, snapshot } from "./endpoint-updates.ts";
+import { BASE, type EndpointOverrides, EPOCH, endpoint, snapshot } from "./endpoint-updates.ts";
 import { FakeLog } from "./fake-streams.ts";
 import { seededRandom } from "./seeded-random.ts";
 
 /** The endpoint for a server, with its real address. */
-export function endpointOf(server: Pick<EchoServer, "name" | "port">, looks: Looks = {}): Endpoint {
+export function endpointOf(
+  server: Pick<EchoServer, "name" | "port">,
+  overrides: EndpointOverrides = {},
+): Endpoint {
   const address = { kind: "ip" as const, value: "127.0.0.1" };
-  return { ...endpoint(server.name, { port: server.port, ...looks }), address };
+  return { ...endpoint(server.name, { port: server.port, ...overrides }), address };
 }
 
 /** A mesh in which the test plays the control plane. */

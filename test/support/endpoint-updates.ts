@@ -14,7 +14,7 @@ import type { InstanceId, RegistrationId } from "../../src/core/model/names.ts";
 /** Epoch of the server that sends the updates. */
 export const EPOCH = 7;
 
-export interface Looks {
+export interface EndpointOverrides {
   readonly process?: string;
   readonly state?: EndpointState;
   readonly revision?: number;
@@ -25,8 +25,14 @@ export interface Looks {
 }
 
 /** An endpoint with a hash of its content, as a server would send it. */
-export function endpoint(id: string, looks: Looks = {}): Endpoint {
-  const { process = `${id}-1`, state = "healthy", revision = 0, port = 80, weight = 100 } = looks;
+export function endpoint(id: string, overrides: EndpointOverrides = {}): Endpoint {
+  const {
+    process = `${id}-1`,
+    state = "healthy",
+    revision = 0,
+    port = 80,
+    weight = 100,
+  } = overrides;
   return {
     id: id as InstanceId,
     registrationId: process as RegistrationId,
@@ -39,7 +45,7 @@ export function endpoint(id: string, looks: Looks = {}): Endpoint {
     metadata: NO_METADATA,
     hash: hash64([id, process, state, port, weight].join("|")),
     operatorRevision: revision,
-    ...(looks.since !== undefined && { firstRegistered: looks.since }),
+    ...(overrides.since !== undefined && { firstRegistered: overrides.since }),
   };
 }
 

@@ -1,7 +1,7 @@
 import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { countedBetween } from "../../core/tap/counter-sums.ts";
-import { limited } from "../../core/tap/joined-looks.ts";
+import { limited } from "../../core/tap/merge-batches.ts";
 import {
   COUNT_MS,
   NOTHING_TAPPED,
@@ -55,7 +55,7 @@ export class TapAnswers {
   async answer({ number, query, limit }: TapQuestion): Promise<TapAnswer> {
     try {
       const open = this.#renew(query);
-      const tapped = query.counts ? await this.#count(query) : this.#look(query, open);
+      const tapped = query.counts ? await this.#count(query) : this.#poll(query, open);
       return { ...limited(tapped, limit), number, problem: "" };
     } catch (error) {
       return { ...NOTHING_TAPPED, number, problem: errorMessage(error) };
@@ -78,10 +78,10 @@ export class TapAnswers {
     return open;
   }
 
-  #look({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): Tapped {
+  #poll({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): Tapped {
     const { tap, workers } = this.#options;
     const service = serviceKey(namespace, name);
-    const { sequence, requests, leftOut } = tap.look({ service, onlyFailed }, open.sequence);
+    const { sequence, requests, leftOut } = tap.poll({ service, onlyFailed }, open.sequence);
     open.sequence = sequence;
     workers?.openTap(service);
     return { requests, services: [], leftOut };

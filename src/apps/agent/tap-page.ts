@@ -25,7 +25,7 @@ export function tapPage(
   const service = inboundServices.has(name)
     ? (name as ServiceKey)
     : knownService(services(), name).key;
-  return tap.look({ service, onlyFailed: query.has("failed") }, sequenceIn(query.get("after")));
+  return tap.poll({ service, onlyFailed: query.has("failed") }, sequenceIn(query.get("after")));
 }
 
 function sequenceIn(text: string | undefined): number | undefined {

@@ -6,10 +6,10 @@ import { pause } from "../../timing/pause.ts";
 
 /** Most programs start and pass their first probe within seconds. */
 const WAIT_MS = 60_000;
-const LOOK_INTERVAL_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
 /**
- * Calls `look` until enough instances are healthy and known to all replicas, for up to a minute. Also waits for a service that does not exist yet
+ * Calls `poll` until enough instances are healthy and known to all replicas, for up to a minute. Also waits for a service that does not exist yet
  * and for a control plane that is still starting.
  * @param wanted number of healthy instances; 0 looks once
  * @throws MeshError TIMEOUT that says how many are healthy, and what to do
@@ -17,13 +17,13 @@ const LOOK_INTERVAL_MS = 250;
 export async function whenHealthy(
   clock: Clock,
   wanted: number,
-  look: () => Promise<readonly InstanceListing[]>,
+  poll: () => Promise<readonly InstanceListing[]>,
 ): Promise<readonly InstanceListing[]> {
-  if (wanted === 0) return look();
+  if (wanted === 0) return poll();
   const endAtMs = clock.nowMs() + WAIT_MS;
   for (;;) {
     let advice = "weir check shows what is wrong";
-    const list = await look().catch((error: unknown) => {
+    const list = await poll().catch((error: unknown) => {
       if (!mayCome(error)) throw error;
       advice = error.message;
       return [];
@@ -39,7 +39,7 @@ export async function whenHealthy(
         `${healthyCount} of ${wanted} instances are healthy after a minute; ${advice}`,
       );
     }
-    await pause(clock, LOOK_INTERVAL_MS);
+    await pause(clock, POLL_INTERVAL_MS);
   }
 }
 

@@ -274,12 +274,12 @@ function readAlarms({ alarms: path }: ServerConfig): {
 
 /** gRPC's health follows `/readyz`. @returns stops that */
 function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
-  const look = (): void => {
+  const recheck = (): void => {
     const readiness = pages["/readyz"]?.({ path: "/readyz", query: new Map() });
     health.set(readiness?.status === 200);
   };
-  look();
-  return repeat(systemClock, READINESS_CHECK_MS, look);
+  recheck();
+  return repeat(systemClock, READINESS_CHECK_MS, recheck);
 }
 
 function grpcServices(

@@ -209,9 +209,9 @@ function settleWhen(
   log: Log,
   delayMs: number,
 ): () => void {
-  let cancel = clock.after(delayMs, function look() {
+  let cancel = clock.after(delayMs, function poll() {
     if (cluster?.maySettle === false) {
-      cancel = clock.after(SYNC_CHECK_MS, look);
+      cancel = clock.after(SYNC_CHECK_MS, poll);
       return;
     }
     discovery.settle();

@@ -54,7 +54,7 @@ async function aKeeper() {
   const haproxy = new FakeHaproxy();
   const desired = { servers: [A, B] as readonly HaproxyServer[] };
   const keeper = new BackendKeeper({
-    ...{ haproxy, backend: "orders", clock, log: quietLog, onLook: () => undefined },
+    ...{ haproxy, backend: "orders", clock, log: quietLog, onPoll: () => undefined },
     wanted: async () => ({ servers: desired.servers, mayRemove: () => true }),
   });
   void keeper.run();

@@ -7,10 +7,10 @@ import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/serv
 import type { Haproxy } from "./ports/haproxy.ts";
 
 /** How often a backend is looked at: a HAProxy that has restarted is without servers for as long. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /** After a change, to see what it led to: a drain is over when the server is idle. */
-const LOOK_AGAIN_MS = 20;
+const POLL_AGAIN_MS = 20;
 
 /** What a backend should have. */
 export interface WantedServers {
@@ -26,7 +26,7 @@ export interface BackendKeeperOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Called after each look. */
-  readonly onLook: () => void;
+  readonly onPoll: () => void;
 }
 
 /** Keeps the servers of one backend of one HAProxy equal to those that it should have. */
@@ -53,8 +53,8 @@ export class BackendKeeper {
   async run(): Promise<void> {
     while (!this.#isStopped) {
       this.#isWoken = false;
-      const delayMs = await this.#look();
-      this.#options.onLook();
+      const delayMs = await this.#poll();
+      this.#options.onPoll();
       await this.#pause(delayMs);
     }
   }
@@ -85,7 +85,7 @@ export class BackendKeeper {
   }
 
   /** @returns when to look again, in milliseconds. */
-  async #look(): Promise<number> {
+  async #poll(): Promise<number> {
     const { haproxy, backend, wanted } = this.#options;
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -101,11 +101,11 @@ export class BackendKeeper {
       this.#report(refusal ?? "");
       if (refusal === undefined) for (const resolve of waiting) resolve();
       else this.#waiting.unshift(...waiting);
-      return changes.length === 0 || refusal !== undefined ? LOOK_MS : LOOK_AGAIN_MS;
+      return changes.length === 0 || refusal !== undefined ? POLL_MS : POLL_AGAIN_MS;
     } catch (error) {
       this.#waiting.unshift(...waiting);
       this.#failed(errorMessage(error));
-      return LOOK_MS;
+      return POLL_MS;
     }
   }
 

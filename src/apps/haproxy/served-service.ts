@@ -21,7 +21,7 @@ export interface ServedServiceOptions extends ServedBackend {
   /** Name of the port of the instances. Default: the one that fits HTTP best. */
   readonly port: string | undefined;
   /** Called after each look at a backend. */
-  readonly onLook: () => void;
+  readonly onPoll: () => void;
 }
 
 export interface ServedServiceDependencies extends ServerDependencies {
@@ -40,7 +40,7 @@ export class ServedService {
   #rules: ServiceRules | undefined;
 
   constructor(options: ServedServiceOptions, deps: ServedServiceDependencies) {
-    const { namespace, service, backend, onLook } = options;
+    const { namespace, service, backend, onPoll } = options;
     const { clock, log } = deps;
     this.namespace = namespace;
     this.service = service;
@@ -48,7 +48,7 @@ export class ServedService {
     this.#deps = deps;
     const wanted = () => this.#wanted();
     this.#keepers = deps.haproxies.map(
-      (haproxy) => new BackendKeeper({ haproxy, backend, wanted, clock, log, onLook }),
+      (haproxy) => new BackendKeeper({ haproxy, backend, wanted, clock, log, onPoll }),
     );
   }
 

@@ -36,7 +36,7 @@ export function followServices(options: HaproxyOptions, deps: HaproxyDependencie
     }
   };
   const served = options.backends.map(
-    (backend) => new ServedService({ ...backend, port: options.port, onLook: reportIdle }, deps),
+    (backend) => new ServedService({ ...backend, port: options.port, onPoll: reportIdle }, deps),
   );
   const byKey = Map.groupBy(served, ({ namespace, service }) => serviceKey(namespace, service));
   const backendsOf = (key: ServiceKey) => byKey.get(key) ?? [];

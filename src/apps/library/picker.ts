@@ -106,14 +106,14 @@ export class Picker {
       entry.upstream.stats.requests.add("", "", NO_INSTANCE, timeoutMs);
       reject(this.#whyNot(namespace, name, options, timeoutMs));
     });
-    const look = () => {
+    const recheck = () => {
       const service = this.#table.lookup(namespace, name);
       const pick = service && this.#now(service, options);
       if (pick === undefined) return;
       stop();
       resolve(pick);
     };
-    const entries = new RoutedEntries(this.#table, entry, look);
+    const entries = new RoutedEntries(this.#table, entry, recheck);
     signal?.addEventListener("abort", stop);
     return promise;
   }

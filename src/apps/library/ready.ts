@@ -29,15 +29,15 @@ export async function whenReady(options: ReadyOptions): Promise<void> {
   const { plane, config, clock, follow, timeoutMs, signal } = options;
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const stops = [clock.after(timeoutMs, () => reject(notInTime(plane, config, timeoutMs)))];
-  const look = () => {
+  const recheck = () => {
     if (isReady(plane, config)) resolve();
   };
   follow((news) => {
     if (news.isRefused) reject(refused(news));
-    else look();
+    else recheck();
   });
-  for (const entry of plane.table.entries()) stops.push(plane.table.follow(entry, look));
-  look();
+  for (const entry of plane.table.entries()) stops.push(plane.table.follow(entry, recheck));
+  recheck();
   try {
     await abortable(promise, signal);
   } finally {

@@ -13,7 +13,7 @@ import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
 import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 
 /** How often both registries are asked for new services. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 
 const PROGRESS_MS = 1_000;
 
@@ -44,7 +44,7 @@ export class Migration {
   /** The last one knows all services. */
   #mirrors: readonly Mirror[] = [];
   #progress = "";
-  #cancelLook: () => void = () => undefined;
+  #cancelPoll: () => void = () => undefined;
   #cancelProgress: () => void = () => undefined;
 
   constructor(config: MigrationConfig, deps: MigrationDependencies) {
@@ -55,9 +55,9 @@ export class Migration {
 
   /** @throws MeshError when one of both registries cannot be reached */
   async start(): Promise<void> {
-    await this.#look();
+    await this.#poll();
     if (this.#config.isRemoval) return;
-    this.#lookAgain();
+    this.#pollAgain();
     this.#tellProgress();
   }
 
@@ -68,13 +68,13 @@ export class Migration {
 
   /** Leaves everything as it is. */
   async stop(): Promise<void> {
-    this.#cancelLook();
+    this.#cancelPoll();
     this.#cancelProgress();
     this.#api.close();
     await Promise.all(this.#mirrors.map((mirror) => mirror.stop()));
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { pairs, left } = await pairsNow(this.#config, this.#deps, this.#api, this.#pairs);
     if (pairs.length > this.#pairs.length) {
       for (const [service, why] of left)
@@ -91,14 +91,14 @@ export class Migration {
     }
   }
 
-  #lookAgain(): void {
+  #pollAgain(): void {
     const { clock, log } = this.#deps;
-    this.#cancelLook = clock.after(LOOK_MS, () => {
-      this.#look()
+    this.#cancelPoll = clock.after(POLL_MS, () => {
+      this.#poll()
         .catch((error: Error) =>
           log.debug({ problem: error.message }, "could not look for new services"),
         )
-        .finally(() => this.#lookAgain());
+        .finally(() => this.#pollAgain());
     });
   }
 

@@ -1,11 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
-import { endpoint, type Looks, removal } from "../../../test/support/endpoint-updates.ts";
+import {
+  type EndpointOverrides,
+  endpoint,
+  removal,
+} from "../../../test/support/endpoint-updates.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import { ServiceView } from "./service-view.ts";
 
 let view: ServiceView;
 
-const draining = (revision: number, more: Looks = {}) =>
+const draining = (revision: number, more: EndpointOverrides = {}) =>
   endpoint("a", { state: "draining", revision, ...more });
 
 /** The version since which agents no longer send to process `a-1`, for that operator revision. */

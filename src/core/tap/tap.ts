@@ -57,13 +57,13 @@ export interface TapGap {
 }
 
 /** The result of one look at many agents. */
-export interface TapLook extends Tapped {
+export interface TapBatch extends Tapped {
   /** Those that answered. */
   readonly agentIds: readonly string[];
   readonly gaps: readonly TapGap[];
 }
 
 /** A look that saw nothing, and says why. */
-export function missing(replicaId: string, agentId: string, message: string): TapLook {
+export function missing(replicaId: string, agentId: string, message: string): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [], gaps: [{ agentId, replicaId, message }] };
 }

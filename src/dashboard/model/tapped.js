@@ -1,6 +1,6 @@
 /**
- * @typedef {import("./mesh.js").Pages["tap?"]} Look
- * @typedef {Look["requests"][number]} Request
+ * @typedef {import("./mesh.js").Pages["tap?"]} Batch
+ * @typedef {Batch["requests"][number]} Request
  *
  * @typedef {object} Tapped What the looks of a tap have brought so far.
  * @property {readonly (Request & { readonly number: number })[]} rows the newest first
@@ -20,8 +20,8 @@ const TAP_ENDS_AFTER_MS = 5_000;
 /** @type {Tapped} */
 export const NO_REQUESTS = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
 
-/** @param {Tapped} tapped @param {Look} look @param {number} nowMs @returns {Tapped} */
-export function withLook(tapped, { requests, leftOut, agentIds, gaps }, nowMs) {
+/** @param {Tapped} tapped @param {Batch} look @param {number} nowMs @returns {Tapped} */
+export function withBatch(tapped, { requests, leftOut, agentIds, gaps }, nowMs) {
   const last = tapped.rows[0]?.number ?? 0;
   const added = requests.map((request, i) => ({ ...request, number: last + i + 1 })).reverse();
   const hadEnded = nowMs - (tapped.atMs ?? nowMs) > TAP_ENDS_AFTER_MS;

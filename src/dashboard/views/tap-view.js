@@ -3,13 +3,13 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
 import { counted, latency, NONE } from "../model/figures.js";
 import { shortName } from "../model/mesh.js";
-import { NO_REQUESTS, notesOf, withLook } from "../model/tapped.js";
+import { NO_REQUESTS, notesOf, withBatch } from "../model/tapped.js";
 import { poll } from "../polled.js";
 import { Figure, Mark, replaceAddress, Table } from "./parts.js";
 
 /** @typedef {import("../model/tapped.js").Tapped} Tapped */
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 const TITLES = /** @type {const} */ ([
   ["Time"],
@@ -86,14 +86,14 @@ function useTap(filter, isPaused) {
     const gone = new AbortController();
     // `crypto.randomUUID` needs HTTPS.
     const path = `tap?${filter}&id=page-${Math.random().toString(36).slice(2)}`;
-    void poll(path, LOOK_MS, gone.signal, (answer, refusal) => {
-      const look = /** @type {import("../model/tapped.js").Look | undefined} */ (answer);
+    void poll(path, POLL_MS, gone.signal, (answer, refusal) => {
+      const batch = /** @type {import("../model/tapped.js").Batch | undefined} */ (answer);
       // Each further look would be another refusal in the audit log.
       if (refusal?.status === 403) gone.abort();
       setState((former) => {
         const { tapped } = former.filter === filter ? former : empty;
         const problem = refusal?.message;
-        return { filter, tapped: look ? withLook(tapped, look, Date.now()) : tapped, problem };
+        return { filter, tapped: batch ? withBatch(tapped, batch, Date.now()) : tapped, problem };
       });
     });
     return () => gone.abort();

@@ -44,12 +44,12 @@ function passes(status = 200, more: Partial<AccessRecord> = {}): void {
 
 test("shows what passes between two looks, without queries", () => {
   passes();
-  const first = tap.look(ALL, undefined);
+  const first = tap.poll(ALL, undefined);
   expect(first).toEqual({ sequence: 0, leftOut: 0, requests: [] });
   passes(200, { isInbound: true });
   passes(503, { reason: "UF", attempts: 2, endpoint: undefined });
   passes(200, { service: serviceKey("shop", "orders") });
-  const second = tap.look(ALL, first.sequence);
+  const second = tap.poll(ALL, first.sequence);
   const about = { atMs: clock.wallMs(), method: "GET", path: "/a", durationMs: 3 };
   const well = { endpoint: "o-1", status: 200, attempts: 1, flags: "", isFailed: false };
   const failed = { endpoint: "", status: 503, attempts: 2, flags: "UF,RX", isFailed: true };
@@ -57,33 +57,33 @@ test("shows what passes between two looks, without queries", () => {
     { ...about, ...well, direction: "in" },
     { ...about, ...failed, direction: "out" },
   ]);
-  expect(tap.look(ALL, second.sequence).requests).toEqual([]);
+  expect(tap.poll(ALL, second.sequence).requests).toEqual([]);
 });
 
 test("many requests do not push out the failed ones, and are counted", () => {
-  tap.look(ALL, undefined);
+  tap.poll(ALL, undefined);
   passes(500);
   for (let i = 0; i < 1_000; i++) passes();
-  const { leftOut, requests } = tap.look(ALL, 0);
+  const { leftOut, requests } = tap.poll(ALL, 0);
   expect(requests).toHaveLength(101);
   expect(requests[0]).toMatchObject({ status: 500 });
   expect(leftOut).toBe(900);
 });
 
 test("several programs look at one service, each from where it was", () => {
-  tap.look(ALL, undefined);
-  tap.look(FAILED, undefined);
+  tap.poll(ALL, undefined);
+  tap.poll(FAILED, undefined);
   passes();
-  const { sequence } = tap.look(ALL, undefined);
+  const { sequence } = tap.poll(ALL, undefined);
   passes(500);
-  const seen = (after: number) => tap.look(ALL, after).requests.map(({ status }) => status);
+  const seen = (after: number) => tap.poll(ALL, after).requests.map(({ status }) => status);
   expect(seen(0)).toEqual([200, 500]);
   expect(seen(sequence)).toEqual([500]);
-  expect(tap.look(FAILED, 0)).toMatchObject({ sequence: 1, requests: [{ status: 500 }] });
+  expect(tap.poll(FAILED, 0)).toMatchObject({ sequence: 1, requests: [{ status: 500 }] });
 });
 
 test("nothing is recorded once no program looks, and the log stays as it is set", () => {
-  tap.look(ALL, undefined);
+  tap.poll(ALL, undefined);
   passes();
   passes(500);
   expect(lines).toMatchObject([{ status: 500 }]);
@@ -92,23 +92,23 @@ test("nothing is recorded once no program looks, and the log stays as it is set"
   expect(tap.isOpen).toBe(false);
   expect(log.wants(200, undefined)).toBe(false);
   // A program that was suspended goes on where the agent begins anew.
-  expect(tap.look(ALL, 2)).toEqual({ sequence: 0, leftOut: 0, requests: [] });
+  expect(tap.poll(ALL, 2)).toEqual({ sequence: 0, leftOut: 0, requests: [] });
 });
 
 test("too many services at once are refused", () => {
-  const look = (i: number) => tap.look({ ...ALL, service: serviceKey("n", `s${i}`) }, undefined);
-  for (let i = 0; i < 20; i++) look(i);
-  expect(() => look(20)).toThrow("end another tap first");
-  look(0);
+  const poll = (i: number) => tap.poll({ ...ALL, service: serviceKey("n", `s${i}`) }, undefined);
+  for (let i = 0; i < 20; i++) poll(i);
+  expect(() => poll(20)).toThrow("end another tap first");
+  poll(0);
   clock.advance(5_001);
-  look(20);
+  poll(20);
 });
 
 test("a refusal by another agent counts as failed and names its cause, unlike the service's own 403", () => {
-  const { sequence } = tap.look(FAILED, undefined);
+  const { sequence } = tap.poll(FAILED, undefined);
   passes(403, { outcome: "client_error" });
   passes(403, { outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" });
-  expect(tap.look(FAILED, sequence).requests).toMatchObject([
+  expect(tap.poll(FAILED, sequence).requests).toMatchObject([
     { isFailed: true, outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" },
   ]);
 });

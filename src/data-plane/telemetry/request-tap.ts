@@ -57,7 +57,7 @@ export class RequestTap {
    * @param after `sequence` of the last look; from now on when left out
    * @throws MeshError LIMIT_REACHED
    */
-  look({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {
+  poll({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {
     this.#forgetSilent();
     const key = `${service} ${onlyFailed}`;
     const watched = this.#watched.get(key) ?? new WatchedRequests(service, onlyFailed);

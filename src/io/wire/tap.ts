@@ -1,4 +1,4 @@
-import type { TapAnswer, TapLook, Tapped, TapQuestion } from "../../core/tap/tap.ts";
+import type { TapAnswer, TapBatch, Tapped, TapQuestion } from "../../core/tap/tap.ts";
 import { detailsOf, type TappedRequest } from "../../core/tap/tapped-requests.ts";
 import type { AttemptCounters, ServiceCounters } from "../../core/tap/traffic-counters.ts";
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
@@ -14,11 +14,11 @@ const MAX_UINT32 = 0xffff_ffff;
 
 type WireTapped = Pick<wire.TapResponse, keyof Tapped>;
 
-export function lookToWire(look: TapLook): wire.TapResponse {
-  return { ...tappedToWire(look), agentIds: [...look.agentIds], gaps: [...look.gaps] };
+export function batchToWire(batch: TapBatch): wire.TapResponse {
+  return { ...tappedToWire(batch), agentIds: [...batch.agentIds], gaps: [...batch.gaps] };
 }
 
-export function lookFromWire(message: wire.TapResponse): TapLook {
+export function batchFromWire(message: wire.TapResponse): TapBatch {
   return { ...tappedFromWire(message), agentIds: message.agentIds, gaps: message.gaps };
 }
 

@@ -15,7 +15,7 @@ const MAX_FOR_SECONDS = 10;
 /** A replica that was restarted needs half a minute until it has settled. */
 const LONGER_S: Readonly<Record<string, number>> = { WeirNotSettled: 60 };
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** What fires now, and all that ever fired. */
 export interface ToldAlerts {
@@ -103,7 +103,7 @@ export async function prometheusAlerts(
       const firing = alerts.filter(({ state }) => state === "firing");
       present = new Set(firing.map(({ labels }) => labels.alertname));
       for (const name of present) seen.add(name);
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
   };
   look().catch((error: unknown) => {

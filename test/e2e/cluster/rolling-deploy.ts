@@ -13,7 +13,7 @@ const PAUSE_MS = 1_000;
 const DRAIN_SECONDS = 5n;
 
 /** How often is looked whether a new process is registered. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export interface RollingDeployOptions {
   readonly truth: MeshTruth;
@@ -63,7 +63,7 @@ export class RollingDeploy {
     const id = `${SERVICE}-new-${++this.#number}`;
     const registrationId = `${id}.0`;
     fleet.register(fleet.clientOf(old), [{ service: SERVICE, id, registrationId }]);
-    while (truth.phaseOf(registrationId) !== "live" && !this.#isStopping) await delay(LOOK_MS);
+    while (truth.phaseOf(registrationId) !== "live" && !this.#isStopping) await delay(POLL_MS);
     while (!this.#isStopping) {
       if (await this.#isSafe(old)) {
         fleet.deregister(old);
@@ -71,7 +71,7 @@ export class RollingDeploy {
         return;
       }
       this.waits++;
-      await delay(LOOK_MS);
+      await delay(POLL_MS);
     }
   }
 

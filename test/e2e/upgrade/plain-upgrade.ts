@@ -22,7 +22,7 @@ import { type Release, releaseAt } from "./upgrade-release.ts";
 const SPREAD_LIMIT_MS = 20_000;
 
 /** Between two looks at the agents while a process is replaced. */
-const LOOK_EVERY_MS = 200;
+const POLL_EVERY_MS = 200;
 
 interface Fleet {
   readonly stage: Stage;
@@ -146,7 +146,7 @@ async function watchingAgents(
       });
       for (const what of missing) ledger.lose(what, `missing at ${agent.id} ${when}`);
     }
-  } while (!(await Promise.race([ended, delay(LOOK_EVERY_MS, false)])));
+  } while (!(await Promise.race([ended, delay(POLL_EVERY_MS, false)])));
 }
 
 interface Members {

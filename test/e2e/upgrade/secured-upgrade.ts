@@ -13,7 +13,7 @@ import { type Release, releaseAt } from "./upgrade-release.ts";
 const SPREAD_LIMIT_MS = 20_000;
 
 /** Between two looks at the callers while a process is replaced. */
-const LOOK_EVERY_MS = 200;
+const POLL_EVERY_MS = 200;
 
 /** A step of the rollout takes a minute, and starts anew when its leader ends. */
 const STEP_LIMIT_MS = 180_000;
@@ -93,5 +93,5 @@ async function watchingCallers(
     for (const caller of callers)
       for (const what of await ledger.atCaller(caller))
         ledger.lose(what, `missing at ${caller.id} ${when}`);
-  } while (!(await Promise.race([ended, delay(LOOK_EVERY_MS, false)])));
+  } while (!(await Promise.race([ended, delay(POLL_EVERY_MS, false)])));
 }

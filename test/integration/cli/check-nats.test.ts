@@ -44,11 +44,11 @@ async function checkUntil(
   ...more: readonly string[]
 ): Promise<CheckRun> {
   const wanted = id.split("|");
-  const look = async (): Promise<CheckRun | undefined> => {
+  const runRound = async (): Promise<CheckRun | undefined> => {
     const run = await weirCheck("--server", grpcAddress, ...more);
     return run.ids.some((found) => wanted.includes(found)) ? run : undefined;
   };
-  const found = await waitUntil(`weir check says ${id}`, LIMIT_MS, look);
+  const found = await waitUntil(`weir check says ${id}`, LIMIT_MS, runRound);
   if (found === undefined) throw new Error("it was found");
   return found;
 }

@@ -95,18 +95,18 @@ test("a reader taps only the services of a grant", async () => {
   const cluster = await secureCluster();
   const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
   const query = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };
-  const look = (namespace: string) =>
+  const poll = (namespace: string) =>
     taps.tap({ ...query, namespace }).then(
       () => "allowed",
       ({ code }) => code,
     );
-  expect(await look("shop")).toBe("PERMISSION_DENIED");
+  expect(await poll("shop")).toBe("PERMISSION_DENIED");
   const spec = JSON.stringify({ grants: [{ to: ["reader/ci"], verbs: ["tap"], on: ["shop/*"] }] });
   const name = { kind: "Rights", namespace: "default", name: "taps" };
   const resources = [{ name, spec, etag: "", revision: 0n, changedAt: undefined, changedBy: "" }];
   await cluster
     .api()
     .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
-  await expect.poll(() => look("shop")).toBe("allowed");
-  expect([await look("bank"), await look("")]).toEqual(Array(2).fill("PERMISSION_DENIED"));
+  await expect.poll(() => poll("shop")).toBe("allowed");
+  expect([await poll("bank"), await poll("")]).toEqual(Array(2).fill("PERMISSION_DENIED"));
 });

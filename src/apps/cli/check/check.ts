@@ -52,7 +52,7 @@ interface CheckOptions extends ConnectionOptions {
 }
 
 /** The result of one round of checks. */
-interface Look {
+interface CheckRound {
   readonly facts: CheckFacts;
   readonly verdicts: Verdicts;
   readonly failing: readonly Finding[];
@@ -111,7 +111,7 @@ export function defineCheck(command: Command, context: CliContext, verdict: Verd
 async function check(context: CliContext, options: CheckOptions): Promise<number> {
   const { clock, terminal } = context;
   const probe = await context.checkProbe();
-  const look = async (): Promise<Look> => {
+  const runRound = async (): Promise<CheckRound> => {
     const kubernetes = await kubernetesFacts(context, options);
     const facts = {
       ...(await gather(context, probe, await questionOf(context, options))),
@@ -121,14 +121,14 @@ async function check(context: CliContext, options: CheckOptions): Promise<number
     return { facts, verdicts, failing: verdicts.findings.filter(isFailure(options.failOn)) };
   };
   const deadlineMs = clock.nowMs() + waitMs(options);
-  let last = await look();
+  let last = await runRound();
   let said = "";
   while (last.failing.length > 0 && clock.nowMs() + RETRY_MS <= deadlineMs) {
     const waitsFor = last.failing.map(({ id, subject }) => `${subject} [${id}]`).join(", ");
     if (waitsFor !== said) terminal.say(`waiting for ${waitsFor}`);
     said = waitsFor;
     await pause(clock, RETRY_MS);
-    last = await look();
+    last = await runRound();
   }
   const exitCode = exitOf(last, options);
   print(context, options, last, exitCode);
@@ -208,13 +208,18 @@ function waitMs({ wait }: CheckOptions): number {
   return wait === true ? DEFAULT_WAIT_MS : wait;
 }
 
-function exitOf({ failing }: Look, { wait }: CheckOptions): number {
+function exitOf({ failing }: CheckRound, { wait }: CheckOptions): number {
   if (failing.length === 0) return EXIT.ok;
   return wait === undefined ? EXIT.failed : EXIT.timeout;
 }
 
-function print(context: CliContext, options: CheckOptions, look: Look, exitCode: number): void {
-  const { facts, verdicts, failing } = look;
+function print(
+  context: CliContext,
+  options: CheckOptions,
+  round: CheckRound,
+  exitCode: number,
+): void {
+  const { facts, verdicts, failing } = round;
   const { terminal } = context;
   if (options.output === "json") printJson(context, reportFields(facts, verdicts, exitCode));
   else terminal.out(reportText(facts, verdicts, terminal.hasColours));

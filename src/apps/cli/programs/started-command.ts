@@ -15,7 +15,7 @@ import {
 } from "./process-tree.ts";
 
 /** Pause between looks at the processes: short compared with a shutdown, long compared with one look. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** A shell that still runs after this time, or after half the stop timeout, has probably not forwarded the signal. */
 const PASS_SHELLS_AFTER_MS = 10_000;
@@ -127,7 +127,7 @@ export class StartedCommand {
   /** @returns the processes that still run after `limitMs`. */
   async #whileRunning(
     limitMs: number,
-    look: (running: readonly Process[], waitedMs: number) => void = () => undefined,
+    poll: (running: readonly Process[], waitedMs: number) => void = () => undefined,
   ): Promise<readonly Process[]> {
     const { clock } = this.#options.context;
     const startedAtMs = clock.nowMs();
@@ -135,8 +135,8 @@ export class StartedCommand {
       const running = this.#processes();
       const waitedMs = clock.nowMs() - startedAtMs;
       if (running.length === 0 || waitedMs > limitMs) return running;
-      look(running, waitedMs);
-      await pause(clock, LOOK_MS);
+      poll(running, waitedMs);
+      await pause(clock, POLL_MS);
     }
   }
 

@@ -1,6 +1,6 @@
 import { counted } from "../../../core/model/counted.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
-import { TAP_ENDS_AFTER_MS, type TapLook } from "../../../core/tap/tap.ts";
+import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../core/tap/tap.ts";
 
 /** More would not fit into a line. */
 const MAX_NAMED = 5;
@@ -8,38 +8,38 @@ const MAX_NAMED = 5;
 /** What `weir tap` says besides the requests: whose requests it shows, and what it misses. Each change is said once. */
 export class TapNotices {
   readonly #service: string;
-  #last: { readonly look: TapLook; readonly atMs: number } | undefined;
+  #last: { readonly batch: TapBatch; readonly atMs: number } | undefined;
 
   constructor(service: string) {
     this.#service = service;
   }
 
-  of(look: TapLook, nowMs: number): string[] {
+  of(batch: TapBatch, nowMs: number): string[] {
     const last = this.#last;
-    this.#last = { look, atMs: nowMs };
-    const said = new Set(last?.look.gaps.map(({ message }) => message));
+    this.#last = { batch, atMs: nowMs };
+    const said = new Set(last?.batch.gaps.map(({ message }) => message));
     const pauseMs = nowMs - (last?.atMs ?? nowMs);
     return [
-      ...(last === undefined ? [this.#heading(look)] : []),
-      ...look.gaps.map(({ message }) => message).filter((message) => !said.has(message)),
-      ...(last === undefined ? [] : changes(last.look, look)),
+      ...(last === undefined ? [this.#heading(batch)] : []),
+      ...batch.gaps.map(({ message }) => message).filter((message) => !said.has(message)),
+      ...(last === undefined ? [] : changes(last.batch, batch)),
       ...(pauseMs > TAP_ENDS_AFTER_MS
         ? [`requests of the last ${formatDuration(pauseMs)} may be missing: the tap had ended`]
         : []),
-      ...(look.leftOut > 0
-        ? [`${counted(look.leftOut, "more request")} came too fast to be shown`]
+      ...(batch.leftOut > 0
+        ? [`${counted(batch.leftOut, "more request")} came too fast to be shown`]
         : []),
     ];
   }
 
-  #heading({ agentIds }: TapLook): string {
+  #heading({ agentIds }: TapBatch): string {
     return agentIds.length === 0
       ? `requests to ${this.#service}, once an agent is seen to call or serve it:`
       : `requests to ${this.#service} that pass ${named(agentIds)}:`;
   }
 }
 
-function changes(before: TapLook, now: TapLook): string[] {
+function changes(before: TapBatch, now: TapBatch): string[] {
   const former = new Set(before.agentIds);
   const explained = new Set([...now.agentIds, ...now.gaps.map(({ agentId }) => agentId)]);
   const come = now.agentIds.filter((id) => !former.has(id));

@@ -3,7 +3,7 @@ import { FakeCli } from "../../../../test/support/fake-cli.ts";
 import { FakeControlPlaneApi } from "../../../../test/support/fake-control-plane-api.ts";
 import { aTappedRequest } from "../../../../test/support/tapped.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { NOTHING_TAPPED, type TapLook } from "../../../core/tap/tap.ts";
+import { NOTHING_TAPPED, type TapBatch } from "../../../core/tap/tap.ts";
 import type { TappedRequest, TappedRequests } from "../../../core/tap/tapped-requests.ts";
 
 let cli: FakeCli;
@@ -78,17 +78,17 @@ test("an agent that does not know the service ends it with 3", async () => {
 });
 
 /** The same for a control plane. */
-function answerLooks(
+function answerPolls(
   api: FakeControlPlaneApi,
-  ...looks: (Partial<TapLook> | MeshError)[]
+  ...batches: (Partial<TapBatch> | MeshError)[]
 ): object[] {
   const asked: object[] = [];
   api.taps = {
     async tap(query) {
-      const look = looks[asked.push(query) - 1];
-      if (asked.length === looks.length) cli.press("SIGINT");
-      if (look instanceof MeshError) throw look;
-      return { ...NOTHING_TAPPED, agentIds: ["a"], gaps: [], ...look };
+      const batch = batches[asked.push(query) - 1];
+      if (asked.length === batches.length) cli.press("SIGINT");
+      if (batch instanceof MeshError) throw batch;
+      return { ...NOTHING_TAPPED, agentIds: ["a"], gaps: [], ...batch };
     },
   };
   return asked;
@@ -100,7 +100,7 @@ const LINE = "2023-11-14T22:13:20.123Z out GET /a o-1 200 1.2ms via";
 test("through the control plane, each line names its agent, and each change is said once", async () => {
   const gaps = [{ agentId: "b", replicaId: "r", message: "agent b\u001b[2J does not answer" }];
   const all = { agentIds: ["b", "a"] };
-  const asked = answerLooks(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
+  const asked = answerPolls(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
   expect(await cli.runToEnd("tap orders --failed")).toBe(130);
   const query = { tapId: "process-1", namespace: "default", service: "orders", agentId: "" };
   expect(asked).toEqual(Array(5).fill({ ...query, onlyFailed: true, counts: false }));
@@ -116,14 +116,14 @@ test("through the control plane, each line names its agent, and each change is s
 test("it outlasts a restart of the control plane, but not the loss of its right", async () => {
   const away = new MeshError("UNREACHABLE", "it is away");
   const denied = new MeshError("PERMISSION_DENIED", "you lack the right tap");
-  answerLooks(cli.api, {}, away, away, SEEN, denied, {});
+  answerPolls(cli.api, {}, away, away, SEEN, denied, {});
   expect(await cli.runToEnd("tap orders")).toBe(5);
   expect(cli.out).toBe(`${LINE} a\n`);
   expect(cli.said.match(/nothing can be seen, trying again: it is away/g)).toHaveLength(1);
 });
 
 test("a command that was suspended says that it missed requests", async () => {
-  answerLooks(cli.api, {}, {});
+  answerPolls(cli.api, {}, {});
   await cli.runToEnd("tap orders", () => cli.clock.advance(60_000));
   expect(cli.said).toMatch(/requests of the last \S+.* may be missing/);
 });
@@ -131,7 +131,7 @@ test("a command that was suspended says that it missed requests", async () => {
 test("a replica of an earlier release is passed over", async () => {
   const upgraded = new FakeControlPlaneApi();
   cli.others.set("new:7400", upgraded);
-  answerLooks(upgraded, {}, SEEN);
+  answerPolls(upgraded, {}, SEEN);
   expect(await cli.runToEnd("tap orders --server old:7400,new:7400")).toBe(130);
   expect(cli.out).toBe(`${LINE} a\n`);
 });
@@ -158,7 +158,7 @@ test.each([
 });
 
 test("an id that no agent has ends it with 3", async () => {
-  answerLooks(cli.api, { agentIds: [] }, {});
+  answerPolls(cli.api, { agentIds: [] }, {});
   expect(await cli.runToEnd("tap orders --agent-id x")).toBe(3);
   expect(cli.said).toContain("no agent with the id x calls or serves default/orders");
 });

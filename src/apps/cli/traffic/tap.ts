@@ -8,13 +8,13 @@ import { printJsonLine } from "../output.ts";
 import { printable, styled } from "../table.ts";
 import { untilStopped } from "../until-stopped.ts";
 import type { Verdict } from "../verdict.ts";
-import { type LookOptions, withAgentChoice, withLooks } from "./looks.ts";
+import { type TapPollOptions, withAgentChoice, withBatches } from "./tap-batches.ts";
 import { TapNotices } from "./tap-notices.ts";
 import { latencyText } from "./traffic-table.ts";
 
 const POLL_MS = 500;
 
-interface TapOptions extends LookOptions {
+interface TapOptions extends TapPollOptions {
   readonly failed?: boolean;
 }
 
@@ -31,12 +31,12 @@ export function defineTap(command: Command, context: CliContext, verdict: Verdic
       if (service === "") throw new UsageError("name a service: NAME, or NAMESPACE/NAME");
       const target = { namespace, service, onlyFailed: options.failed === true, counts: false };
       const notices = new TapNotices(serviceKey(namespace, service));
-      verdict.exitCode = await withLooks(context, options, target, (next) =>
+      verdict.exitCode = await withBatches(context, options, target, (next) =>
         untilStopped(context, POLL_MS, async () => {
-          const look = await next();
-          for (const line of notices.of(look, context.clock.nowMs()))
+          const batch = await next();
+          for (const line of notices.of(batch, context.clock.nowMs()))
             context.terminal.say(printable(line));
-          for (const request of look.requests) print(context, options, request);
+          for (const request of batch.requests) print(context, options, request);
         }),
       );
     });

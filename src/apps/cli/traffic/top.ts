@@ -9,15 +9,20 @@ import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import { untilStopped } from "../until-stopped.ts";
 import type { Verdict } from "../verdict.ts";
-import type { Look } from "./agent-looks.ts";
-import { type LookOptions, type NextLook, withAgentChoice, withLooks } from "./looks.ts";
+import type { Batch } from "./agent-tap-poller.ts";
+import {
+  type NextBatch,
+  type TapPollOptions,
+  withAgentChoice,
+  withBatches,
+} from "./tap-batches.ts";
 import { trafficRates } from "./traffic-rates.ts";
 import { trafficTable } from "./traffic-table.ts";
 
 /** Seconds that the live figures go back: one has too few requests for a p99. */
 const WINDOW = 10;
 
-interface TopOptions extends LookOptions {
+interface TopOptions extends TapPollOptions {
   readonly once?: boolean;
 }
 
@@ -35,7 +40,7 @@ export function defineTop(command: Command, context: CliContext, verdict: Verdic
           ? { namespace: namespaceOf(context, options) ?? "", service: "" }
           : serviceOf(context, options, text);
       const isLive = !options.once && options.output === "table" && context.terminal.size();
-      await withLooks(
+      await withBatches(
         context,
         options,
         { ...name, onlyFailed: false, counts: true },
@@ -47,39 +52,39 @@ export function defineTop(command: Command, context: CliContext, verdict: Verdic
     });
 }
 
-function printOnce(context: CliContext, { output }: TopOptions, look: Look): void {
+function printOnce(context: CliContext, { output }: TopOptions, batch: Batch): void {
   const { terminal } = context;
-  const { agentIds, gaps, leftOut } = look;
-  const services = trafficRates(look.services, look.latencyBoundsMs);
+  const { agentIds, gaps, leftOut } = batch;
+  const services = trafficRates(batch.services, batch.latencyBoundsMs);
   if (output === "json") printJson(context, { services, agentIds, gaps, leftOut });
   else if (services.length > 0) terminal.out(trafficTable(services, terminal.hasColours));
-  else terminal.say(whyEmpty(look));
-  for (const note of notesOf(look)) terminal.say(note);
+  else terminal.say(whyEmpty(batch));
+  for (const note of notesOf(batch)) terminal.say(note);
 }
 
-function whyEmpty({ agentIds }: Look): string {
+function whyEmpty({ agentIds }: Batch): string {
   if (agentIds.length === 0) return "no calling agent is seen";
   const subject = agentIds.length === 1 ? "this agent knows" : "these agents know";
   return `${subject} no service yet: an agent learns of one with the first request to it`;
 }
 
-function notesOf({ gaps, leftOut }: Look): string[] {
+function notesOf({ gaps, leftOut }: Batch): string[] {
   const more =
     leftOut > 0 ? [`${counted(leftOut, "more busy row")} did not fit: name a service`] : [];
   return [...gaps.map(({ message }) => printable(message)), ...more];
 }
 
 /** Until Ctrl-C. Each look takes a second. @returns the exit code */
-function showLive(context: CliContext, next: NextLook): Promise<number> {
+function showLive(context: CliContext, next: NextBatch): Promise<number> {
   const view = new LiveText(context.terminal);
   let seconds: (readonly ServiceCounters[])[] = [];
   return untilStopped(context, 0, async () => {
-    const look = await next();
+    const batch = await next();
     // A second in which nothing could be seen is not one without requests.
-    seconds = look.agentIds.length === 0 ? [] : [...seconds, look.services].slice(-WINDOW);
-    const services = trafficRates(overSeconds(seconds), look.latencyBoundsMs);
-    const body = services.length === 0 ? whyEmpty(look) : trafficTable(services, false);
+    seconds = batch.agentIds.length === 0 ? [] : [...seconds, batch.services].slice(-WINDOW);
+    const services = trafficRates(overSeconds(seconds), batch.latencyBoundsMs);
+    const body = services.length === 0 ? whyEmpty(batch) : trafficTable(services, false);
     // Above the table, whose end may not fit.
-    view.show([...notesOf(look), body].join("\n"));
+    view.show([...notesOf(batch), body].join("\n"));
   });
 }

@@ -13,7 +13,7 @@ function endpoint(id: string, more: Partial<EndpointCounters> = {}): EndpointCou
   return { id, registrationId: "1", weight: 100, ejected: "", ...IDLE, ...more };
 }
 
-function look(atMs: number, ...endpoints: readonly EndpointCounters[]): TrafficCounters {
+function poll(atMs: number, ...endpoints: readonly EndpointCounters[]): TrafficCounters {
   const service = { service: "default/orders", ejections: 0, ...IDLE, endpoints };
   return { atMs, latencyBoundsMs: [1, 2, 4], services: [service] };
 }
@@ -27,7 +27,7 @@ test("rates, successes and latencies are those of the time between", () => {
   });
   const counts = { begun: 120, succeeded: 107, failed: 11, latencyCounts: [9, 8, 99, 1] };
   const after = endpoint("a", { ...counts, inFlight: 2 });
-  const [service] = trafficBetween(look(1_000, before), look(3_000, after));
+  const [service] = trafficBetween(poll(1_000, before), poll(3_000, after));
   expect(service?.endpoints[0]).toEqual({
     id: "a",
     weight: 100,
@@ -43,7 +43,7 @@ test("rates, successes and latencies are those of the time between", () => {
 
 test("the busiest endpoint comes first, and one without requests has no latency", () => {
   const endpoints = [endpoint("a"), endpoint("b", { begun: 7 })];
-  const [service] = trafficBetween(look(0), look(1_000, ...endpoints));
+  const [service] = trafficBetween(poll(0), poll(1_000, ...endpoints));
   expect(service?.endpoints.map(({ id }) => id)).toEqual(["b", "a"]);
   expect(service?.endpoints[1]).toMatchObject({ successRate: null, p99Ms: null });
 });
@@ -51,6 +51,6 @@ test("the busiest endpoint comes first, and one without requests has no latency"
 test("a new process of an endpoint counts from 0", () => {
   const before = endpoint("a", { begun: 500 });
   const after = endpoint("a", { begun: 3, registrationId: "2" });
-  const [service] = trafficBetween(look(0, before), look(1_000, after));
+  const [service] = trafficBetween(poll(0, before), poll(1_000, after));
   expect(service?.endpoints[0]?.requestsPerSecond).toBe(3);
 });

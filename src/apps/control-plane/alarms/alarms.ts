@@ -24,10 +24,10 @@ import {
 } from "./shared-alarms.ts";
 import { ToldAlarms } from "./told-alarms.ts";
 
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 
 /** What a replica said is dropped when it says nothing more. */
-const HEARD_FOR_MS = 4 * LOOK_MS;
+const HEARD_FOR_MS = 4 * POLL_MS;
 
 const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) => id));
 
@@ -82,7 +82,7 @@ export class Alarms {
   /** The keys in the memory. */
   #saved = "";
   #ownProblems: readonly Problem[] = [];
-  #hasLooked = false;
+  #hasPolled = false;
   isSending = false;
 
   constructor(options: AlarmsOptions) {
@@ -127,7 +127,7 @@ export class Alarms {
 
   get problems(): AlarmBook<MeshFacts>["problems"] {
     // A check in the first seconds must not miss what only the alarms find.
-    return this.#hasLooked
+    return this.#hasPolled
       ? this.#book.problems
       : this.#book.preview(this.#collector.facts([], []));
   }
@@ -138,17 +138,17 @@ export class Alarms {
     const kept = memory?.load();
     this.#toldBefore = kept && decodeAlarms(kept)?.told;
     const unsubscribe = this.#topic.subscribe((message) => this.#hear(sharedAlarms(message)));
-    const end = repeat(clock, LOOK_MS, () => this.#look());
+    const end = repeat(clock, POLL_MS, () => this.#poll());
     return () => {
       end();
       unsubscribe();
     };
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, plane } = this.#options;
     const [nowMs, wallMs] = [clock.nowMs(), clock.wallMs()];
-    this.#missing.look(this.#collector.agents(), nowMs);
+    this.#missing.poll(this.#collector.agents(), nowMs);
     for (const [replica, { atMs }] of this.#heard) {
       if (nowMs - atMs > HEARD_FOR_MS) this.#heard.delete(replica);
     }
@@ -161,7 +161,7 @@ export class Alarms {
     const { problems, unjudged } = this.#book.judge(facts);
     this.#ownProblems = problems.filter(({ rule }) => OWN_RULES.has(rule));
     this.#book.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
-    this.#hasLooked = true;
+    this.#hasPolled = true;
     const wasSending = this.isSending;
     this.isSending = this.#sender.isThis(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);

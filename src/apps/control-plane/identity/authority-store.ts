@@ -42,7 +42,7 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
 function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lacking): SharedGuards {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
   /** Asked each second, and a mesh may have thousands of resources. */
-  const look = (): typeof seen => {
+  const poll = (): typeof seen => {
     const { history } = store;
     const at = `${shared.identity} ${history.lastRevision}`;
     if (seen?.at === at) return seen;
@@ -53,11 +53,11 @@ function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lackin
   return {
     wasRead: () => shared.wasRead,
     hasCopy: () => store.history.lastRevision > 0 || store.state.isWritable,
-    count: () => ({ store: shared.identity, count: look().count }),
+    count: () => ({ store: shared.identity, count: poll().count }),
     hasEarlierReplica: () => (lacking("counted-guards")?.length ?? 0) > 0,
     async recount() {
       if (!store.state.isWritable || lacking("counted-guards") !== undefined) return;
-      await Promise.all(look().uncounted.map((one) => rewrite(store, one)));
+      await Promise.all(poll().uncounted.map((one) => rewrite(store, one)));
     },
   };
 }

@@ -12,14 +12,14 @@ export class Unjoined implements Authorizer, ValueSigner {
   #isStrict = false;
 
   follow(store: ResourceStore, log: Log, end: (reason: string) => void): void {
-    const look = (): void => {
+    const recheck = (): void => {
       if (this.#isStrict || !saysStrict(store.history.get(AUTHORITY_KEY)?.spec)) return;
       this.#isStrict = true;
       log.error({}, NOT_JOINED);
       end(NOT_JOINED);
     };
-    store.watch((key) => key === AUTHORITY_KEY && look());
-    look();
+    store.watch((key) => key === AUTHORITY_KEY && recheck());
+    recheck();
   }
 
   refusal(): string | undefined {

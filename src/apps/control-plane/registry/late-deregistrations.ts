@@ -3,7 +3,7 @@ import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Contact } from "../contact.ts";
 
-const LOOK_EVERY_MS = 250;
+const POLL_EVERY_MS = 250;
 
 /** Above the difference between the cluster's clocks, because programs often register again just after they deregister. */
 const MARGIN_MS = 250;
@@ -37,7 +37,7 @@ export class LateDeregistrations {
     const [oldest = ""] = this.#pending.keys();
     if (this.#pending.size >= MAX_PENDING) this.#pending.delete(oldest);
     this.#pending.set(key, { ...deregistration, atMs: this.#clock.nowMs() });
-    this.#cancel ??= this.#clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#cancel ??= this.#clock.after(POLL_EVERY_MS, () => this.#poll());
   }
 
   stop(): void {
@@ -45,7 +45,7 @@ export class LateDeregistrations {
     this.#cancel = () => undefined;
   }
 
-  #look(): void {
+  #poll(): void {
     const offsetMs = this.#clock.wallMs() - this.#clock.nowMs();
     for (const [key, { find, end, atMs }] of this.#pending) {
       const record = find();
@@ -56,6 +56,6 @@ export class LateDeregistrations {
     }
     if (this.#contact.hearsEveryone) this.#pending.clear();
     this.#cancel =
-      this.#pending.size > 0 ? this.#clock.after(LOOK_EVERY_MS, () => this.#look()) : undefined;
+      this.#pending.size > 0 ? this.#clock.after(POLL_EVERY_MS, () => this.#poll()) : undefined;
   }
 }

@@ -3,7 +3,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Replicator } from "./replicator.ts";
 
 /** How often waiting agents are checked; an agent stays for longer than that. */
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 export interface MonotonicReadsOptions {
   readonly clock: Clock;
@@ -32,12 +32,12 @@ export class MonotonicReads {
     if (isThere()) return Promise.resolve(true);
     const endsAtMs = clock.nowMs() + timeoutMs;
     return new Promise((resolve) => {
-      const look = (): void => {
+      const recheck = (): void => {
         if (isThere()) resolve(true);
         else if (clock.nowMs() >= endsAtMs) resolve(false);
-        else clock.after(LOOK_MS, look);
+        else clock.after(POLL_MS, recheck);
       };
-      clock.after(LOOK_MS, look);
+      clock.after(POLL_MS, recheck);
     });
   }
 

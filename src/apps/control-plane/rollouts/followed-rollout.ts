@@ -46,7 +46,7 @@ export class FollowedRollout {
   }
 
   /** @param isComplete false while instances may exist that this replica does not list */
-  look(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): Absences {
+  poll(endpoints: readonly Endpoint[], nowMs: number, isComplete = true): Absences {
     const { spec } = this;
     for (const { id, metadata } of endpoints) this.#roles.set(id, roleOf(spec, metadata));
     const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", endpoints));

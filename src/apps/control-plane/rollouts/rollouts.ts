@@ -26,7 +26,7 @@ import { FollowedRollout } from "./followed-rollout.ts";
 import { ROLLOUT } from "./rollout-kind.ts";
 
 /** As often as traffic is reported. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** One question for the agents that lack a step; it is asked again for as long as any does. */
 const DELIVERY_WAIT_MS = 5_000;
@@ -75,10 +75,10 @@ export class Rollouts {
 
   /** @returns how to stop */
   start(): () => void {
-    const end = repeat(this.clock, LOOK_MS, () => {
+    const end = repeat(this.clock, POLL_MS, () => {
       const open = [...this.followed].filter(([, { spec }]) => !isOver(spec) || spec.from);
       for (const service of new Set([...open.map(([key]) => key), ...this.policies.keys()]))
-        this.#look(service);
+        this.#poll(service);
     });
     return () => {
       end();
@@ -130,18 +130,18 @@ export class Rollouts {
     else if (known?.spec.startedAtMs === spec.startedAtMs) known.update(spec, nowMs);
     else this.followed.set(service, new FollowedRollout(spec, nowMs));
     const { discovery } = this.#options;
-    this.followed.get(service)?.look(this.endpointsOf(service), nowMs, discovery.isComplete);
+    this.followed.get(service)?.poll(this.endpointsOf(service), nowMs, discovery.isComplete);
     const policy = this.policies.get(service);
     if (policy && spec?.from) this.policies.set(service, { ...policy, running: undefined });
     discovery.reweigh(service);
   }
 
-  #look(service: ServiceKey): void {
+  #poll(service: ServiceKey): void {
     const { cluster, discovery } = this.#options;
     const nowMs = this.clock.nowMs();
     const members = this.endpointsOf(service);
     const rollout = this.followed.get(service);
-    const absences = rollout?.look(members, nowMs, discovery.isComplete);
+    const absences = rollout?.poll(members, nowMs, discovery.isComplete);
     const stored = this.storedOf(service);
     const isLeader = cluster === undefined || cluster.leadership?.term() !== undefined;
     const isUnread = (stored === undefined) !== (rollout === undefined);

@@ -1,5 +1,5 @@
-import { joinedLooks } from "../../../core/tap/joined-looks.ts";
-import type { TapLook, TapQuery } from "../../../core/tap/tap.ts";
+import { mergeBatches } from "../../../core/tap/merge-batches.ts";
+import type { TapBatch, TapQuery } from "../../../core/tap/tap.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Contact } from "../contact.ts";
@@ -7,7 +7,7 @@ import type { TopicPeers } from "../topic.ts";
 import { tapCodec as codec } from "./io/tap-codec.ts";
 import { tapService } from "./io/tap-server.ts";
 import { OtherReplicas } from "./other-replicas.ts";
-import { lookAtOwnAgents, type OwnAgentsOptions } from "./own-agents.ts";
+import { type OwnAgentsOptions, pollOwnAgents } from "./own-agents.ts";
 import { type TapAccessOptions, tapAccess } from "./tap-access.ts";
 import { tapPage } from "./tap-page.ts";
 
@@ -22,12 +22,12 @@ export const taps = {
     const { cluster, admin } = parts;
     const members = () => admin.cluster()?.members ?? [];
     const others = cluster && new OtherReplicas({ ...parts, ...cluster, codec, members });
-    const lookHere = (query: TapQuery): Promise<TapLook> => lookAtOwnAgents(parts, query);
+    const pollHere = (query: TapQuery): Promise<TapBatch> => pollOwnAgents(parts, query);
     const api = tapAccess(parts, async (query) => {
-      const [own, theirs = []] = await Promise.all([lookHere(query), others?.look(query)]);
-      return joinedLooks([own, ...theirs]);
+      const [own, theirs = []] = await Promise.all([pollHere(query), others?.poll(query)]);
+      return mergeBatches([own, ...theirs]);
     });
-    const stop = others?.serve(lookHere);
+    const stop = others?.serve(pollHere);
     const pages = { "/tap": (request: AdminRequest) => tapPage(api, request) };
     return { api, grpc: () => [tapService(api)], pages, stop: () => stop?.() };
   },

@@ -7,7 +7,7 @@ import { pause } from "../../../timing/pause.ts";
 const MAX_TAPS = 20;
 
 /** A look that comes sooner after the start of the last one waits. */
-const LOOK_EVERY_MS = 500;
+const POLL_EVERY_MS = 500;
 
 interface OpenTap {
   /** Of the last look. */
@@ -27,10 +27,10 @@ export class OpenTaps {
 
   /**
    * Runs one look when it is due.
-   * @param look is told whether the tap is new, or looks at another target than before
+   * @param poll is told whether the tap is new, or looks at another target than before
    * @throws MeshError LIMIT_REACHED
    */
-  async paced<T>(tapId: string, target: string, look: (isNew: boolean) => Promise<T>): Promise<T> {
+  async paced<T>(tapId: string, target: string, poll: (isNew: boolean) => Promise<T>): Promise<T> {
     const nowMs = this.#clock.nowMs();
     for (const [id, { startedAtMs, isLooking }] of this.#open)
       if (!isLooking && nowMs - startedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(id);
@@ -38,12 +38,12 @@ export class OpenTaps {
     if (known?.isLooking) throw refusal("the last look of this tap has not ended: wait for it");
     if (known === undefined && this.#open.size >= MAX_TAPS)
       throw refusal(`this replica has ${MAX_TAPS} taps already: end one, and try again in 5 s`);
-    const waitMs = known === undefined ? 0 : Math.max(0, known.startedAtMs + LOOK_EVERY_MS - nowMs);
+    const waitMs = known === undefined ? 0 : Math.max(0, known.startedAtMs + POLL_EVERY_MS - nowMs);
     const tap = { target, startedAtMs: nowMs + waitMs, isLooking: true };
     this.#open.set(tapId, tap);
     try {
       if (waitMs > 0) await pause(this.#clock, waitMs);
-      return await look(known?.target !== target);
+      return await poll(known?.target !== target);
     } finally {
       tap.isLooking = false;
     }

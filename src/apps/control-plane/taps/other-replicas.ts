@@ -1,5 +1,5 @@
 import type { ClusterMember } from "../../../api/cluster.ts";
-import { COUNT_MS, missing, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
+import { COUNT_MS, missing, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
 import type { BusMessage } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { Contact } from "../contact.ts";
@@ -31,39 +31,39 @@ export class OtherReplicas {
   }
 
   /** Never rejects: what cannot be seen becomes a gap. */
-  async look(query: TapQuery): Promise<TapLook[]> {
+  async poll(query: TapQuery): Promise<TapBatch[]> {
     const { replicaId, contact, members } = this.#options;
     const others = members().filter(({ isSelf }) => !isSelf);
     const live = others.filter(({ state }) => state === "alive" || state === "suspect");
-    const looks = await Promise.all(live.map((member) => this.#ask(member, query)));
-    if (contact.isCutOff) return [...looks, unseen(replicaId, CUT_OFF)];
-    if (contact.hearsAll) return looks;
+    const batches = await Promise.all(live.map((member) => this.#ask(member, query)));
+    if (contact.isCutOff) return [...batches, unseen(replicaId, CUT_OFF)];
+    if (contact.hearsAll) return batches;
     const silent = others.filter(({ state }) => state === "dead");
     return [
-      ...looks,
+      ...batches,
       ...silent.map(({ id }) => unseen(id, "is not heard, so its agents are missing")),
     ];
   }
 
   /** Answers the other replicas, which have checked their callers' rights. @returns stops that */
-  serve(lookHere: (query: TapQuery) => Promise<TapLook>): () => void {
+  serve(pollHere: (query: TapQuery) => Promise<TapBatch>): () => void {
     const { bus, subjects, replicaId, log } = this.#options;
     const subscription = bus.subscribe(subjects.of("tap", replicaId), (message) => {
-      this.#answer(message, lookHere).catch((err: unknown) =>
+      this.#answer(message, pollHere).catch((err: unknown) =>
         log.warn({ err }, "the tap of another replica failed"),
       );
     });
     return () => subscription.close();
   }
 
-  async #ask({ id, capabilities }: ClusterMember, query: TapQuery): Promise<TapLook> {
+  async #ask({ id, capabilities }: ClusterMember, query: TapQuery): Promise<TapBatch> {
     if (!capabilities.includes("tap"))
       return unseen(id, "is of an earlier release, so its agents cannot be tapped");
     const { bus, subjects, codec } = this.#options;
     const timeoutMs = ANSWER_MS + BUS_MS + (query.counts ? COUNT_MS : 0);
     try {
       const reply = await bus.request(subjects.of("tap", id), codec.encodeQuery(query), timeoutMs);
-      return codec.decodeLook(reply);
+      return codec.decodeBatch(reply);
     } catch {
       return unseen(id, "does not answer over NATS, so its agents are missing");
     }
@@ -71,24 +71,24 @@ export class OtherReplicas {
 
   async #answer(
     message: BusMessage,
-    lookHere: (query: TapQuery) => Promise<TapLook>,
+    pollHere: (query: TapQuery) => Promise<TapBatch>,
   ): Promise<void> {
     const { codec, replicaId } = this.#options;
-    const refuse = (why: string) => message.reply(codec.encodeLook(unseen(replicaId, why)));
+    const refuse = (why: string) => message.reply(codec.encodeBatch(unseen(replicaId, why)));
     if (this.#answering >= MAX_ANSWERING) {
       refuse(`answers ${MAX_ANSWERING} taps already, so its agents are missing`);
       return;
     }
     const query = codec.decodeQuery(message.payload);
     this.#answering++;
-    const look = await lookHere(query).finally(() => this.#answering--);
-    if (!message.reply(codec.encodeLook(look)))
+    const batch = await pollHere(query).finally(() => this.#answering--);
+    if (!message.reply(codec.encodeBatch(batch)))
       refuse("cannot send what its agents saw: raise the max_payload of NATS");
   }
 }
 
 const CUT_OFF = "is cut off, so the agents of other replicas are missing: ask another replica";
 
-function unseen(replicaId: string, why: string): TapLook {
+function unseen(replicaId: string, why: string): TapBatch {
   return missing(replicaId, "", `replica ${replicaId} ${why}`);
 }

@@ -1,12 +1,12 @@
 import { counted } from "../../../core/model/counted.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import { joinedLooks, limited } from "../../../core/tap/joined-looks.ts";
+import { limited, mergeBatches } from "../../../core/tap/merge-batches.ts";
 import {
   COUNT_MS,
   MAX_REQUESTS,
   MAX_ROWS,
   missing,
-  type TapLook,
+  type TapBatch,
   type TapQuery,
 } from "../../../core/tap/tap.ts";
 import type { Follower } from "../../../ports/follower.ts";
@@ -34,10 +34,7 @@ export interface OwnAgentsOptions {
 }
 
 /** One look at the agents of this replica. It names those that it cannot see. */
-export async function lookAtOwnAgents(
-  options: OwnAgentsOptions,
-  query: TapQuery,
-): Promise<TapLook> {
+export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery): Promise<TapBatch> {
   const { replicaId, watches, discovery } = options;
   const chosen = [...watches.watchers].filter(({ hello }) => isChosen(query, hello));
   const concerned = chosen.filter(({ hello, subscriptions }) => uses(query, hello, subscriptions));
@@ -49,25 +46,25 @@ export async function lookAtOwnAgents(
   const bystanders = chosen
     .filter((watcher) => watcher.can("tap") && !uses(query, watcher.hello, watcher.subscriptions))
     .slice(0, query.counts ? 0 : MAX_ASKED - asked.length);
-  const looks = await Promise.all([
-    ...asked.map((watcher) => lookAt(options, watcher, query, limit)),
+  const batches = await Promise.all([
+    ...asked.map((watcher) => pollAgent(options, watcher, query, limit)),
     ...bystanders.map(async (watcher) => {
-      const look = await lookAt(options, watcher, query, limit);
-      return look.requests.length > 0 ? look : { ...look, agentIds: [], gaps: [] };
+      const batch = await pollAgent(options, watcher, query, limit);
+      return batch.requests.length > 0 ? batch : { ...batch, agentIds: [], gaps: [] };
     }),
   ]);
   const unable = concerned.filter((watcher) => !watcher.can("tap"));
   const why =
     "cannot be tapped: it is the library, another proxy, or of an earlier release (try --agent)";
-  const look = joinedLooks([
-    ...looks,
+  const batch = mergeBatches([
+    ...batches,
     ...unable.map(({ hello: { agentId } }) =>
       missing(replicaId, agentId, `agent ${agentId} ${why}`),
     ),
     ...lostAgents(options, query),
   ]);
   const sums = [
-    [look.gaps.length - MAX_NAMED_GAPS, "more agent", "cannot be seen"],
+    [batch.gaps.length - MAX_NAMED_GAPS, "more agent", "cannot be seen"],
     [able.length - MAX_ASKED, "agent", `cannot be asked: a tap takes ${MAX_ASKED} of each replica`],
     [xdsClientCount(options, query), "xDS client", "cannot be tapped"],
   ] as const;
@@ -76,7 +73,7 @@ export async function lookAtOwnAgents(
     .map(([count, noun, text]) => `${counted(count, noun)} of replica ${replicaId} ${text}`)
     .concat(discovery.isSettled ? [] : [`replica ${replicaId} ${UNSETTLED}`])
     .map((message) => ({ agentId: "", replicaId, message }));
-  return { ...look, gaps: [...look.gaps.slice(0, MAX_NAMED_GAPS), ...more] };
+  return { ...batch, gaps: [...batch.gaps.slice(0, MAX_NAMED_GAPS), ...more] };
 }
 
 const UNSETTLED = "has not settled since its start, so agents may still be connecting";
@@ -95,12 +92,12 @@ function uses(
   return service === "" || subscribed.has(key) || (!counts && served.includes(key));
 }
 
-async function lookAt(
+async function pollAgent(
   { replicaId, watches }: OwnAgentsOptions,
   watcher: Watcher,
   query: TapQuery,
   limit: number,
-): Promise<TapLook> {
+): Promise<TapBatch> {
   const { agentId } = watcher.hello;
   const timeoutMs = ANSWER_MS + (query.counts ? COUNT_MS : 0);
   const answer = await watches.questions.ask(watcher, { query, limit }, timeoutMs);
@@ -113,7 +110,7 @@ async function lookAt(
 }
 
 /** They go on sending requests without a control plane. */
-function lostAgents({ replicaId, watches }: OwnAgentsOptions, query: TapQuery): TapLook[] {
+function lostAgents({ replicaId, watches }: OwnAgentsOptions, query: TapQuery): TapBatch[] {
   return watches
     .lostAgents()
     .filter(({ hello, services }) => isChosen(query, hello) && uses(query, hello, services))

@@ -3,7 +3,7 @@ import { NO_METADATA } from "../../../core/model/instance.ts";
 import { DEFAULT_NAMESPACE, isInstanceId, isName, serviceKey } from "../../../core/model/names.ts";
 import { echo } from "../../../core/model/text.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import type { TapLook, TapQuery } from "../../../core/tap/tap.ts";
+import type { TapBatch, TapQuery } from "../../../core/tap/tap.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -22,11 +22,11 @@ export interface TapAccessOptions {
 /** Taps for callers with the right. Each look is judged, so a tap ends with its right. */
 export function tapAccess(
   { guard, clock, log, replica }: TapAccessOptions,
-  lookEverywhere: (query: TapQuery) => Promise<TapLook>,
+  pollEverywhere: (query: TapQuery) => Promise<TapBatch>,
 ): TapService {
   const open = new OpenTaps(clock);
   return {
-    async look(caller: Principal, given: TapQuery): Promise<TapLook> {
+    async poll(caller: Principal, given: TapQuery): Promise<TapBatch> {
       const query = checked(given);
       const { namespace, service } = query;
       const key = serviceKey(namespace, service);
@@ -35,17 +35,17 @@ export function tapAccess(
       // With the caller in it, no other identity can take the requests of this tap.
       const tapId = hash64(`${caller.name} ${query.tapId}`).toString(36);
       const target = `${namespace || "*"}/${service || "*"}`;
-      const look = await open.paced(tapId, target, (isNew) => {
+      const batch = await open.paced(tapId, target, (isNew) => {
         const { name: identity, holder, peer } = caller;
         const entry = { audit: "allowed", identity, holder, peer, verb: "tap", target };
         if (isNew) log.info(entry, "a tap was opened");
-        return lookEverywhere({ ...query, tapId });
+        return pollEverywhere({ ...query, tapId });
       });
-      const isUsed = look.agentIds.length > 0 || look.gaps.some(({ agentId }) => agentId !== "");
+      const isUsed = batch.agentIds.length > 0 || batch.gaps.some(({ agentId }) => agentId !== "");
       // Throws for a service that does not exist.
       if (service !== "" && !isUsed && !replica.mayLack)
         replica.listInstances(key, NO_METADATA, { size: 1, token: "" });
-      return look;
+      return batch;
     },
   };
 }

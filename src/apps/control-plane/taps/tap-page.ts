@@ -11,7 +11,7 @@ export async function tapPage(
   request: AdminRequest,
 ): Promise<HttpAnswer<AdminPages["tap?"]>> {
   const { caller, query } = request;
-  const { requests, leftOut, agentIds, gaps } = await taps.look(caller, {
+  const { requests, leftOut, agentIds, gaps } = await taps.poll(caller, {
     ...splitServiceKey(serviceIn(request)),
     tapId: query.get("id") ?? "",
     agentId: query.get("agent") ?? "",

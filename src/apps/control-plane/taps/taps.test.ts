@@ -7,7 +7,7 @@ import type { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   NOTHING_TAPPED,
   type TapAnswer,
-  type TapLook,
+  type TapBatch,
   type TapQuery,
   type TapQuestion,
 } from "../../../core/tap/tap.ts";
@@ -57,9 +57,9 @@ function agentAt(plane: ControlPlane, agentId: string, hello: Partial<WatchHello
   return agent;
 }
 
-function start(query: Partial<TapQuery> = {}): Promise<TapLook> {
+function start(query: Partial<TapQuery> = {}): Promise<TapBatch> {
   const usual = { tapId: "t", namespace: "", service: "orders", agentId: "" };
-  return one.access.taps.look(
+  return one.access.taps.poll(
     { name: "anonymous", peer: "p" },
     { ...usual, onlyFailed: false, counts: false, ...query },
   );
@@ -75,23 +75,23 @@ async function ended<T>(running: Promise<T>): Promise<T> {
   return running;
 }
 
-const look = (query: Partial<TapQuery> = {}): Promise<TapLook> => ended(start(query));
-const gaps = async (): Promise<string[]> => (await look()).gaps.map(({ message }) => message);
+const poll = (query: Partial<TapQuery> = {}): Promise<TapBatch> => ended(start(query));
+const gaps = async (): Promise<string[]> => (await poll()).gaps.map(({ message }) => message);
 
 test("a look has the callers and the servers of all replicas, or one of them", async () => {
   agentAt(one, "a").calling();
   const refused = aTappedRequest({ outcome: "refused", refusedBy: "access" });
   agentAt(two, "b", { served: ["default/orders"] }).answer = { requests: [refused] };
-  const { requests, ...rest } = await look();
+  const { requests, ...rest } = await poll();
   expect(requests).toEqual([aTappedRequest({ agent: "a" }), { ...refused, agent: "b" }]);
   expect(rest).toEqual({ agentIds: ["a", "b"], gaps: [], leftOut: 0, services: [] });
-  expect((await look({ agentId: "b" })).agentIds).toEqual(["b"]);
+  expect((await poll({ agentId: "b" })).agentIds).toEqual(["b"]);
 });
 
 test("counts are the sums of the callers of all replicas", async () => {
   agentAt(one, "a").calling().answer = { services: [aTappedService({ "o-1": 10 })] };
   agentAt(two, "b").calling().answer = { services: [aTappedService({ "o-1": 5, "o-2": 1 })] };
-  expect((await look({ service: "", counts: true })).services).toMatchObject([
+  expect((await poll({ service: "", counts: true })).services).toMatchObject([
     { service: "default/orders", begun: 16, endpoints: [{ begun: 15 }, { begun: 1 }] },
   ]);
 });
@@ -101,7 +101,7 @@ test("an agent that does not call the service yet is asked, but neither listed n
   const [idle, silent] = [agentAt(two, "idle"), agentAt(two, "silent")];
   idle.answer = {};
   silent.answer = undefined;
-  expect(await look()).toMatchObject({ agentIds: ["a"], gaps: [] });
+  expect(await poll()).toMatchObject({ agentIds: ["a"], gaps: [] });
   expect(idle.questions).toMatchObject([{ query: { namespace: "default", service: "orders" } }]);
 });
 
@@ -129,7 +129,7 @@ test("a partition is a gap for as long as it lasts", async () => {
   cluster.network.calm();
   await cluster.pass(15_000, 100);
   agentAt(two, "c").calling();
-  expect((await look()).agentIds).toContain("c");
+  expect((await poll()).agentIds).toContain("c");
   expect((await gaps()).join()).not.toContain("replica");
 });
 
@@ -144,14 +144,14 @@ test("an agent cannot exceed its share of a look", async () => {
   const requests = Array.from({ length: 1_000 }, () => aTappedRequest());
   agentAt(one, "a").calling().answer = { requests };
   agentAt(one, "b").calling();
-  const seen = await look();
+  const seen = await poll();
   expect([seen.requests.length, seen.leftOut]).toEqual([101, 900]);
 });
 
 test("a tap looks twice a second at most, and once at a time", async () => {
   agentAt(one, "a").calling();
   const startMs = cluster.clock.nowMs();
-  for (let i = 0; i < 4; i++) await look();
+  for (let i = 0; i < 4; i++) await poll();
   expect(cluster.clock.nowMs() - startMs).toBeGreaterThanOrEqual(1_500);
   const running = start();
   await expect(start()).rejects.toThrow("the last look of this tap has not ended");
@@ -161,9 +161,9 @@ test("a tap looks twice a second at most, and once at a time", async () => {
 test("a replica has 20 taps, and those of clients that gave up end by themselves", async () => {
   agentAt(one, "a").calling();
   await ended(Promise.all(Array.from({ length: 20 }, (_, i) => start({ tapId: `t${i}` }))));
-  await expect(look()).rejects.toMatchObject({ code: "LIMIT_REACHED" });
+  await expect(poll()).rejects.toMatchObject({ code: "LIMIT_REACHED" });
   await cluster.pass(5_100, 100);
-  expect((await look()).agentIds).toEqual(["a"]);
+  expect((await poll()).agentIds).toEqual(["a"]);
 });
 
 test.each([
@@ -173,6 +173,6 @@ test.each([
   [{ tapId: "" }, "INVALID_ARGUMENT", "tap_id"],
   [{ agentId: "a b" }, "INVALID_ARGUMENT", "agent_id"],
 ])("%o is refused with %s", async (query, code, text) => {
-  const error = await look(query).catch((refusal: MeshError) => refusal);
+  const error = await poll(query).catch((refusal: MeshError) => refusal);
   expect(error).toMatchObject({ code, message: expect.stringContaining(text) });
 });

@@ -288,18 +288,18 @@ test("an alarm of another replica ends here like any other", () => {
 test("an agent is missing when no replica has it", () => {
   const [one, two] = [new MissingAgents(), new MissingAgents()];
   const lost = [{ id: "web", peer: "p", isLost: true }];
-  one.look(lost, 0);
+  one.poll(lost, 0);
   expect(one.list()).toEqual([{ id: "web", peer: "p", sinceMs: 0 }]);
-  two.look([{ id: "web", peer: "p", isLost: false }], 0);
+  two.poll([{ id: "web", peer: "p", isLost: false }], 0);
   two.heard(one.report(0), 0);
   one.heard(two.report(0), 0);
-  one.look(lost, 5_000);
+  one.poll(lost, 5_000);
   expect([one.list(), two.report(5_000).present]).toEqual([[], []]);
   // Lost again, now at the other replica.
-  two.look(lost, 60_000);
-  one.look([], 60_000);
+  two.poll(lost, 60_000);
+  one.poll([], 60_000);
   expect([one.list(), two.list().length]).toEqual([[], 1]);
-  two.look([], 60_000 + 3_600_001);
+  two.poll([], 60_000 + 3_600_001);
   expect(two.list()).toEqual([]);
 });
 
@@ -308,9 +308,9 @@ test.each([
   ["is missing if it had left the other replica before", 30_000, 1],
 ])("an agent that was lost while replicas could not ask %s", (_, lostAtMs, count) => {
   const [one, two] = [new MissingAgents(), new MissingAgents()];
-  one.look([{ id: "web", peer: "p", isLost: true }], lostAtMs);
-  two.look([{ id: "web", peer: "p", isLost: false }], 20_000);
-  two.look([], 25_000);
+  one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
+  two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);
+  two.poll([], 25_000);
   two.heard(one.report(60_000), 60_000);
   one.heard(two.report(60_000), 60_000);
   expect([one.list().length, two.list()]).toEqual([count, []]);

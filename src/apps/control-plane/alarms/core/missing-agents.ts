@@ -41,7 +41,7 @@ export class MissingAgents {
   #present: ReadonlySet<string> = new Set();
   #lookedAtMs = 0;
 
-  look(agents: readonly SeenAgent[], nowMs: number): void {
+  poll(agents: readonly SeenAgent[], nowMs: number): void {
     this.#notePresent(new Set(agents.filter(({ isLost }) => !isLost).map(({ id }) => id)), nowMs);
     const lost = agents.filter(({ isLost }) => isLost);
     const lostIds = new Set(lost.map(({ id }) => id));

@@ -84,12 +84,12 @@ function limitWhileCutOff(
   contact: QueryContext["contact"],
   end: () => void,
 ): WaitLimit {
-  const look = (): void => {
+  const recheck = (): void => {
     limit.isReached = contact.cutOffMs >= CUT_OFF_WAIT_MS;
     if (limit.isReached) end();
-    else limit.cancel = clock.after(CUT_OFF_WAIT_MS, look);
+    else limit.cancel = clock.after(CUT_OFF_WAIT_MS, recheck);
   };
-  const limit: WaitLimit = { isReached: false, cancel: clock.after(CUT_OFF_WAIT_MS, look) };
+  const limit: WaitLimit = { isReached: false, cancel: clock.after(CUT_OFF_WAIT_MS, recheck) };
   return limit;
 }
 

@@ -177,8 +177,8 @@ export class NatsFollower {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     let isStopped = false;
     let progressAtMs = clock.nowMs();
-    let cancel = clock.after(STALL_MS, function look() {
-      if (clock.nowMs() - progressAtMs < STALL_MS) cancel = clock.after(STALL_MS / 10, look);
+    let cancel = clock.after(STALL_MS, function poll() {
+      if (clock.nowMs() - progressAtMs < STALL_MS) cancel = clock.after(STALL_MS / 10, poll);
       else reject(new TimedOutError(`reading policies stalled for ${STALL_MS} ms`));
     });
     const own = found.identity === this.identity ? [this.history] : [];

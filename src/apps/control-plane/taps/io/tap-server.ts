@@ -1,13 +1,13 @@
 import { type TapServiceServer, TapServiceService } from "../../../../gen/weir/v1/tap.ts";
 import { unary } from "../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../io/grpc/server/server.ts";
-import { lookToWire } from "../../../../io/wire/tap.ts";
+import { batchToWire } from "../../../../io/wire/tap.ts";
 import type { TapService } from "../ports/tap-service.ts";
 
 /** `weir.v1.TapService`. */
 export function tapService(taps: TapService): GrpcService {
   const handlers: TapServiceServer = {
-    tap: unary(async (request, { principal }) => lookToWire(await taps.look(principal, request))),
+    tap: unary(async (request, { principal }) => batchToWire(await taps.poll(principal, request))),
   };
   return { definition: TapServiceService, handlers };
 }

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { countedBetween } from "../../../core/tap/counter-sums.ts";
-import { COUNT_MS, NOTHING_TAPPED, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
+import { COUNT_MS, NOTHING_TAPPED, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
 import { TAPPED_DETAILS, type TappedRequests } from "../../../core/tap/tapped-requests.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { pause } from "../../../timing/pause.ts";
@@ -61,12 +61,12 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
 });
 
 /** A look, with the buckets of its latencies where an agent names them. */
-export interface Look extends TapLook {
+export interface Batch extends TapBatch {
   readonly latencyBoundsMs?: readonly number[] | undefined;
 }
 
 /** Looks at one agent through its admin port, whose address stands for its id. */
-export class AgentLooks {
+export class AgentTapPoller {
   readonly address: string;
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
@@ -82,12 +82,12 @@ export class AgentLooks {
   }
 
   /** @throws MeshError */
-  async next(): Promise<Look> {
+  async next(): Promise<Batch> {
     const seen = this.#query.counts ? await this.#count() : await this.#requests();
     return { ...NOTHING_TAPPED, ...seen, agentIds: [this.address], gaps: [] };
   }
 
-  async #requests(): Promise<Partial<Look>> {
+  async #requests(): Promise<Partial<Batch>> {
     const { sequence, ...seen } = await this.#ask("/tap", REQUESTS, {
       ...(this.#query.onlyFailed && { failed: "" }),
       ...(this.#sequence !== undefined && { after: String(this.#sequence) }),
@@ -96,7 +96,7 @@ export class AgentLooks {
     return seen;
   }
 
-  async #count(mayRepeat = true): Promise<Partial<Look>> {
+  async #count(mayRepeat = true): Promise<Partial<Batch>> {
     const before = this.#counters ?? (await this.#ask("/traffic", COUNTERS));
     await pause(this.#context.clock, COUNT_MS);
     const after = await this.#ask("/traffic", COUNTERS);

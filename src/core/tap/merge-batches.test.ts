@@ -1,22 +1,22 @@
 import { expect, test } from "vitest";
 import { aTappedRequest, aTappedService } from "../../../test/support/tapped.ts";
 import { overSeconds } from "./counter-sums.ts";
-import { joinedLooks, limited } from "./joined-looks.ts";
-import { missing, NOTHING_TAPPED, type TapLook } from "./tap.ts";
+import { limited, mergeBatches } from "./merge-batches.ts";
+import { missing, NOTHING_TAPPED, type TapBatch } from "./tap.ts";
 
-function lookAt(agentId: string, seen: Partial<TapLook>): TapLook {
+function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
 }
 
 test("requests are ordered by time, and an agent that answered elsewhere is no gap", () => {
-  const look = joinedLooks([
-    lookAt("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
-    lookAt("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
+  const batch = mergeBatches([
+    batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
+    batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
     missing("r1", "b", "b is lost"),
     missing("r1", "c", "c is lost"),
   ]);
-  expect(look.requests.map(({ atMs }) => atMs)).toEqual([1, 2, 3]);
-  expect(look).toMatchObject({ agentIds: ["a", "b"], leftOut: 4, gaps: [{ agentId: "c" }] });
+  expect(batch.requests.map(({ atMs }) => atMs)).toEqual([1, 2, 3]);
+  expect(batch).toMatchObject({ agentIds: ["a", "b"], leftOut: 4, gaps: [{ agentId: "c" }] });
 });
 
 test.each([
@@ -32,9 +32,9 @@ test.each([
 });
 
 test("the counts of agents add up by service and process", () => {
-  const { services } = joinedLooks([
-    lookAt("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
-    lookAt("b", { services: [aTappedService({ "o-2": 2 })] }),
+  const { services } = mergeBatches([
+    batchOf("a", { services: [aTappedService({ "o-1": 10, "o-2": 5 })] }),
+    batchOf("b", { services: [aTappedService({ "o-2": 2 })] }),
   ]);
   expect(services).toMatchObject([
     { begun: 17, inFlight: 2, latencyCounts: [17], endpoints: [{ begun: 10 }, { begun: 7 }] },

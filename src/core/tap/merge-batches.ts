@@ -1,18 +1,20 @@
 import { busiestRows, summed } from "./counter-sums.ts";
-import { MAX_REQUESTS, MAX_ROWS, type TapLook, type Tapped } from "./tap.ts";
+import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type Tapped } from "./tap.ts";
 import type { TappedRequest } from "./tapped-requests.ts";
 
 /** The looks at several agents or replicas as one, within the limits of a look. */
-export function joinedLooks(looks: readonly TapLook[]): TapLook {
-  const agentIds = looks.flatMap((look) => look.agentIds);
+export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
+  const agentIds = batches.flatMap((batch) => batch.agentIds);
   const answered = new Set(agentIds);
   const all = {
-    requests: looks.flatMap((look) => look.requests).sort((a, b) => a.atMs - b.atMs),
-    services: summed(looks.flatMap((look) => look.services)),
-    leftOut: looks.reduce((sum, look) => sum + look.leftOut, 0),
+    requests: batches.flatMap((batch) => batch.requests).sort((a, b) => a.atMs - b.atMs),
+    services: summed(batches.flatMap((batch) => batch.services)),
+    leftOut: batches.reduce((sum, batch) => sum + batch.leftOut, 0),
   };
   // An agent that one replica has lost may have answered at another.
-  const gaps = looks.flatMap((look) => look.gaps).filter(({ agentId }) => !answered.has(agentId));
+  const gaps = batches
+    .flatMap((batch) => batch.gaps)
+    .filter(({ agentId }) => !answered.has(agentId));
   return { ...limited(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
 }
 

@@ -1,5 +1,5 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
-import { missing, type TapLook, type TapQuery } from "../../../core/tap/tap.ts";
+import { missing, type TapBatch, type TapQuery } from "../../../core/tap/tap.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
 import { type ConnectionOptions, connectAny, serversOf } from "../connection.ts";
@@ -15,13 +15,13 @@ const FINAL: readonly MeshErrorCode[] = [
 ];
 
 /** Looks at agents through the control plane. After the first look, an outage is a gap and no error. */
-export class PlaneLooks {
+export class PlaneTapPoller {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
   readonly #query: TapQuery;
   #servers: readonly string[];
   #api: ControlPlaneApi | undefined;
-  #hasLooked = false;
+  #hasPolled = false;
 
   constructor(context: CliContext, options: ConnectionOptions, query: TapQuery) {
     this.#context = context;
@@ -31,15 +31,15 @@ export class PlaneLooks {
   }
 
   /** @throws MeshError */
-  async next(): Promise<TapLook> {
+  async next(): Promise<TapBatch> {
     try {
-      const look = await this.#look();
-      this.#hasLooked = true;
-      return look;
+      const batch = await this.#poll();
+      this.#hasPolled = true;
+      return batch;
     } catch (error) {
       // A new channel connects at once, where the old one would back off for up to two minutes.
       this.close();
-      if (!this.#hasLooked || !(error instanceof MeshError) || FINAL.includes(error.code))
+      if (!this.#hasPolled || !(error instanceof MeshError) || FINAL.includes(error.code))
         throw error;
       await pause(this.#context.clock, RETRY_MS);
       return missing("", "", `nothing can be seen, trying again: ${error.message}`);
@@ -52,7 +52,7 @@ export class PlaneLooks {
   }
 
   /** During an upgrade, another replica may know the call. */
-  async #look(triesLeft = this.#servers.length): Promise<TapLook> {
+  async #poll(triesLeft = this.#servers.length): Promise<TapBatch> {
     this.#api ??= await connectAny(this.#context, { ...this.#options, server: this.#servers });
     try {
       return await this.#api.taps.tap(this.#query);
@@ -61,7 +61,7 @@ export class PlaneLooks {
       if (triesLeft === 1) throw new MeshError("UNIMPLEMENTED", TOO_OLD, { cause: error });
       this.close();
       this.#servers = [...this.#servers.slice(1), ...this.#servers.slice(0, 1)];
-      return this.#look(triesLeft - 1);
+      return this.#poll(triesLeft - 1);
     }
   }
 }

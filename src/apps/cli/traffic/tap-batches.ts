@@ -1,24 +1,24 @@
 import { type Command, Option } from "commander";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import { joinedLooks } from "../../../core/tap/joined-looks.ts";
+import { mergeBatches } from "../../../core/tap/merge-batches.ts";
 import { COUNT_MS, missing, type TapQuery } from "../../../core/tap/tap.ts";
 import { pause } from "../../../timing/pause.ts";
 import { DEFAULT_AGENT, withAgent } from "../ask-agent.ts";
 import { type ConnectionOptions, withConnection } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { localAgents } from "../local-agents.ts";
-import { AgentLooks, type Look } from "./agent-looks.ts";
-import { PlaneLooks } from "./plane-looks.ts";
+import { AgentTapPoller, type Batch } from "./agent-tap-poller.ts";
+import { PlaneTapPoller } from "./plane-tap-poller.ts";
 
 /** The options of `weir tap` and `weir top`. */
-export interface LookOptions extends ConnectionOptions {
+export interface TapPollOptions extends ConnectionOptions {
   readonly agent?: string;
   readonly agentId?: string;
 }
 
 /** Each call gives the next look. */
-export type NextLook = () => Promise<Look>;
+export type NextBatch = () => Promise<Batch>;
 
 /** Adds the flags that choose the agents. */
 export function withAgentChoice(command: Command): Command {
@@ -37,22 +37,22 @@ export function withAgentChoice(command: Command): Command {
  * machine are asked directly.
  * @throws MeshError when nothing can be seen at the start
  */
-export async function withLooks<T>(
+export async function withBatches<T>(
   context: CliContext,
-  options: LookOptions,
+  options: TapPollOptions,
   target: Omit<TapQuery, "tapId" | "agentId">,
-  use: (next: NextLook) => Promise<T>,
+  use: (next: NextBatch) => Promise<T>,
 ): Promise<T> {
   const query = { ...target, tapId: context.newId(), agentId: options.agentId ?? "" };
   if (options.agent !== undefined) {
-    const agent = new AgentLooks(context, options, query, options.agent);
+    const agent = new AgentTapPoller(context, options, query, options.agent);
     return use(() => agent.next());
   }
-  const plane = new PlaneLooks(context, options, query);
+  const plane = new PlaneTapPoller(context, options, query);
   try {
     const next = await plane.next().then(
       (first) => beginningWith(checked(first, query), () => plane.next()),
-      (error: unknown) => localLooks(context, options, query, error),
+      (error: unknown) => localBatches(context, options, query, error),
     );
     return await use(next);
   } finally {
@@ -60,13 +60,13 @@ export async function withLooks<T>(
   }
 }
 
-function beginningWith(first: Look, next: NextLook): NextLook {
+function beginningWith(first: Batch, next: NextBatch): NextBatch {
   const waiting = [first];
   return async () => waiting.pop() ?? (await next());
 }
 
-function checked(look: Look, { agentId, namespace, service, counts }: TapQuery): Look {
-  if (agentId === "" || look.agentIds.length + look.gaps.length > 0) return look;
+function checked(batch: Batch, { agentId, namespace, service, counts }: TapQuery): Batch {
+  if (agentId === "" || batch.agentIds.length + batch.gaps.length > 0) return batch;
   const verb = counts ? "calls" : "calls or serves";
   const what = service === "" ? "is connected" : `${verb} ${serviceKey(namespace, service)}`;
   const message = `no agent with the id ${agentId} ${what}; \`weir agents --all-replicas\` lists the ids`;
@@ -74,12 +74,12 @@ function checked(look: Look, { agentId, namespace, service, counts }: TapQuery):
 }
 
 /** @throws `failure`, that of the control plane, when no agent of this machine answers */
-async function localLooks(
+async function localBatches(
   context: CliContext,
-  options: LookOptions,
+  options: TapPollOptions,
   query: TapQuery,
   failure: unknown,
-): Promise<NextLook> {
+): Promise<NextBatch> {
   const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
   if (!isOfPlane || query.agentId !== "") throw failure;
   const addresses = await localAgents(await context.checkProbe());
@@ -88,29 +88,29 @@ async function localLooks(
   const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
   const agents = addresses.map((address) =>
     address === DEFAULT_AGENT
-      ? new AgentLooks(context, options, query, address)
-      : new AgentLooks({ ...context, env }, anonymous, query, address),
+      ? new AgentTapPoller(context, options, query, address)
+      : new AgentTapPoller({ ...context, env }, anonymous, query, address),
   );
   const why = missing("", "", `only the agents of this machine are shown: ${failure.message}`);
-  const next = async (): Promise<Look> => {
-    const looks = await Promise.all(agents.map(lookOrGap));
-    const { latencyBoundsMs } = looks.find((look) => look.latencyBoundsMs) ?? {};
-    return { ...joinedLooks([why, ...looks]), latencyBoundsMs };
+  const next = async (): Promise<Batch> => {
+    const batches = await Promise.all(agents.map(batchOrGap));
+    const { latencyBoundsMs } = batches.find((batch) => batch.latencyBoundsMs) ?? {};
+    return { ...mergeBatches([why, ...batches]), latencyBoundsMs };
   };
   const first = await next();
   if (first.agentIds.length === 0) throw failure;
   return beginningWith(first, async () => {
-    const look = await next();
+    const batch = await next();
     // Failures come at once, and the caller expects that counting takes its time.
-    if (query.counts && look.agentIds.length === 0) await pause(context.clock, COUNT_MS);
-    return look;
+    if (query.counts && batch.agentIds.length === 0) await pause(context.clock, COUNT_MS);
+    return batch;
   });
 }
 
-async function lookOrGap(agent: AgentLooks): Promise<Look> {
+async function batchOrGap(agent: AgentTapPoller): Promise<Batch> {
   try {
-    const look = await agent.next();
-    return { ...look, requests: look.requests.map((one) => ({ ...one, agent: agent.address })) };
+    const batch = await agent.next();
+    return { ...batch, requests: batch.requests.map((one) => ({ ...one, agent: agent.address })) };
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     const gap = missing("", agent.address, error.message);
