@@ -4,9 +4,9 @@ import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TapBatch } from "../core/tap/tap.ts";
-import type { RequestFigures } from "../core/telemetry/recent-requests.ts";
-import type { TrafficFigures } from "../core/telemetry/recent-traffic.ts";
-import type { RouteFigures } from "../core/telemetry/route-book.ts";
+import type { RequestStats } from "../core/telemetry/recent-requests.ts";
+import type { TrafficStats } from "../core/telemetry/recent-traffic.ts";
+import type { RouteTrafficStats } from "../core/telemetry/route-stats-store.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
@@ -33,7 +33,7 @@ export interface AdminPages {
     Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
   >;
   readonly "traffic?": {
-    readonly endpoints: readonly (Figures & {
+    readonly endpoints: readonly (Stats & {
       readonly id: string;
       readonly requests?: RequestsRow | undefined;
     })[];
@@ -49,7 +49,7 @@ export interface AdminPages {
   readonly "instances?": readonly InstanceRow[];
   readonly "routes?": {
     readonly rollout: RolloutStatus | undefined;
-    readonly routes: readonly RouteFigures[];
+    readonly routes: readonly RouteTrafficStats[];
     /** Those that are left out, because they have fewer requests. */
     readonly moreCount: number;
   };
@@ -71,24 +71,24 @@ export type Received<T> =
       : { readonly [K in keyof T]: Received<T[K]> };
 
 /** `null` stands for no latency, and for one beyond the last bucket. */
-export type Figures<Of = TrafficFigures> = {
+export type Stats<Of = TrafficStats> = {
   readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
 
 /** What callers saw. The figures beside it count attempts. */
-export interface RequestsRow extends Figures<Omit<RequestFigures, "causes">> {
-  readonly causes: readonly (RequestFigures["causes"][number] & { readonly text: string })[];
+export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
+  readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }
 
 /** With its instances by state; without figures when it had no traffic during the last hour. */
-export interface ServiceRow extends Partial<Figures>, Readonly<Record<EndpointState, number>> {
+export interface ServiceRow extends Partial<Stats>, Readonly<Record<EndpointState, number>> {
   readonly namespace: string;
   readonly name: string;
   readonly instances: number;
   /** What its instances ask for, or `""`. */
   readonly balancing: string;
   readonly requests?: RequestsRow | undefined;
-  readonly callers: readonly (Figures & {
+  readonly callers: readonly (Stats & {
     readonly source: string;
     readonly requests?: RequestsRow | undefined;
     readonly isEncrypted?: boolean;

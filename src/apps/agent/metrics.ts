@@ -9,7 +9,7 @@ import type { ServiceEntry } from "../../data-plane/upstream/service-table.ts";
 import type { Svid } from "../../ports/mesh-identity.ts";
 
 /** Figures of the process, from the operating system. */
-export interface ProcessFigures {
+export interface ProcessStats {
   readonly residentBytes: number;
   readonly cpuSeconds: number;
   readonly uptimeSeconds: number;
@@ -29,7 +29,7 @@ export interface MetricsInput {
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
   readonly rejectedCount?: number;
-  readonly process: ProcessFigures;
+  readonly process: ProcessStats;
   /** The certificates in use: those of its identity, and those of its ports as `file:PATH` or `acme:HOST`. */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
 }

@@ -20,7 +20,7 @@ import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
 import type { SpanWriter } from "../../ports/span-writer.ts";
 import { adminPages } from "./admin.ts";
 import type { AgentConfig } from "./config.ts";
-import { agentMetrics, type ProcessFigures } from "./metrics.ts";
+import { agentMetrics, type ProcessStats } from "./metrics.ts";
 import { whyNotServing } from "./readiness.ts";
 import { instanceChanges, planAgentReload } from "./reload.ts";
 import { TapAnswers, type TappedWorkers } from "./tap-answers.ts";
@@ -28,7 +28,7 @@ import { perProcess } from "./workers/settings.ts";
 
 /** What an agent needs from outside. */
 export interface AgentDependencies extends DataPlaneDependencies, DrainDependencies {
-  readonly processFigures: () => ProcessFigures;
+  readonly processStats: () => ProcessStats;
   /** Takes the spans of requests; `undefined` for none. */
   readonly spans: SpanWriter | undefined;
   /** Takes the place of the agent's own, in a worker. */
@@ -111,7 +111,7 @@ export function assembleAgent(
   );
   const listeners: InboundPorts["listeners"] = inbound.flatMap((ports) => ports.listeners);
   const pages = adminPages({
-    ...figuresOf(plane, listeners, () => bound, deps),
+    ...statsOf(plane, listeners, () => bound, deps),
     whyNotReady: () => whyNotReady(plane, config, bound, deps),
     agentId: () => agentId,
     config: () => config.sources,
@@ -216,11 +216,11 @@ function routesOf(gateway: GatewaySettings | undefined): ServiceKey[] {
 }
 
 /** What the admin pages show of the data plane. */
-function figuresOf(
+function statsOf(
   plane: DataPlane,
   listeners: InboundPorts["listeners"],
   bound: () => BoundPorts,
-  { clock, softwareVersion: version, processFigures, identity }: AgentDependencies,
+  { clock, softwareVersion: version, processStats, identity }: AgentDependencies,
 ) {
   return {
     version,
@@ -238,7 +238,7 @@ function figuresOf(
         served: listeners.map(({ service, handler }) => [service, handler.counter.requests.totals]),
         inFlight: plane.path.inFlight,
         rejectedCount: plane.path.accessLog.rejectedCount,
-        process: processFigures(),
+        process: processStats(),
         svids: [
           ...(identity?.svids() ?? []),
           ...(bound().certificates?.() ?? []).map((one) => ({ ...one, id: one.name })),

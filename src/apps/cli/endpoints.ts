@@ -19,13 +19,13 @@ const COLUMNS: readonly Column<InstanceListing>[] = [
   { title: "ID", text: ({ instance }) => instance.id },
   { title: "ADDRESS", text: addressOf },
   { title: "STATE", text: ({ state }) => state },
-  { title: "WEIGHT", text: ({ effectiveWeight }) => String(effectiveWeight), isFigure: true },
-  { title: "PRIORITY", text: ({ instance }) => String(instance.priority), isFigure: true },
+  { title: "WEIGHT", text: ({ effectiveWeight }) => String(effectiveWeight), isNumeric: true },
+  { title: "PRIORITY", text: ({ instance }) => String(instance.priority), isNumeric: true },
   {
     title: "LEASE",
     text: ({ leaseRemainingMs }) =>
       leaseRemainingMs < 0 ? "overdue" : formatDuration(leaseRemainingMs),
-    isFigure: true,
+    isNumeric: true,
   },
   { title: "METADATA", text: ({ instance }) => formatPairs(instance.metadata) },
 ];

@@ -11,14 +11,14 @@ type ExplanationColumn = Column<EndpointExplanation>;
 const FIRST: readonly ExplanationColumn[] = [
   { title: "ID", text: ({ id }) => id },
   { title: "ADDRESS", text: ({ address }) => address },
-  { title: "NEXT", text: nextText, isFigure: true },
+  { title: "NEXT", text: nextText, isNumeric: true },
   { title: "STATE", text: ({ state }) => state },
-  { title: "WEIGHT", text: ({ weight }) => String(weight), isFigure: true },
-  { title: "PRIORITY", text: ({ priority }) => String(priority), isFigure: true },
+  { title: "WEIGHT", text: ({ weight }) => String(weight), isNumeric: true },
+  { title: "PRIORITY", text: ({ priority }) => String(priority), isNumeric: true },
 ];
 
 const MEASURED: readonly ExplanationColumn[] = [
-  { title: "IN FLIGHT", text: ({ measured }) => String(measured?.inFlight), isFigure: true },
+  { title: "IN FLIGHT", text: ({ measured }) => String(measured?.inFlight), isNumeric: true },
   { title: "RESPONSE", text: responseText },
   { title: "ITS REPORT", text: reportText },
 ];

@@ -16,20 +16,20 @@ interface Row extends ClusterMember {
 const COLUMNS: readonly Column<Row>[] = [
   { title: "MEMBER", text: ({ id, isSelf }) => (isSelf ? `${id} (self)` : id) },
   { title: "STATE", text: ({ state }) => state.toUpperCase() },
-  { title: "EPOCH", text: ({ epoch }) => String(epoch), isFigure: true },
-  { title: "SEQUENCE", text: ({ sequence }) => String(sequence), isFigure: true },
-  { title: "LAG", text: ({ lag, isSelf }) => (isSelf ? "" : String(lag)), isFigure: true },
+  { title: "EPOCH", text: ({ epoch }) => String(epoch), isNumeric: true },
+  { title: "SEQUENCE", text: ({ sequence }) => String(sequence), isNumeric: true },
+  { title: "LAG", text: ({ lag, isSelf }) => (isSelf ? "" : String(lag)), isNumeric: true },
   { title: "DIGEST", text: ({ digest, isSelf }) => (isSelf ? "" : digest) },
   {
     title: "CLOCK",
     text: ({ clockOffsetMs, isSelf }) => (isSelf ? "" : signed(clockOffsetMs)),
-    isFigure: true,
+    isNumeric: true,
   },
-  { title: "INSTANCES", text: ({ instanceCount }) => String(instanceCount), isFigure: true },
+  { title: "INSTANCES", text: ({ instanceCount }) => String(instanceCount), isNumeric: true },
   {
     title: "HEARD",
     text: ({ silentMs, isSelf }) => (isSelf ? "" : `${formatDuration(silentMs)} ago`),
-    isFigure: true,
+    isNumeric: true,
   },
   { title: "ADDRESS", text: ({ address }) => address },
   { title: "SOFTWARE", text: ({ softwareVersion }) => softwareVersion },
@@ -113,14 +113,14 @@ function busLine(bus: BusSummary): string {
   const known = server === "" ? "no server yet" : server;
   const state = isConnected ? `connected to ${server}` : `not connected (${known})`;
   const named = isConnected && !IS_KEY.test(serverName) ? ` (${serverName})` : "";
-  const figures = [
+  const stats = [
     `${state}${named} for ${formatDuration(forMs)}`,
     ...(rttMs === undefined ? [] : [`rtt ${rttMs.toFixed(1)}ms`]),
     counted(reconnectCount, "reconnect"),
     `${droppedCount} dropped`,
   ];
   const last = bus.lastProblem === "" ? "" : `; last problem: ${bus.lastProblem}`;
-  return `NATS ${figures.join(", ")}${last}`;
+  return `NATS ${stats.join(", ")}${last}`;
 }
 
 function asJson({ name, members, bus, ...rest }: ClusterSummary): object {

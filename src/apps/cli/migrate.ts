@@ -37,8 +37,8 @@ const DEFAULT_URLS = { consul: "http://127.0.0.1:8500", eureka: "http://127.0.0.
 const COLUMNS = (there: string): readonly Column<ServicePlan>[] => [
   { title: there.toUpperCase(), text: ({ path }) => path },
   { title: "WEIR", text: ({ service }) => service },
-  { title: "ONLY THERE", text: (move) => String(move.there), isFigure: true },
-  { title: "IN WEIR", text: ({ here }) => String(here), isFigure: true },
+  { title: "ONLY THERE", text: (move) => String(move.there), isNumeric: true },
+  { title: "IN WEIR", text: ({ here }) => String(here), isNumeric: true },
   { title: "CHECKS", text: ({ checks }) => checks.join(", ") },
   { title: "NOTE", text: ({ notes }) => notes.join("; ") },
 ];

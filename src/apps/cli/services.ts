@@ -24,7 +24,7 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     title: "HEALTHY",
     text: ({ healthyCount, instanceCount }) => `${healthyCount}/${instanceCount}`,
-    isFigure: true,
+    isNumeric: true,
   },
   {
     title: "NOTE",

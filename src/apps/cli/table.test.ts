@@ -9,7 +9,7 @@ interface Fruit {
 
 const COLUMNS: readonly Column<Fruit>[] = [
   { title: "NAME", text: ({ name }) => name },
-  { title: "COUNT", text: ({ count }) => String(count), isFigure: true },
+  { title: "COUNT", text: ({ count }) => String(count), isNumeric: true },
   { title: "NOTE", text: ({ count }) => (count > 9 ? "many" : "") },
 ];
 

@@ -4,7 +4,7 @@ import { styleText } from "node:util";
 export interface Column<Row> {
   readonly title: string;
   readonly text: (row: Row) => string;
-  readonly isFigure?: boolean;
+  readonly isNumeric?: boolean;
 }
 
 /** Between columns. */
@@ -29,7 +29,7 @@ export function table<Row>(
     line
       .map((cell, index) => {
         const width = widths[index] ?? 0;
-        return columns[index]?.isFigure ? cell.padStart(width) : cell.padEnd(width);
+        return columns[index]?.isNumeric ? cell.padStart(width) : cell.padEnd(width);
       })
       .join(GAP)
       .trimEnd();

@@ -42,7 +42,7 @@ export function instanceViolations(
   found = checkInstanceId(found, "id", instance.id);
   found = checkAddress(found, "address", instance.address, isIp);
   found = checkPorts(found, instance);
-  found = checkFigures(found, instance);
+  found = checkNumbers(found, instance);
   found = checkLocality(found, "locality", instance.locality);
   found = checkMetadata(found, "metadata", instance.metadata);
   if ((instance.native?.length ?? 0) > MAX_NATIVE_LENGTH) {
@@ -92,7 +92,7 @@ function isTaken(ports: readonly Port[], before: number, name: string): boolean 
   return ports.findIndex((port) => port.name === name) < before;
 }
 
-function checkFigures(found: Violations, instance: Instance): Violations {
+function checkNumbers(found: Violations, instance: Instance): Violations {
   let all = checkRange(found, "weight", instance.weight, 0, MAX_WEIGHT);
   all = checkRange(all, "priority", instance.priority, 0, MAX_PRIORITY);
   if (!(instance.leaseMs >= MIN_LEASE_MS && instance.leaseMs <= MAX_LEASE_MS)) {

@@ -6,7 +6,7 @@ import type { RequestCount } from "./traffic-report.ts";
 const SLICE_MS = 10_000;
 
 /** Whole slices before the present one: for figures, and for the counts of the last two minutes. */
-const SLICES_OF_FIGURES = 1;
+const SLICES_OF_STATS = 1;
 const SLICES_KEPT = 12;
 
 /** Agents choose the causes. Further ones count without theirs. */
@@ -19,7 +19,7 @@ export interface ResultCount extends RequestResult {
 }
 
 /** What callers saw during the last 10 to 20 seconds. The six shares add up to 1, or are 0 without requests. */
-export interface RequestFigures {
+export interface RequestStats {
   readonly perSecond: number;
   readonly successShare: number;
   readonly clientErrorShare: number;
@@ -46,9 +46,9 @@ export class RecentRequests {
   #slices: Slice[] = [];
   readonly #keptCount: number;
 
-  /** @param keepsMinutes `false` where only `figures` is read */
+  /** @param keepsMinutes `false` where only `stats` is read */
   constructor(keepsMinutes = true) {
-    this.#keptCount = keepsMinutes ? SLICES_KEPT : SLICES_OF_FIGURES;
+    this.#keptCount = keepsMinutes ? SLICES_KEPT : SLICES_OF_STATS;
   }
 
   add(row: RequestCount, nowMs: number): void {
@@ -59,8 +59,8 @@ export class RecentRequests {
   }
 
   /** @param sinceMs when counting began */
-  figures(nowMs: number, sinceMs: number): RequestFigures {
-    const slices = this.#last(SLICES_OF_FIGURES, nowMs);
+  stats(nowMs: number, sinceMs: number): RequestStats {
+    const slices = this.#last(SLICES_OF_STATS, nowMs);
     const results = resultsOf(slices);
     const times: Latencies = { latency: [], latencySumMs: 0 };
     for (const slice of slices) addLatencies(times, slice);
@@ -68,7 +68,7 @@ export class RecentRequests {
     const all = countOf(results);
     const shares = noOutcomes();
     for (const { outcome, count } of results) shares[outcome] += count / all;
-    const fromMs = Math.max(sinceMs, (numberAt(nowMs) - SLICES_OF_FIGURES) * SLICE_MS);
+    const fromMs = Math.max(sinceMs, (numberAt(nowMs) - SLICES_OF_STATS) * SLICE_MS);
     const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
     return {
       perSecond: all / Math.max(1, (nowMs - fromMs) / 1_000),
@@ -102,16 +102,16 @@ export class RecentRequests {
     const slice = { number, results: [], latency: [], latencySumMs: 0 };
     this.#slices = [...this.#last(this.#keptCount, nowMs), slice];
     for (const old of this.#slices)
-      if (old.number < number - SLICES_OF_FIGURES) old.latency.length = 0;
+      if (old.number < number - SLICES_OF_STATS) old.latency.length = 0;
     return slice;
   }
 }
 
 /** The share of requests that got neither a success nor a client error. */
 export function unansweredShare(
-  figures: Pick<RequestFigures, keyof RequestFigures & `${string}Share`>,
+  stats: Pick<RequestStats, keyof RequestStats & `${string}Share`>,
 ): number {
-  const { serverErrorShare, refusedShare, abandonedShare, noResponseShare } = figures;
+  const { serverErrorShare, refusedShare, abandonedShare, noResponseShare } = stats;
   return Math.min(1, serverErrorShare + refusedShare + abandonedShare + noResponseShare);
 }
 

@@ -5,7 +5,7 @@ import { TrafficSum } from "./traffic-sum.ts";
 const WINDOW_MS = 10_000;
 
 /** What clients see of a service or an endpoint now. */
-export interface TrafficFigures {
+export interface TrafficStats {
   readonly perSecond: number;
   /** 0 to 1; 0 without requests. */
   readonly failedShare: number;
@@ -59,7 +59,7 @@ export class RecentTraffic {
     this.#present.retries += retries;
   }
 
-  figures(nowMs: number): TrafficFigures {
+  stats(nowMs: number): TrafficStats {
     this.#moveTo(nowMs);
     const [former, present] = [this.#former, this.#present];
     const seconds = Math.max(1, (nowMs - former.sinceMs) / 1_000);

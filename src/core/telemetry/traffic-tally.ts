@@ -1,6 +1,6 @@
-import { sumOfCallers } from "./caller-book.ts";
+import { sumOfCallers } from "./caller-stats-store.ts";
 import { RequestRows, requestsOf } from "./request-rows.ts";
-import { addCounts, RouteSums } from "./route-book.ts";
+import { addCounts, RouteSums } from "./route-stats-store.ts";
 import type {
   CallerTraffic,
   EndpointTraffic,

@@ -1,4 +1,4 @@
-import { seconds } from "./figures.js";
+import { seconds } from "./format-stats.js";
 
 /**
  * @typedef {import("./mesh.js").Pages["agents"][number]} Agent

@@ -3,9 +3,9 @@ import { agentState, sortedAgents } from "./agents.js";
 
 function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "disconnected") {
   const text = { id, peer: "", softwareVersion: "", lastRejection: "unknown policy" };
-  const figures = { subscriptionCount: 1, lagMs: 3_000, versionsBehind: 2, connectedMs: 1 };
+  const stats = { subscriptionCount: 1, lagMs: 3_000, versionsBehind: 2, connectedMs: 1 };
   const locality = { region: "", zone: "", subZone: "" };
-  return { ...text, ...figures, isDataPlane: true, state, locality, version: 1 };
+  return { ...text, ...stats, isDataPlane: true, state, locality, version: 1 };
 }
 
 test("agents with trouble come first, and say why", () => {

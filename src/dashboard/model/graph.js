@@ -14,7 +14,7 @@ export const OTHERS = "";
 
 /**
  * Calls of one service to another.
- * @typedef {Pick<import("./mesh.js").Figures, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string, readonly isEncrypted?: boolean }} Edge
+ * @typedef {Pick<import("./mesh.js").Stats, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string, readonly isEncrypted?: boolean }} Edge
  *
  * @typedef {{ readonly keys: readonly string[], readonly edges: readonly Edge[] }} CallGraph
  *
@@ -100,10 +100,10 @@ function sumOf(a, b) {
  */
 export function callGraph(services, focus) {
   const all = services.flatMap((service) =>
-    service.callers.map(({ source, ...figures }) => ({
+    service.callers.map(({ source, ...stats }) => ({
       from: source,
       to: keyOf(service),
-      ...figures,
+      ...stats,
     })),
   );
   const edges = focus === "" ? all : all.filter(({ from, to }) => from === focus || to === focus);

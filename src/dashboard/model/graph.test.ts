@@ -10,12 +10,12 @@ import {
   placed,
 } from "./graph.js";
 
-const figures = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
+const stats = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
 const gauges = { inFlight: 0, ejectedBy: 0, retriesPerSecond: 0 };
 
 function aService(name: string, ...sources: readonly string[]) {
   const states = { instances: 1, healthy: 1, unhealthy: 0, suspect: 0, draining: 0 };
-  const callers = sources.map((source) => ({ source, ...figures, ...gauges }));
+  const callers = sources.map((source) => ({ source, ...stats, ...gauges }));
   return { namespace: "default", name, balancing: "", callers, ...states };
 }
 

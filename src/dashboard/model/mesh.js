@@ -2,7 +2,7 @@
  * The server's own types, so that a renamed field fails the type check.
  * @import { AdminPages, Received } from "../../ports/admin-pages.ts"
  * @typedef {Received<AdminPages>} Pages
- * @typedef {import("../../ports/admin-pages.ts").Figures} Figures
+ * @typedef {import("../../ports/admin-pages.ts").Stats} Stats
  * @typedef {import("../../ports/admin-pages.ts").RequestsRow} Requests
  * @typedef {Pages["alarms"]["alarms"][number]} Alarm
  * @typedef {Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] }} Service
@@ -27,7 +27,7 @@ export function shortName(key) {
  * A row with what its callers saw in place of its attempts.
  * @template {{ readonly requests?: Requests | undefined }} Row
  * @param {Row} row
- * @returns {Row & Partial<Figures>}
+ * @returns {Row & Partial<Stats>}
  */
 export function asSeen(row) {
   if (row.requests === undefined) return row;

@@ -20,7 +20,7 @@ export function sortedBy(rows, value, isDescending) {
   });
 }
 
-/** The value of a column of success rates: none without requests. @param {Partial<import("./mesh.js").Figures>} figures */
+/** The value of a column of success rates: none without requests. @param {Partial<import("./mesh.js").Stats>} figures */
 export function successOf({ perSecond = 0, failedShare = 0 }) {
   return perSecond === 0 ? undefined : 1 - failedShare;
 }

@@ -4,7 +4,7 @@
  * @typedef {{ readonly urgency: Urgency, readonly text: string }} Trouble
  */
 
-import { counted, failures } from "./figures.js";
+import { counted, failures } from "./format-stats.js";
 import { keyOf } from "./mesh.js";
 
 /** @type {readonly Urgency[]} */
@@ -91,7 +91,7 @@ function byUrgency(a, b) {
 /**
  * The state of an instance in words, and why it is so.
  * @param {Pick<import("./mesh.js").Instance, "state" | "weight" | "leaseMs">} instance
- * @param {Partial<import("./mesh.js").Figures>} figures
+ * @param {Partial<import("./mesh.js").Stats>} figures
  * @returns {{ readonly urgency: Urgency, readonly word: string, readonly why: string }}
  */
 export function instanceState({ state, weight, leaseMs }, { ejectedBy = 0 }) {

@@ -1,8 +1,8 @@
 import { h } from "preact";
 import { agentState, sortedAgents } from "../model/agents.js";
-import { counted, NONE, seconds } from "../model/figures.js";
+import { counted, NONE, seconds } from "../model/format-stats.js";
 import { usePolled } from "../polled.js";
-import { Figure, Mark, Table } from "./parts.js";
+import { Mark, NumericCell, Table } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
 const REFRESH_MS = 3_000;
@@ -73,7 +73,7 @@ function AgentRow({ agent }) {
       word,
       why !== "" && [" ", h("span", { class: "why" }, why)],
     ]),
-    h(Figure, { label: "Services" }, String(subscriptionCount)),
+    h(NumericCell, { label: "Services" }, String(subscriptionCount)),
     h("td", {}, place || NONE),
     h("td", {}, peer),
     h("td", {}, softwareVersion),
@@ -101,10 +101,10 @@ function ReplicaRow({ member }) {
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, isSelf && [" ", h("span", { class: "address" }, "this one")]]),
     h("td", { class: "state" }, [h(Mark, { urgency: isWell ? "fine" : "warning" }), state]),
-    h(Figure, { label: "Instances" }, String(instanceCount)),
-    h(Figure, { label: "Behind" }, ofOthers(String(lag))),
-    h(Figure, { label: "Clock" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
-    h(Figure, { label: "Last heard" }, ofOthers(`${seconds(silentMs)} ago`)),
+    h(NumericCell, { label: "Instances" }, String(instanceCount)),
+    h(NumericCell, { label: "Behind" }, ofOthers(String(lag))),
+    h(NumericCell, { label: "Clock" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
+    h(NumericCell, { label: "Last heard" }, ofOthers(`${seconds(silentMs)} ago`)),
     h("td", {}, member.address || NONE),
     h("td", {}, member.softwareVersion),
   ]);

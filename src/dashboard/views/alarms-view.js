@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { addressOf } from "../model/address.js";
-import { counted } from "../model/figures.js";
+import { counted } from "../model/format-stats.js";
 import { FindingItem } from "./check-view.js";
 
 /** @typedef {import("../model/mesh.js").Pages["alarms"]} Report */

@@ -16,7 +16,7 @@ import { TapView } from "./tap-view.js";
 import { TopologyView } from "./topology-view.js";
 
 /** Figures are means of the last ten seconds. */
-const FIGURES_MS = 2_000;
+const STATS_MS = 2_000;
 const STATUS_MS = 5_000;
 
 const VIEWS = /** @type {const} */ ([
@@ -42,7 +42,7 @@ export function App() {
 /** @param {{ tokenGiven: (token: string) => void }} props */
 function Page({ tokenGiven }) {
   const address = useAddress();
-  const traffic = usePolled("traffic", FIGURES_MS);
+  const traffic = usePolled("traffic", STATS_MS);
   const status = usePolled("status", STATUS_MS).answer;
   const [view = "services"] = address.path;
   const report = usePolled("alarms", STATUS_MS).answer;

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
-import { failures, rate, success } from "../model/figures.js";
+import { failures, rate, success } from "../model/format-stats.js";
 import { edgeKey, isGroup, LABEL, NODE, nameOf, namespaceOf, OTHERS } from "../model/graph.js";
 import { keyOf } from "../model/mesh.js";
 import { groupTrouble, troubleOf } from "../model/trouble.js";

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { commandFor } from "../model/command-line.js";
-import { counted } from "../model/figures.js";
+import { counted } from "../model/format-stats.js";
 import { apply } from "../server.js";
 import { CopiedText } from "./copied-text.js";
 

@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { counted } from "../model/figures.js";
+import { counted } from "../model/format-stats.js";
 import { usePolled } from "../polled.js";
 import { CopiedText } from "./copied-text.js";
 import { Mark } from "./parts.js";

@@ -1,20 +1,20 @@
 import { h } from "preact";
-import { latency, NONE, rate, refused, seconds, success } from "../model/figures.js";
+import { latency, NONE, rate, refused, seconds, success } from "../model/format-stats.js";
 import { instanceAsSeen } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { instanceState } from "../model/trouble.js";
-import { Figure, Mark } from "./parts.js";
+import { Mark, NumericCell } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
-/** @type {readonly import("./sortable-table.js").Column<{ instance: Instance, figures: Partial<import("../model/mesh.js").Figures> }>[]} */
+/** @type {readonly import("./sortable-table.js").Column<{ instance: Instance, stats: Partial<import("../model/mesh.js").Stats> }>[]} */
 const COLUMNS = [
   ["Instance", false, ({ instance }) => instance.id],
-  ["State", false, ({ instance, figures }) => instanceState(instance, figures).word],
-  ["Requests/s", true, ({ figures }) => figures.perSecond],
-  ["Success %", true, ({ figures }) => successOf(figures)],
-  ["4xx %", true, ({ figures }) => figures.refusedShare],
-  ["p99 ms", true, ({ figures }) => figures.p99Ms],
-  ["In flight", true, ({ figures }) => figures.inFlight],
+  ["State", false, ({ instance, stats }) => instanceState(instance, stats).word],
+  ["Requests/s", true, ({ stats }) => stats.perSecond],
+  ["Success %", true, ({ stats }) => successOf(stats)],
+  ["4xx %", true, ({ stats }) => stats.refusedShare],
+  ["p99 ms", true, ({ stats }) => stats.p99Ms],
+  ["In flight", true, ({ stats }) => stats.inFlight],
   ["Weight", true, ({ instance }) => instance.effective.weight],
   ["Lease", true, ({ instance }) => instance.leaseRemainingMs],
   ["Metadata", false, ({ instance }) => labelsOf(instance).join() || undefined],
@@ -44,18 +44,18 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }) {
       "No instance is registered: requests fail with 503 until one is.",
     );
   }
-  const figures = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));
+  const stats = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));
   return sortableTable({
     ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
-    rows: instances.map((instance) => ({ instance, figures: figures.get(instance.id) ?? {} })),
+    rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
     row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
   });
 }
 
-/** @param {{ instance: Instance, figures: Partial<import("../model/mesh.js").Figures> | undefined, ask: Ask }} props */
-function InstanceRow({ instance, figures = {}, ask }) {
+/** @param {{ instance: Instance, stats: Partial<import("../model/mesh.js").Stats> | undefined, ask: Ask }} props */
+function InstanceRow({ instance, stats = {}, ask }) {
   const { id, state, effective, priority, leaseRemainingMs } = instance;
-  const { urgency, word, why } = instanceState({ ...instance, weight: effective.weight }, figures);
+  const { urgency, word, why } = instanceState({ ...instance, weight: effective.weight }, stats);
   const toggle = state === "draining" ? "undrain" : "drain";
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
@@ -64,16 +64,16 @@ function InstanceRow({ instance, figures = {}, ask }) {
       word,
       why !== "" && [" ", h("span", { class: "why" }, why)],
     ]),
-    h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
-    h(Figure, { label: "Success", unit: " %" }, success(figures)),
-    h(Figure, { label: "4xx", unit: " %" }, refused(figures)),
-    h(Figure, { label: "p99", unit: " ms" }, latency(figures.p99Ms)),
+    h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+    h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+    h(NumericCell, { label: "4xx", unit: " %" }, refused(stats)),
+    h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
     h(
-      Figure,
+      NumericCell,
       { label: "In flight" },
-      figures.inFlight === undefined ? NONE : figures.inFlight.toFixed(1),
+      stats.inFlight === undefined ? NONE : stats.inFlight.toFixed(1),
     ),
-    h(Figure, { label: "Weight" }, [
+    h(NumericCell, { label: "Weight" }, [
       h(
         "button",
         {
@@ -87,7 +87,7 @@ function InstanceRow({ instance, figures = {}, ask }) {
       ),
       priority !== 0 && `, backup ${priority}`,
     ]),
-    h(Figure, { label: "Lease" }, seconds(leaseRemainingMs)),
+    h(NumericCell, { label: "Lease" }, seconds(leaseRemainingMs)),
     h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
     h("td", { class: "actions" }, [
       h(Action, { verb: toggle, instance, ask }),

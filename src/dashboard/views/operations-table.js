@@ -1,13 +1,13 @@
 import { h } from "preact";
-import { latency, percent, rate, success } from "../model/figures.js";
+import { latency, percent, rate, success } from "../model/format-stats.js";
 import { asSeen } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
-import { Figure, Mark } from "./parts.js";
+import { Mark, NumericCell } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
 /** @typedef {import("../model/mesh.js").ServiceTraffic["operations"][number]} Operation */
 
-/** @type {readonly import("./sortable-table.js").Column<Operation & Partial<import("../model/mesh.js").Figures>>[]} */
+/** @type {readonly import("./sortable-table.js").Column<Operation & Partial<import("../model/mesh.js").Stats>>[]} */
 const COLUMNS = [
   ["Operation", false, ({ name }) => name],
   ["Requests/s", true, ({ perSecond }) => perSecond],
@@ -30,15 +30,15 @@ export function Operations({ operations }) {
       columns: COLUMNS,
       kind: "neighbours",
       rows: operations.map(asSeen),
-      row: ({ name, requests, ...figures }) =>
+      row: ({ name, requests, ...stats }) =>
         h("tr", { key: name }, [
           h("th", { scope: "row" }, name),
-          h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
-          h(Figure, { label: "Success", unit: " %" }, success(figures)),
-          h(Figure, { label: "p50", unit: " ms" }, latency(figures.p50Ms)),
-          h(Figure, { label: "p99", unit: " ms" }, latency(figures.p99Ms)),
+          h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+          h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+          h(NumericCell, { label: "p50", unit: " ms" }, latency(stats.p50Ms)),
+          h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
           h("td", { class: "trouble" }, [
-            (figures.failedShare ?? 0) > 0 && h(Mark, { urgency: "error" }),
+            (stats.failedShare ?? 0) > 0 && h(Mark, { urgency: "error" }),
             requests?.causes.map(({ share, text }) => `${percent(share)} ${text}`).join(", "),
           ]),
         ]),

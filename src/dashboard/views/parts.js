@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { NONE } from "../model/figures.js";
+import { NONE } from "../model/format-stats.js";
 
 /** Shapes differ, so that colours say nothing alone. */
 const MARKS = {
@@ -25,18 +25,18 @@ export function Mark({ urgency }) {
  * A figure, with its unit for narrow screens, where column titles are hidden.
  * @param {{ children?: import("preact").ComponentChildren, label: string, unit?: string }} props
  */
-export function Figure({ children, label, unit = "" }) {
+export function NumericCell({ children, label, unit = "" }) {
   const shownUnit = children === NONE ? "" : unit;
   return h("td", { class: "figure", "data-label": label, "data-unit": shownUnit }, children);
 }
 
 /**
  * A table that scrolls by itself when the screen is too narrow.
- * @param {{ label: string, titles?: readonly (readonly [title: string, isFigure?: boolean])[], heads?: import("preact").ComponentChildren, children?: import("preact").ComponentChildren, kind: string }} props
+ * @param {{ label: string, titles?: readonly (readonly [title: string, isNumeric?: boolean])[], heads?: import("preact").ComponentChildren, children?: import("preact").ComponentChildren, kind: string }} props
  */
 export function Table({ label, titles = [], heads, children, kind }) {
-  const plain = titles.map(([title, isFigure = false]) =>
-    h("th", { key: title, scope: "col", class: isFigure ? "figure" : "" }, title),
+  const plain = titles.map(([title, isNumeric = false]) =>
+    h("th", { key: title, scope: "col", class: isNumeric ? "figure" : "" }, title),
   );
   return h(
     "div",

@@ -1,7 +1,7 @@
 import { h } from "preact";
-import { latency, rate, success } from "../model/figures.js";
+import { latency, rate, success } from "../model/format-stats.js";
 import { usePolled } from "../polled.js";
-import { Figure, Mark, Table } from "./parts.js";
+import { Mark, NumericCell, Table } from "./parts.js";
 
 const REFRESH_MS = 2_000;
 
@@ -41,13 +41,13 @@ export function Routes({ query }) {
         h(
           Table,
           { label: "Routes", titles: ROUTE_TITLES, kind: "neighbours" },
-          routes.map(({ rule, backend, ...figures }) =>
+          routes.map(({ rule, backend, ...stats }) =>
             h("tr", { key: `${rule} ${backend}` }, [
               h("th", { scope: "row" }, rule),
               h("td", {}, backend),
-              h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
-              h(Figure, { label: "Success", unit: " %" }, success(figures)),
-              h(Figure, { label: "Mean", unit: " ms" }, latency(figures.meanMs)),
+              h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+              h(NumericCell, { label: "Mean", unit: " ms" }, latency(stats.meanMs)),
             ]),
           ),
         ),
@@ -73,17 +73,17 @@ function Rollout({ rollout }) {
       ` ${percent} %, ${isOver ? "ended in" : "at"} step ${step + 1} of ${steps.join(", ")} %`,
     ]),
     waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waits for ${line}.`)),
-    versions.some(([, figures]) => figures?.requests) &&
+    versions.some(([, stats]) => stats?.requests) &&
       h(
         Table,
         { label: "Requests in this step", titles: VERSION_TITLES, kind: "neighbours" },
-        versions.map(([name, figures]) =>
+        versions.map(([name, stats]) =>
           h("tr", { key: name }, [
             h("th", { scope: "row" }, name),
-            h(Figure, { label: "Requests" }, figures?.requests),
-            h(Figure, { label: "Failed" }, figures?.failed),
-            h(Figure, { label: "p50", unit: " ms" }, latency(figures?.p50Ms || null)),
-            h(Figure, { label: "p90", unit: " ms" }, latency(figures?.p90Ms || null)),
+            h(NumericCell, { label: "Requests" }, stats?.requests),
+            h(NumericCell, { label: "Failed" }, stats?.failed),
+            h(NumericCell, { label: "p50", unit: " ms" }, latency(stats?.p50Ms || null)),
+            h(NumericCell, { label: "p90", unit: " ms" }, latency(stats?.p90Ms || null)),
           ]),
         ),
       ),

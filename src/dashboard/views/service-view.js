@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
-import { counted, latency, rate, statusClasses, success } from "../model/figures.js";
+import { counted, latency, rate, statusClasses, success } from "../model/format-stats.js";
 import { keyOf, shortName } from "../model/mesh.js";
 import { troubleOf } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
@@ -9,7 +9,7 @@ import { Balancing } from "./balancing.js";
 import { ChangeDialog } from "./change-dialog.js";
 import { InstancesTable } from "./instances-table.js";
 import { Operations } from "./operations-table.js";
-import { Figure, Mark, Table } from "./parts.js";
+import { Mark, NumericCell, Table } from "./parts.js";
 import { Routes } from "./routes-view.js";
 import { TrafficChart } from "./traffic-chart.js";
 
@@ -164,11 +164,11 @@ function Charts({ traffic, period }) {
   ]);
 }
 
-/** @typedef {import("../model/mesh.js").Figures & { readonly key: string }} Calls */
+/** @typedef {import("../model/mesh.js").Stats & { readonly key: string }} Calls */
 
 /** @param {import("../model/mesh.js").Service} service @returns {Calls[]} */
 function callersOf({ callers }) {
-  return callers.map(({ source, ...figures }) => ({ key: source, ...figures }));
+  return callers.map(({ source, ...stats }) => ({ key: source, ...stats }));
 }
 
 /** @param {import("../model/mesh.js").Service} service @param {readonly import("../model/mesh.js").Service[]} services @returns {Calls[]} */
@@ -176,7 +176,7 @@ function calleesOf(service, services) {
   return services.flatMap((one) =>
     one.callers
       .filter(({ source }) => source === keyOf(service))
-      .map(({ source: _, ...figures }) => ({ key: keyOf(one), ...figures })),
+      .map(({ source: _, ...stats }) => ({ key: keyOf(one), ...stats })),
   );
 }
 
@@ -197,7 +197,7 @@ function Neighbours({ title, none, calls }) {
       : h(
           Table,
           { label: title, titles: NEIGHBOUR_TITLES, kind: "neighbours" },
-          rows.map(({ key, ...figures }) =>
+          rows.map(({ key, ...stats }) =>
             h("tr", { key }, [
               h(
                 "th",
@@ -206,9 +206,9 @@ function Neighbours({ title, none, calls }) {
                   ? "Other clients"
                   : h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
               ),
-              h(Figure, { label: "Requests", unit: "/s" }, rate(figures.perSecond)),
-              h(Figure, { label: "Success", unit: " %" }, success(figures)),
-              h(Figure, { label: "p99", unit: " ms" }, latency(figures.p99Ms)),
+              h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+              h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
             ]),
           ),
         ),

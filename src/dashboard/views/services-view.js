@@ -1,12 +1,12 @@
 import { h } from "preact";
 import { useMemo } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
-import { counted, latency, rate, refused, success } from "../model/figures.js";
+import { counted, latency, rate, refused, success } from "../model/format-stats.js";
 import { keyOf } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { byTrouble } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
-import { Figure, Mark, replaceAddress, Search } from "./parts.js";
+import { Mark, NumericCell, replaceAddress, Search } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 import { SparkLine } from "./spark-line.js";
 
@@ -94,12 +94,12 @@ function ServiceRow({ service, trouble, minutes }) {
       namespace !== "default" && [" ", h("span", { class: "namespace" }, namespace)],
     ]),
     h("td", { class: "trend", "data-label": "Last hour" }, h(SparkLine, { minutes })),
-    h(Figure, { label: "Requests", unit: "/s" }, rate(perSecond)),
-    h(Figure, { label: "Success", unit: " %" }, success(service)),
-    h(Figure, { label: "4xx", unit: " %" }, refused(service)),
-    h(Figure, { label: "p50", unit: " ms" }, latency(p50Ms)),
-    h(Figure, { label: "p99", unit: " ms" }, latency(p99Ms)),
-    h(Figure, { label: "Healthy" }, `${healthy} of ${instances}`),
+    h(NumericCell, { label: "Requests", unit: "/s" }, rate(perSecond)),
+    h(NumericCell, { label: "Success", unit: " %" }, success(service)),
+    h(NumericCell, { label: "4xx", unit: " %" }, refused(service)),
+    h(NumericCell, { label: "p50", unit: " ms" }, latency(p50Ms)),
+    h(NumericCell, { label: "p99", unit: " ms" }, latency(p99Ms)),
+    h(NumericCell, { label: "Healthy" }, `${healthy} of ${instances}`),
     h("td", { class: "trouble" }, trouble.text !== "" && [h(Mark, trouble), trouble.text]),
   ]);
 }

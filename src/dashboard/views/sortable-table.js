@@ -5,7 +5,7 @@ import { Table } from "./parts.js";
 
 /**
  * @template Row
- * @typedef {readonly [title: string, isFigure?: boolean, value?: (row: Row) => import("../model/sorting.js").SortValue]} Column
+ * @typedef {readonly [title: string, isNumeric?: boolean, value?: (row: Row) => import("../model/sorting.js").SortValue]} Column
  */
 
 /**
@@ -30,11 +30,11 @@ export function sortableTable(props) {
 /** @template Row @param {Props<Row>} props */
 function SortableTable({ label, kind, columns, rows, row }) {
   const [{ chosen, clicks }, setOrder] = useState({ chosen: "", clicks: 0 });
-  const [, isFigure = false, value] =
+  const [, isNumeric = false, value] =
     (clicks > 0 && columns.find(([title]) => title === chosen)) || [];
   // The largest figure first, but names from A.
-  const isDescending = isFigure === (clicks === 1);
-  const heads = columns.map(([title, isFigureColumn, sortsBy]) => {
+  const isDescending = isNumeric === (clicks === 1);
+  const heads = columns.map(([title, isNumericColumn, sortsBy]) => {
     const direction = isDescending ? "descending" : "ascending";
     const onClick = () =>
       setOrder({ chosen: title, clicks: title === chosen ? (clicks + 1) % 3 : 1 });
@@ -43,7 +43,7 @@ function SortableTable({ label, kind, columns, rows, row }) {
       {
         key: title,
         scope: "col",
-        class: isFigureColumn ? "figure" : "",
+        class: isNumericColumn ? "figure" : "",
         "aria-sort": value && title === chosen ? direction : undefined,
       },
       sortsBy === undefined

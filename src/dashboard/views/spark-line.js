@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { rate } from "../model/figures.js";
+import { rate } from "../model/format-stats.js";
 
 const MINUTES = 60;
 

@@ -1,11 +1,11 @@
 import { h } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.js";
-import { counted, latency, NONE } from "../model/figures.js";
+import { counted, latency, NONE } from "../model/format-stats.js";
 import { shortName } from "../model/mesh.js";
 import { NO_REQUESTS, notesOf, withBatch } from "../model/tapped.js";
 import { poll } from "../polled.js";
-import { Figure, Mark, replaceAddress, Table } from "./parts.js";
+import { Mark, NumericCell, replaceAddress, Table } from "./parts.js";
 
 /** @typedef {import("../model/tapped.js").Tapped} Tapped */
 
@@ -156,7 +156,7 @@ function Row({ row }) {
       isFailed && " failed",
     ]),
     h("td", { class: "request" }, h("code", {}, `${method} ${path}`)),
-    h(Figure, { label: "Duration", unit: " ms" }, latency(durationMs)),
+    h(NumericCell, { label: "Duration", unit: " ms" }, latency(durationMs)),
     h("td", {}, endpoint || NONE),
     h("td", {}, `${agent} (${direction})`),
     h("td", {}, notesOf(row)),

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
-import { counted, latency, rate, success } from "../model/figures.js";
+import { counted, latency, rate, success } from "../model/format-stats.js";
 import {
   byNamespace,
   callGraph,
@@ -16,7 +16,7 @@ import { keyOf, shortName } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { usePolled } from "../polled.js";
 import { CallMap } from "./call-map.js";
-import { Figure, replaceAddress, Search } from "./parts.js";
+import { NumericCell, replaceAddress, Search } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
 const GATEWAYS_MS = 5_000;
@@ -142,9 +142,9 @@ function Calls({ graph, isOpen }) {
         h("tr", { key: edgeKey(edge) }, [
           h("th", { scope: "row" }, nameOf(edge.from)),
           h("td", {}, `${nameOf(edge.to)}${edge.isEncrypted ? " (encrypted)" : ""}`),
-          h(Figure, { label: "Requests", unit: "/s" }, rate(edge.perSecond)),
-          h(Figure, { label: "Success", unit: " %" }, success(edge)),
-          h(Figure, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),
+          h(NumericCell, { label: "Requests", unit: "/s" }, rate(edge.perSecond)),
+          h(NumericCell, { label: "Success", unit: " %" }, success(edge)),
+          h(NumericCell, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),
         ]),
     }),
   ]);

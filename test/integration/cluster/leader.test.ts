@@ -57,7 +57,7 @@ async function aReplica(replicaId: string, nats: string): Promise<Replica> {
   return { server, api, leader: async () => (await api.admin.listMembers({})).leader };
 }
 
-async function isLeaderByFigures({ server }: Replica): Promise<boolean> {
+async function isLeaderByStats({ server }: Replica): Promise<boolean> {
   const response = await fetch(`http://${server.adminAddress}/metrics`);
   return (await response.text()).includes("weir_cluster_leader 1\n");
 }
@@ -88,8 +88,8 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
       return a !== "" && a === b ? a : undefined;
     });
     const [led, other] = first === "one" ? [one, two] : [two, one];
-    expect(await isLeaderByFigures(led)).toBe(true);
-    expect(await isLeaderByFigures(other)).toBe(false);
+    expect(await isLeaderByStats(led)).toBe(true);
+    expect(await isLeaderByStats(other)).toBe(false);
     const cell = cellOf(nats);
     const held = await waitUntil("the cell is read", LIMIT_MS, () =>
       cell.read().catch(() => undefined),
@@ -99,7 +99,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     expect((await cell.read())?.value).not.toBe(first);
     const second = first === "one" ? "two" : "one";
     await waitUntil("the other one leads", LIMIT_MS, async () => (await other.leader()) === second);
-    expect(await isLeaderByFigures(other)).toBe(true);
+    expect(await isLeaderByStats(other)).toBe(true);
   });
 
   test("go on without one while JetStream is off", async () => {

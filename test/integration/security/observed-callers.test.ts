@@ -63,8 +63,8 @@ test("an edge is encrypted while its source reaches all endpoints by TLS", async
   const edgeIs = (isEncrypted: boolean) =>
     waitUntil("the edge", WITHIN_MS, async () => {
       await web.ask();
-      const { book } = mesh.plane.traffic;
-      return book.isEncrypted("default/orders" as ServiceKey, "default/web") === isEncrypted;
+      const { statsStore } = mesh.plane.traffic;
+      return statsStore.isEncrypted("default/orders" as ServiceKey, "default/web") === isEncrypted;
     });
   await edgeIs(true);
   await registered(mesh.address, "old", port);

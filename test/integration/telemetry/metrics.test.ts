@@ -60,7 +60,7 @@ function securePage({ adminAddress }: RunningServer, ca: TestCa): Promise<string
 }
 
 /** The samples of one figure that are not 0, by their labels. */
-async function figures(name: string): Promise<Record<string, number>> {
+async function stats(name: string): Promise<Record<string, number>> {
   const samples = (await page()).split("\n").filter((line) => line.startsWith(`${name}{`));
   const found = samples.map((line): [string, number] => {
     const space = line.lastIndexOf(" ");
@@ -69,8 +69,8 @@ async function figures(name: string): Promise<Record<string, number>> {
   return Object.fromEntries(found.filter(([, value]) => value !== 0));
 }
 
-const calls = () => figures("weir_grpc_server_handled_total");
-const refusals = () => figures("weir_admission_rejected_total");
+const calls = () => stats("weir_grpc_server_handled_total");
+const refusals = () => stats("weir_admission_rejected_total");
 
 function registration(of: Parameters<typeof anInstance>[0] = {}): RegisterRequest {
   const instance = instanceToWire(anInstance(of));

@@ -212,8 +212,8 @@ function unitTest(name: string, fault: Readonly<Record<string, string>>): object
   };
 }
 
-/** @param figures by the titles of their panels */
-function figuresTest(series: Record<string, string>, figures: Record<string, number>): object {
+/** @param stats by the titles of their panels */
+function statsTest(series: Record<string, string>, stats: Record<string, number>): object {
   const panels = dashboardsIn().flatMap((one) => one.panels.filter(({ type }) => type === "stat"));
   return {
     interval: "1m",
@@ -221,7 +221,7 @@ function figuresTest(series: Record<string, string>, figures: Record<string, num
       series: name.replace("{", '{job="weir",instance="a",'),
       values: values(text),
     })),
-    promql_expr_test: Object.entries(figures).map(([name, value]) => ({
+    promql_expr_test: Object.entries(stats).map(([name, value]) => ({
       expr: filledIn(panels.find(({ title }) => title === name)?.targets[0]?.expr ?? "", "5m"),
       eval_time: "10m",
       exp_samples: [{ labels: "{}", value }],
@@ -265,14 +265,14 @@ describe.skipIf(findPrometheus("promtool") === undefined)("promtool", () => {
       'weir_requests_total{service="edge",outcome="success"}': "+240",
     };
     const tests = [
-      figuresTest(busy, {
+      statsTest(busy, {
         Requests: 8,
         Failed: 0.25,
         Refused: 0.25,
         Abandoned: 0,
         "Healthy instances": 2,
       }),
-      figuresTest({}, { Requests: 0, Failed: 0, Refused: 0, Abandoned: 0, "Healthy instances": 0 }),
+      statsTest({}, { Requests: 0, Failed: 0, Refused: 0, Abandoned: 0, "Healthy instances": 0 }),
     ];
     const path = join(scratchFolder(), "figures.yml");
     writeFileSync(path, JSON.stringify({ evaluation_interval: "1m", tests }));

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
 
-interface Figures {
+interface Stats {
   readonly perSecond: number;
   readonly failedShare: number;
   readonly p50Ms: number | null;
 }
 
-interface Service extends Figures {
+interface Service extends Stats {
   readonly name: string;
-  readonly callers: readonly ({ readonly source: string } & Figures)[];
+  readonly callers: readonly ({ readonly source: string } & Stats)[];
 }
 
 test("the control plane knows what clients see of a service, and which service asks", async () => {

@@ -37,7 +37,7 @@ export async function requestDependencies(
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),
-    processFigures,
+    processStats,
   };
 }
 
@@ -55,7 +55,7 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
   };
 }
 
-function processFigures() {
+function processStats() {
   const { user, system } = process.cpuUsage();
   return {
     residentBytes: process.memoryUsage.rss(),

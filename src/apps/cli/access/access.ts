@@ -28,10 +28,10 @@ type Row = ServiceCallers["callers"][number] & { readonly service: string };
 const COLUMNS: readonly Column<Row>[] = [
   { title: "SERVICE", text: ({ service }) => service },
   { title: "CALLER", text: ({ id, address }) => id || `no identity, ${address || "others"}` },
-  { title: "ALLOWED", text: ({ allowed }) => String(allowed), isFigure: true },
-  { title: "REFUSED", text: ({ refused }) => String(refused), isFigure: true },
-  { title: "AUDITED", text: ({ audited }) => String(audited), isFigure: true },
-  { title: "LAST SEEN", text: ({ sinceSeenMs }) => formatDuration(sinceSeenMs), isFigure: true },
+  { title: "ALLOWED", text: ({ allowed }) => String(allowed), isNumeric: true },
+  { title: "REFUSED", text: ({ refused }) => String(refused), isNumeric: true },
+  { title: "AUDITED", text: ({ audited }) => String(audited), isNumeric: true },
+  { title: "LAST SEEN", text: ({ sinceSeenMs }) => formatDuration(sinceSeenMs), isNumeric: true },
 ];
 
 /** `weir access callers|suggest [SERVICE]` */

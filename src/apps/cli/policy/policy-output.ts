@@ -12,13 +12,13 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "NAMESPACE", text: ({ namespace }) => namespace },
   { title: "SERVICE", text: ({ service }) => service },
   { title: "BALANCING", text: ({ balancing }) => balancing },
-  { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
+  { title: "REVISION", text: ({ revision }) => String(revision), isNumeric: true },
   { title: "CHANGED", text: ({ changedAt }) => changedAt },
   { title: "BY", text: ({ changedBy }) => changedBy },
 ];
 
 const HISTORY_COLUMNS: readonly Column<Row>[] = [
-  { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
+  { title: "REVISION", text: ({ revision }) => String(revision), isNumeric: true },
   { title: "CHANGED", text: ({ changedAt }) => changedAt },
   { title: "BY", text: ({ changedBy }) => changedBy },
   { title: "BALANCING", text: ({ balancing, deleted }) => (deleted ? "(deleted)" : balancing) },

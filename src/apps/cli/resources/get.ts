@@ -19,7 +19,7 @@ import { fileSchema, toYaml } from "./documents.ts";
 const MAX_SHOWN = 80;
 
 const HISTORY_COLUMNS: readonly Column<Resource>[] = [
-  { title: "REVISION", text: ({ revision }) => String(revision), isFigure: true },
+  { title: "REVISION", text: ({ revision }) => String(revision), isNumeric: true },
   { title: "CHANGED", text: ({ changedAt }) => changedAt?.toISOString() ?? "" },
   { title: "BY", text: ({ changedBy }) => changedBy },
   {

@@ -63,8 +63,8 @@ export function routeJson({ steps, ...rest }: ExplainRouteResponse): object {
 
 const COLUMNS: readonly Column<RouteBackend & { readonly isChosen: boolean }>[] = [
   { title: "BACKEND", text: ({ name }) => name },
-  { title: "SHARE", text: ({ percent }) => `${percent} %`, isFigure: true },
-  { title: "HEALTHY", text: ({ healthyCount }) => `${healthyCount}`, isFigure: true },
+  { title: "SHARE", text: ({ percent }) => `${percent} %`, isNumeric: true },
+  { title: "HEALTHY", text: ({ healthyCount }) => `${healthyCount}`, isNumeric: true },
   { title: "TAKES IT", text: ({ isChosen }) => (isChosen ? "yes" : "") },
 ];
 

@@ -11,7 +11,7 @@ const ROLLOUT_COLUMNS: readonly Column<RolloutStatus>[] = [
   {
     title: "SHARE",
     text: ({ percent, servedPercent = percent }) => `${servedPercent} %`,
-    isFigure: true,
+    isNumeric: true,
   },
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
@@ -23,11 +23,11 @@ interface VersionRow extends VersionFigures {
 
 const VERSION_COLUMNS: readonly Column<VersionRow>[] = [
   { title: "VERSION", text: ({ name }) => name },
-  { title: "REQUESTS", text: ({ requests }) => `${requests}`, isFigure: true },
-  { title: "FAILED", text: ({ failed }) => `${failed}`, isFigure: true },
-  { title: "CLIENT ERRORS", text: ({ clientErrors }) => `${clientErrors}`, isFigure: true },
-  { title: "P50", text: ({ p50Ms }) => (p50Ms > 0 ? `${p50Ms}ms` : ""), isFigure: true },
-  { title: "P90", text: ({ p90Ms }) => (p90Ms > 0 ? `${p90Ms}ms` : ""), isFigure: true },
+  { title: "REQUESTS", text: ({ requests }) => `${requests}`, isNumeric: true },
+  { title: "FAILED", text: ({ failed }) => `${failed}`, isNumeric: true },
+  { title: "CLIENT ERRORS", text: ({ clientErrors }) => `${clientErrors}`, isNumeric: true },
+  { title: "P50", text: ({ p50Ms }) => (p50Ms > 0 ? `${p50Ms}ms` : ""), isNumeric: true },
+  { title: "P90", text: ({ p90Ms }) => (p90Ms > 0 ? `${p90Ms}ms` : ""), isNumeric: true },
   { title: "OPERATION", text: ({ operation }) => operation },
 ];
 
@@ -67,14 +67,14 @@ export function statusText(status: RolloutStatus): string {
   const parts =
     operations.length === 1 ? operations : [{ ...status, operation: "all" }, ...operations];
   const rows = parts.flatMap(({ operation, newVersion, oldVersion }) =>
-    Object.entries({ new: newVersion, old: oldVersion }).flatMap(([name, figures]) =>
-      figures === undefined ? [] : [{ name, operation, ...figures }],
+    Object.entries({ new: newVersion, old: oldVersion }).flatMap(([name, stats]) =>
+      stats === undefined ? [] : [{ name, operation, ...stats }],
     ),
   );
-  const figures = rows.some(({ requests }) => requests > 0)
+  const stats = rows.some(({ requests }) => requests > 0)
     ? table(VERSION_COLUMNS, rows, false)
     : "";
-  return `${[headline(status), ...lines].join("\n")}\n${figures}`;
+  return `${[headline(status), ...lines].join("\n")}\n${stats}`;
 }
 
 /** In a terminal the status is replaced each second; a log gets it whenever the state changes. */

@@ -3,7 +3,7 @@ import { serviceKey } from "../../../core/model/names.ts";
 import { unansweredShare } from "../../../core/telemetry/recent-requests.ts";
 import { busiestFirst, type TrafficRates } from "./traffic-rates.ts";
 
-type Figures = MeasuredService["traffic"];
+type Stats = MeasuredService["traffic"];
 
 export type ServiceMeshRates = ReturnType<typeof serviceMeshRates>;
 
@@ -50,10 +50,10 @@ export function serviceMeshDetail(detail: TrafficDetail) {
 export type Outcomes = ReturnType<typeof outcomes>;
 
 /** What callers saw. @returns `null` without requests during the last hour, and from a server that counts only attempts */
-function outcomes(figures: MeasuredService["requests"]) {
-  if (figures === undefined) return null;
-  const { p50Ms = null, p95Ms = null, p99Ms = null } = figures;
-  return { ...figures, p50Ms, p95Ms, p99Ms };
+function outcomes(stats: MeasuredService["requests"]) {
+  if (stats === undefined) return null;
+  const { p50Ms = null, p95Ms = null, p99Ms = null } = stats;
+  return { ...stats, p50Ms, p95Ms, p99Ms };
 }
 
 /** The rates of requests where they are known, else those of attempts. A client error counts as a success here. */
@@ -64,11 +64,11 @@ export function seenRates<Row extends { readonly requests: Outcomes }>(row: Row)
   return { ...row, requestsPerSecond, successRate, p50Ms, p95Ms, p99Ms };
 }
 
-function withRetries(traffic: Figures) {
+function withRetries(traffic: Stats) {
   return { ...rates(traffic), retriesPerSecond: traffic?.retriesPerSecond ?? 0 };
 }
 
-function rates(traffic: Figures): TrafficRates {
+function rates(traffic: Stats): TrafficRates {
   const { perSecond: requestsPerSecond = 0, failedShare = 0, inFlight = 0 } = traffic ?? {};
   return {
     requestsPerSecond,

@@ -35,12 +35,12 @@ const ERRORS: Column<{ readonly requests?: Outcomes }> = {
 const RETRIES: Column<{ readonly retriesPerSecond?: number }> = {
   title: "RETRIES/S",
   text: ({ retriesPerSecond: rate }) => (rate === undefined ? "" : rateText(rate)),
-  isFigure: true,
+  isNumeric: true,
 };
 
 const SERVICES: readonly Column<Row>[] = [
   { title: "SERVICE", text: ({ name }) => name },
-  { title: "INSTANCES", text: ({ instances }) => instances, isFigure: true },
+  { title: "INSTANCES", text: ({ instances }) => instances, isNumeric: true },
   ...RATES,
   RETRIES,
 ];

@@ -8,16 +8,16 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-type Figures = NonNullable<MeasuredService["traffic"]>;
+type Stats = NonNullable<MeasuredService["traffic"]>;
 
-function figures(perSecond: number, more: Partial<Figures> = {}): Figures {
+function stats(perSecond: number, more: Partial<Stats> = {}): Stats {
   const latency = perSecond === 0 ? undefined : 4;
   const latencies = { p50Ms: latency, p95Ms: latency, p99Ms: latency };
   const none = { failedShare: 0, refusedShare: 0, retriesPerSecond: 0, ejectedBy: 0 };
   return { perSecond, ...latencies, inFlight: 0.25, ...none, ...more };
 }
 
-function service(name: string, servingCount: number, traffic: Figures): TrafficDetail {
+function service(name: string, servingCount: number, traffic: Stats): TrafficDetail {
   const measured = { namespace: "default", service: name, servingCount, instanceCount: 2, traffic };
   return {
     service: { ...measured, requests: undefined },
@@ -28,23 +28,23 @@ function service(name: string, servingCount: number, traffic: Figures): TrafficD
 }
 
 const ORDERS: TrafficDetail = {
-  ...service("orders", 1, figures(30, { failedShare: 0.1, retriesPerSecond: 2 })),
+  ...service("orders", 1, stats(30, { failedShare: 0.1, retriesPerSecond: 2 })),
   instances: [
-    { id: "o-1", state: "unhealthy", traffic: figures(0, { ejectedBy: 2.1 }), requests: undefined },
-    { id: "o-2", state: "healthy", traffic: figures(30), requests: undefined },
+    { id: "o-1", state: "unhealthy", traffic: stats(0, { ejectedBy: 2.1 }), requests: undefined },
+    { id: "o-2", state: "healthy", traffic: stats(30), requests: undefined },
   ],
   callers: [
-    { source: "", traffic: figures(10), requests: undefined },
-    { source: "default/web", traffic: figures(20), requests: undefined },
+    { source: "", traffic: stats(10), requests: undefined },
+    { source: "default/web", traffic: stats(20), requests: undefined },
   ],
 };
 
 test("services with trouble come first, then those with the most requests", async () => {
   const others = [
-    service("idle", 2, figures(0)),
-    service("busy", 2, figures(99, { failedShare: 0.005 })),
+    service("idle", 2, stats(0)),
+    service("busy", 2, stats(99, { failedShare: 0.005 })),
   ];
-  cli.api.measured = [...others, service("down", 0, figures(0)), ORDERS];
+  cli.api.measured = [...others, service("down", 0, stats(0)), ORDERS];
   expect(await cli.run("stat")).toBe(0);
   expect(cli.api.calls).toEqual(["traffic "]);
   expect(cli.out.trimEnd().split("\n")).toEqual([
@@ -78,7 +78,7 @@ test("requests take the place of attempts, and operations name their errors", as
   const causes = [{ outcome: "refused", cause: "limit:all", share: 0.75 }] as const;
   const seen = { perSecond: 8, successShare: 0.25, refusedShare: 0.75, causes };
   const requests = { ...none, ...seen, p50Ms: 2, p95Ms: 2, p99Ms: 2 };
-  const { service: measured, ...rest } = service("orders", 2, figures(2));
+  const { service: measured, ...rest } = service("orders", 2, stats(2));
   const operations = [{ name: "GET /a/:id", requests }];
   cli.api.measured = [{ ...rest, service: { ...measured, requests }, operations }];
   await cli.run("stat orders");

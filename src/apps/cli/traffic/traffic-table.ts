@@ -10,18 +10,18 @@ interface Row extends TrafficRates {
 
 /** The figures of a service, an instance or a caller. */
 export const RATES: readonly Column<TrafficRates>[] = [
-  { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isFigure: true },
-  { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isFigure: true },
-  { title: "P50", text: ({ p50Ms }) => latencyText(p50Ms), isFigure: true },
-  { title: "P95", text: ({ p95Ms }) => latencyText(p95Ms), isFigure: true },
-  { title: "P99", text: ({ p99Ms }) => latencyText(p99Ms), isFigure: true },
-  { title: "IN FLIGHT", text: ({ inFlight }) => rateText(inFlight), isFigure: true },
+  { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isNumeric: true },
+  { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isNumeric: true },
+  { title: "P50", text: ({ p50Ms }) => latencyText(p50Ms), isNumeric: true },
+  { title: "P95", text: ({ p95Ms }) => latencyText(p95Ms), isNumeric: true },
+  { title: "P99", text: ({ p99Ms }) => latencyText(p99Ms), isNumeric: true },
+  { title: "IN FLIGHT", text: ({ inFlight }) => rateText(inFlight), isNumeric: true },
 ];
 
 const COLUMNS: readonly Column<Row>[] = [
   { title: "SERVICE", text: ({ name }) => name },
   ...RATES,
-  { title: "WEIGHT", text: ({ weight }) => weight, isFigure: true },
+  { title: "WEIGHT", text: ({ weight }) => weight, isNumeric: true },
   { title: "EJECTED", text: ({ ejected }) => ejected },
 ];
 

@@ -44,9 +44,9 @@ export class TrafficAccess implements TrafficService {
     this.#guard.allow(caller, "list", key);
     const isRouted = this.#routedOnly("").includes(key);
     const records = isRouted ? [] : this.#replica.listInstances(key, NO_METADATA, EVERYTHING).items;
-    const { book, requests, clock } = this.#traffic;
+    const { statsStore, requests, clock } = this.#traffic;
     const nowMs = clock.nowMs();
-    const figures = new Map(book.endpointsOf(key, nowMs).map((one) => [one.id, one]));
+    const stats = new Map(statsStore.endpointsOf(key, nowMs).map((one) => [one.id, one]));
     const serving = records.filter(
       ({ endpoint: { state } }) => state === "healthy" || state === "suspect",
     );
@@ -56,14 +56,14 @@ export class TrafficAccess implements TrafficService {
         return {
           id,
           state: endpoint.state,
-          traffic: figures.get(id),
-          requests: requests.figuresAt(key, id, nowMs),
+          traffic: stats.get(id),
+          requests: requests.statsAt(key, id, nowMs),
         };
       }),
-      callers: book.callersOf(key, nowMs).map(({ source, ...traffic }) => ({
+      callers: statsStore.callersOf(key, nowMs).map(({ source, ...traffic }) => ({
         source,
         traffic,
-        requests: requests.figuresOf(key, nowMs, source),
+        requests: requests.statsOf(key, nowMs, source),
       })),
       operations: requests.operationsOf(key, nowMs),
     };
@@ -94,13 +94,13 @@ export class TrafficAccess implements TrafficService {
   }
 
   #measured(key: ServiceKey, instanceCount: number, servingCount: number): MeasuredService {
-    const { book, requests, clock } = this.#traffic;
+    const { statsStore, requests, clock } = this.#traffic;
     return {
       ...splitServiceKey(key),
       instanceCount,
       servingCount,
-      traffic: book.figuresOf(key, clock.nowMs()),
-      requests: requests.figuresOf(key, clock.nowMs()),
+      traffic: statsStore.statsOf(key, clock.nowMs()),
+      requests: requests.statsOf(key, clock.nowMs()),
     };
   }
 }

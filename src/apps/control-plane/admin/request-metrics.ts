@@ -1,11 +1,11 @@
 import type { Labels, MetricsText, Sample } from "../../../core/model/metrics-text.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
-import type { RequestBook } from "../../../core/telemetry/request-book.ts";
+import type { RequestStatsStore } from "../../../core/telemetry/request-stats-store.ts";
 
 /** What callers see. Each replica counts what its own agents report: the sum over the replicas is the mesh. */
-export function requestMetrics(text: MetricsText, book: RequestBook): void {
-  const services = [...book.totals()];
+export function requestMetrics(text: MetricsText, statsStore: RequestStatsStore): void {
+  const services = [...statsStore.totals()];
   const operations = services.flatMap(([service, totals]) =>
     Array.from(totals.operations, ([operation, own]) => ({ labels: { service, operation }, own })),
   );

@@ -1,32 +1,32 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
-import type { RequestFigures } from "../../../core/telemetry/recent-requests.ts";
-import type { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
+import type { RequestStats } from "../../../core/telemetry/recent-requests.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
+import type { TrafficStatsStore } from "../../../core/telemetry/traffic-stats-store.ts";
 import type {
   AdminPages,
-  Figures,
   HistoryRow,
   RequestsRow,
   ServiceRow,
+  Stats,
 } from "../../../ports/admin-pages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
-type Books = Pick<Traffic, "book" | "requests" | "clock">;
+type StatsStores = Pick<Traffic, "statsStore" | "requests" | "clock">;
 
 /** `/traffic`: all services, with their instances by state and what their clients see now. */
 export function trafficPage(
-  traffic: Books,
+  traffic: StatsStores,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["traffic"]> {
-  const { book, requests, clock } = traffic;
+  const { statsStore, requests, clock } = traffic;
   const nowMs = clock.nowMs();
-  const figures = new Map(book.services(nowMs).map(({ key, ...of }) => [key, of]));
+  const stats = new Map(statsStore.services(nowMs).map(({ key, ...of }) => [key, of]));
   const body = services.map(({ key, namespace, name, records, states, defaults }) => {
-    const now = figures.get(key);
+    const now = stats.get(key);
     return {
       namespace,
       name,
@@ -34,7 +34,7 @@ export function trafficPage(
       ...states,
       balancing: defaults?.policy ?? "",
       ...(now && asJson(now)),
-      requests: requestsAsJson(requests.figuresOf(key, nowMs)),
+      requests: requestsAsJson(requests.statsOf(key, nowMs)),
       callers: callersAsJson(traffic, key, nowMs),
     };
   });
@@ -46,21 +46,21 @@ export function trafficPage(
  * `[seconds since 1970, requests a second, share that failed, p50 ms, p99 ms]`.
  */
 export function serviceTrafficPage(
-  traffic: Books,
+  traffic: StatsStores,
   key: ServiceKey,
 ): HttpAnswer<AdminPages["traffic?"]> {
-  const { book, requests, clock } = traffic;
+  const { statsStore, requests, clock } = traffic;
   const nowMs = clock.nowMs();
   const bootMs = clock.wallMs() - nowMs;
   const rows = (steps: "fine" | "coarse") =>
-    book.history(key, steps, nowMs).map((point) => asRow(point, bootMs));
+    statsStore.history(key, steps, nowMs).map((point) => asRow(point, bootMs));
   return {
     status: 200,
     body: {
-      endpoints: book.endpointsOf(key, nowMs).map(({ id, ...of }) => ({
+      endpoints: statsStore.endpointsOf(key, nowMs).map(({ id, ...of }) => ({
         id,
         ...asJson(of),
-        requests: requestsAsJson(requests.figuresAt(key, id, nowMs)),
+        requests: requestsAsJson(requests.statsAt(key, id, nowMs)),
       })),
       callers: callersAsJson(traffic, key, nowMs),
       operations: requests
@@ -73,15 +73,15 @@ export function serviceTrafficPage(
 }
 
 function callersAsJson(
-  { book, requests }: Books,
+  { statsStore, requests }: StatsStores,
   key: ServiceKey,
   nowMs: number,
 ): ServiceRow["callers"] {
-  return book.callersOf(key, nowMs).map(({ source, ...of }) => ({
+  return statsStore.callersOf(key, nowMs).map(({ source, ...of }) => ({
     source,
     ...asJson(of),
-    requests: requestsAsJson(requests.figuresOf(key, nowMs, source)),
-    ...(book.isEncrypted(key, source) && { isEncrypted: true }),
+    requests: requestsAsJson(requests.statsOf(key, nowMs, source)),
+    ...(statsStore.isEncrypted(key, source) && { isEncrypted: true }),
   }));
 }
 
@@ -90,13 +90,13 @@ const STEPS = 6;
 
 /** `/trends`: the last hour of each service with traffic, in minutes: requests a second, and the share that failed. */
 export function trendsPage(
-  book: TrafficBook,
+  statsStore: TrafficStatsStore,
   clock: Clock,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["trends"]> {
   const nowMs = clock.nowMs();
   const trends = services.map(({ key }) => {
-    const steps = book.history(key, "coarse", nowMs);
+    const steps = statsStore.history(key, "coarse", nowMs);
     const minutes: (readonly [perSecond: number, failedShare: number])[] = [];
     for (let end = steps.length; end > 0; end -= STEPS) {
       minutes.unshift(minuteOf(steps.slice(Math.max(0, end - STEPS), end)));
@@ -116,15 +116,15 @@ function minuteOf(steps: readonly TrafficPoint[]): [perSecond: number, failedSha
   return [short(sum / steps.length) ?? 0, short(sum === 0 ? 0 : failed / sum) ?? 0];
 }
 
-function asJson<Of extends { [Name in keyof Of]: number | undefined }>(figures: Of): Figures<Of> {
+function asJson<Of extends { [Name in keyof Of]: number | undefined }>(stats: Of): Stats<Of> {
   return Object.fromEntries(
-    Object.entries<number | undefined>(figures).map(([name, value]) => [name, short(value)]),
-  ) as Figures<Of>;
+    Object.entries<number | undefined>(stats).map(([name, value]) => [name, short(value)]),
+  ) as Stats<Of>;
 }
 
-function requestsAsJson(figures: RequestFigures | undefined): RequestsRow | undefined {
-  if (figures === undefined) return undefined;
-  const { causes, ...numbers } = figures;
+function requestsAsJson(stats: RequestStats | undefined): RequestsRow | undefined {
+  if (stats === undefined) return undefined;
+  const { causes, ...numbers } = stats;
   return {
     ...asJson(numbers),
     causes: causes.map((one) => ({ ...one, share: short(one.share) ?? 0, text: resultText(one) })),

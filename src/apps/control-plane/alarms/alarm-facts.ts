@@ -94,7 +94,7 @@ export class AlarmCollector {
       if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
     return ({ key, states }: RegisteredService): ServiceMeasures => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
-      const { perSecond = 0, successShare = 0, p99Ms } = requests.figuresOf(key, nowMs) ?? {};
+      const { perSecond = 0, successShare = 0, p99Ms } = requests.statsOf(key, nowMs) ?? {};
       return {
         usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
         isMuted: this.#isMuted(key, states.draining > 0, nowMs),

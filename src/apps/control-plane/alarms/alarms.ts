@@ -10,7 +10,7 @@ import { jsonBytes, Topic } from "../topic.ts";
 import { AlarmCollector, type WatchedPlane } from "./alarm-facts.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
-import { AlarmBook, type RuleSettings } from "./core/alarm-book.ts";
+import { AlarmTracker, type RuleSettings } from "./core/alarm-tracker.ts";
 import { MissingAgents } from "./core/missing-agents.ts";
 import type { AlarmChannel } from "./ports/alarm-channel.ts";
 import { SendingReplica } from "./sending-replica.ts";
@@ -68,7 +68,7 @@ export type AlarmWatch = Pick<
 export class Alarms {
   readonly #options: AlarmsOptions;
   readonly #topic: Topic<AlarmsMessage>;
-  readonly #book: AlarmBook<MeshFacts>;
+  readonly #tracker: AlarmTracker<MeshFacts>;
   readonly #collector: AlarmCollector;
   readonly #missing = new MissingAgents();
   readonly #sender: SendingReplica;
@@ -92,7 +92,7 @@ export class Alarms {
       replicaId: options.plane.admin.replicaId,
     });
     const { plane, clock, rules: settings, resolveAfterMs } = options;
-    this.#book = new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs });
+    this.#tracker = new AlarmTracker({ rules: ALARM_RULES, settings, resolveAfterMs });
     this.#collector = new AlarmCollector(plane);
     this.#sender = new SendingReplica(clock, options.peers?.leadership);
     this.reconfigure(options);
@@ -101,7 +101,7 @@ export class Alarms {
   /** Takes new settings. Alarms go on, and a channel that stays does not send them again. */
   reconfigure({ rules: settings, resolveAfterMs, groupWaitMs, channels }: AlarmWatch): void {
     const { clock, log, name } = this.#options;
-    this.#book.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
+    this.#tracker.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
     const deps = { cluster: name, groupWaitMs, clock, log, told: () => this.#toldMore() };
     this.channels = channels.map((channel) => {
       const options = { ...deps, channel };
@@ -122,14 +122,14 @@ export class Alarms {
 
   /** The present alarms of the whole mesh. */
   get alarms(): Alarm[] {
-    return this.#book.alarms;
+    return this.#tracker.alarms;
   }
 
-  get problems(): AlarmBook<MeshFacts>["problems"] {
+  get problems(): AlarmTracker<MeshFacts>["problems"] {
     // A check in the first seconds must not miss what only the alarms find.
     return this.#hasPolled
-      ? this.#book.problems
-      : this.#book.preview(this.#collector.facts([], []));
+      ? this.#tracker.problems
+      : this.#tracker.preview(this.#collector.facts([], []));
   }
 
   /** @returns how to stop */
@@ -158,9 +158,9 @@ export class Alarms {
       this.#missing.list(),
       frozen.map(({ subject }) => subject),
     );
-    const { problems, unjudged } = this.#book.judge(facts);
+    const { problems, unjudged } = this.#tracker.judge(facts);
     this.#ownProblems = problems.filter(({ rule }) => OWN_RULES.has(rule));
-    this.#book.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
+    this.#tracker.observe({ problems: [...problems, ...heard], unjudged }, nowMs, wallMs);
     this.#hasPolled = true;
     const wasSending = this.isSending;
     this.isSending = this.#sender.isThis(plane.admin.cluster());
@@ -168,7 +168,7 @@ export class Alarms {
     // Once more after its time: its successor may have missed the last alarms.
     this.#share(this.isSending || wasSending);
     if (!this.isSending) return;
-    const { alarms, found } = this.#book;
+    const { alarms, found } = this.#tracker;
     for (const channel of this.channels) channel.update(alarms, found);
   }
 
@@ -184,7 +184,7 @@ export class Alarms {
     for (const channel of this.channels) {
       const alarms = told.get(channel.key) ?? told.get(channel.name) ?? [];
       channel.adopt(alarms);
-      for (const alarm of alarms) this.#book.adopt(alarm, nowMs);
+      for (const alarm of alarms) this.#tracker.adopt(alarm, nowMs);
     }
   }
 

@@ -5,7 +5,7 @@ import { filePath } from "../../../config/security-fields.ts";
 import type { SettingsFile } from "../../../config/settings-file.ts";
 import { oneOf } from "../../../config/word-fields.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
-import type { RuleSettings } from "./core/alarm-book.ts";
+import type { RuleSettings } from "./core/alarm-tracker.ts";
 
 /** Its error does not quote the text, which often holds a token. */
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });

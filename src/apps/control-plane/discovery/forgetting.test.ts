@@ -31,7 +31,7 @@ test("a service without instances leaves the server after the retention, with it
   const sizes = () => [
     plane.discovery.views().length,
     plane.traffic.totals.size,
-    plane.traffic.book.services(clock.nowMs()).length,
+    plane.traffic.statsStore.services(clock.nowMs()).length,
     plane.replica.registry.tombstones.size,
   ];
   clock.advance(RETENTION_MS - 1_000);

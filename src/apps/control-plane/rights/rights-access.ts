@@ -66,7 +66,7 @@ function describe(
   return {
     ...known,
     role: profile.role ?? "",
-    rights: [...rules.book.describe(profile), ...tolerated],
+    rights: [...rules.rulebook.describe(profile), ...tolerated],
     quotas: quotas.filter(({ limit }) => Number.isFinite(limit)),
     addresses: profile.addresses?.patterns ?? [],
   };

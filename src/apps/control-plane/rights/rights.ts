@@ -104,10 +104,10 @@ export class Rights {
       return { isAllowed: !isIdentity, why };
     }
     const profile = rules.profileOf(caller);
-    const rule = rules.book.ruleFor(profile, request);
+    const rule = rules.rulebook.ruleFor(profile, request);
     if (rule !== undefined) return { isAllowed: true, why: rule };
     if (rules.isTolerated(profile) && !isIdentity) return { isAllowed: true, why: PERMISSIVE };
-    return { isAllowed: false, why: refusalText(rules.book, profile, request, caller.port) };
+    return { isAllowed: false, why: refusalText(rules.rulebook, profile, request, caller.port) };
   }
 
   /** @param action for the audit log */
@@ -128,7 +128,7 @@ export class Rights {
     const { rules } = this;
     if (rules === undefined) return;
     const profile = rules.profileOf(caller);
-    if (rules.book.knows(profile)) return;
+    if (rules.rulebook.knows(profile)) return;
     if (rules.isTolerated(profile)) this.#tolerate(caller, CONNECT);
     else
       throw this.#refusal(
@@ -148,8 +148,8 @@ export class Rights {
     // The controller of an earlier chart was an operator of the same name.
     if (profile.isController && owner === profile.id.replace("/reader/", "/operator/")) return;
     const request = { verb, ...splitServiceKey(service.key) };
-    if (rules.book.ruleFor(profile, { ...request, verb: "admin" }) !== undefined) return;
-    if (verb === "drain" && rules.book.grantFor(profile, request) !== undefined) return;
+    if (rules.rulebook.ruleFor(profile, { ...request, verb: "admin" }) !== undefined) return;
+    if (verb === "drain" && rules.rulebook.grantFor(profile, request) !== undefined) return;
     if (rules.isTolerated(profile)) {
       this.#tolerate(caller, request);
       return;
@@ -257,8 +257,8 @@ export class Rights {
     const port = name === "dns" || name === "nacos" ? name : undefined;
     const profile = rules.profileOf({ name, peer: "", ...(port && { port }) });
     const [namespace = "*", service = "*"] = target.split("/");
-    if (verb === CONNECT.verb) return rules.book.knows(profile);
-    return rules.book.ruleFor(profile, { verb, namespace, service }) !== undefined;
+    if (verb === CONNECT.verb) return rules.rulebook.knows(profile);
+    return rules.rulebook.ruleFor(profile, { verb, namespace, service }) !== undefined;
   }
 
   #review(): void {

@@ -16,7 +16,7 @@ export interface Profile extends Subject {
 
 /** One state of mode and rules. Callers are looked up once in it. */
 export class RulesInForce {
-  readonly book: Rulebook;
+  readonly rulebook: Rulebook;
   readonly mode: SecurityMode;
   readonly trustDomain: string;
   readonly #profiles = new Map<string, Profile>();
@@ -28,7 +28,7 @@ export class RulesInForce {
     controllers: readonly string[] = [],
   ) {
     this.#controllers = controllers;
-    this.book = new Rulebook(specs);
+    this.rulebook = new Rulebook(specs);
     this.mode = mode;
     this.trustDomain = trustDomain;
   }
@@ -39,14 +39,14 @@ export class RulesInForce {
     const known = this.#profiles.get(key);
     if (known !== undefined) return known;
     const own = subjectOf(this.trustDomain, name, isPlain ? [] : services);
-    const actsAs = own.role === undefined && port ? this.book.nameOfPort(port) : undefined;
+    const actsAs = own.role === undefined && port ? this.rulebook.nameOfPort(port) : undefined;
     const named = actsAs ? subjectOf(this.trustDomain, idOf(this.trustDomain, actsAs)) : own;
     const subject = this.#controllers.includes(own.names[0])
       ? { ...own, isController: true }
       : named;
-    const patterns = this.book.addressesOf(subject);
+    const patterns = this.rulebook.addressesOf(subject);
     const addresses = patterns && { patterns, allows: hostTestOf(patterns) };
-    const profile = { ...subject, quotas: this.book.quotasOf(subject), addresses };
+    const profile = { ...subject, quotas: this.rulebook.quotasOf(subject), addresses };
     if (this.#profiles.size >= MAX_PROFILES) this.#profiles.clear();
     this.#profiles.set(key, profile);
     return profile;

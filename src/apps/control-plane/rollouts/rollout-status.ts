@@ -50,8 +50,8 @@ export function statusOf(
     isStalled: isHeld || (isLate && (isStuck || state === "delivering" || overruled !== undefined)),
     startedAtMs: spec.startedAtMs,
     changedAtMs: spec.changedAtMs,
-    newVersion: figuresOf(totalOf(comparison.fresh)),
-    oldVersion: figuresOf(totalOf(comparison.old)),
+    newVersion: statsOf(totalOf(comparison.fresh)),
+    oldVersion: statsOf(totalOf(comparison.old)),
     operations: operationsOf(comparison),
     waitsFor: [],
     exceptions: [],
@@ -117,12 +117,12 @@ function operationsOf({ fresh, old, verdict }: Comparison): OperationComparison[
     .slice(0, MAX_OPERATIONS)
     .map(([operation, sample]) => ({
       operation,
-      newVersion: figuresOf(sample),
-      oldVersion: figuresOf(old.get(operation) ?? NO_SAMPLE),
+      newVersion: statsOf(sample),
+      oldVersion: statsOf(old.get(operation) ?? NO_SAMPLE),
     }));
 }
 
-function figuresOf(sample: Sample): VersionFigures {
+function statsOf(sample: Sample): VersionFigures {
   const { requests, failed } = sample;
   const ms = (quantile: number): number => Number(quantileMs(sample, quantile).toPrecision(3));
   const clientErrors = Math.max(0, requests - failed - successesOf(sample));

@@ -16,7 +16,7 @@ const MAX_NAMED = 10;
 export function serviceCallers(
   key: ServiceKey,
   discovery: Discovery,
-  { callers: book, clock }: Traffic,
+  { callers: statsStore, clock }: Traffic,
   meshMode: string | undefined,
 ): ServiceCallers {
   const nowMs = clock.nowMs();
@@ -34,8 +34,8 @@ export function serviceCallers(
     unguardedCount: unmarked.length,
     plaintextCount: plaintext.length,
     plaintextInstances: plaintext.slice(0, MAX_NAMED).map(({ id }) => id),
-    openPorts: book.openPortsOf(key, nowMs),
-    callers: book.callersOf(key).map(({ seenAtMs, allowedAtMs, ...counts }) => ({
+    openPorts: statsStore.openPortsOf(key, nowMs),
+    callers: statsStore.callersOf(key).map(({ seenAtMs, allowedAtMs, ...counts }) => ({
       ...counts,
       sinceSeenMs: nowMs - seenAtMs,
       sinceAllowedMs: allowedAtMs === undefined ? undefined : nowMs - allowedAtMs,

@@ -32,12 +32,12 @@ test("replicas tell each other what their agents saw, once", async () => {
   for (const { traffic } of planes) traffic.reported(REPORT);
   await pair.pass(9_000);
   const countedBy = ({ traffic }: ControlPlane): number => {
-    const points = traffic.book.history(ORDERS, "fine", pair.clock.nowMs());
+    const points = traffic.statsStore.history(ORDERS, "fine", pair.clock.nowMs());
     return points.reduce((sum, { perSecond }) => sum + perSecond, 0);
   };
   expect(planes.map(countedBy)).toEqual([20, 20]);
   for (const { traffic } of planes) {
-    const [row] = traffic.book.endpointsOf(ORDERS, pair.clock.nowMs());
+    const [row] = traffic.statsStore.endpointsOf(ORDERS, pair.clock.nowMs());
     expect(row).toMatchObject({ id: "a", failedShare: 0.1 });
   }
 });

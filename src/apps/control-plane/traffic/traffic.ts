@@ -2,12 +2,12 @@ import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import { CallerBook } from "../../../core/telemetry/caller-book.ts";
-import { RequestBook } from "../../../core/telemetry/request-book.ts";
+import { CallerStatsStore } from "../../../core/telemetry/caller-stats-store.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
-import { RouteBook } from "../../../core/telemetry/route-book.ts";
-import { TrafficBook } from "../../../core/telemetry/traffic-book.ts";
+import { RequestStatsStore } from "../../../core/telemetry/request-stats-store.ts";
+import { RouteStatsStore } from "../../../core/telemetry/route-stats-store.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import { TrafficStatsStore } from "../../../core/telemetry/traffic-stats-store.ts";
 import { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
 import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
 import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
@@ -30,10 +30,10 @@ export interface TrafficPeers {
 
 /** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
 export class Traffic {
-  readonly book = new TrafficBook();
-  readonly requests = new RequestBook();
-  readonly callers = new CallerBook();
-  readonly routes = new RouteBook();
+  readonly statsStore = new TrafficStatsStore();
+  readonly requests = new RequestStatsStore();
+  readonly callers = new CallerStatsStore();
+  readonly routes = new RouteStatsStore();
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly #replicaId: string;
@@ -98,7 +98,7 @@ export class Traffic {
   /** A service's history and metric series end with it. */
   #forget(): void {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
-    this.book.forgetSilent(this.clock.nowMs(), exists);
+    this.statsStore.forgetSilent(this.clock.nowMs(), exists);
     this.requests.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
     this.callers.forgetSilent(this.clock.nowMs(), exists);
     this.routes.forgetSilent(this.clock.nowMs());
@@ -110,7 +110,7 @@ export class Traffic {
     this.#record(sums, true);
     const nowMs = this.clock.nowMs();
     for (const rest of this.#unreported.take(nowMs)) {
-      this.book.record(rest, nowMs);
+      this.statsStore.record(rest, nowMs);
       this.requests.record(rest, rest.isOwn, nowMs);
     }
     for (const sum of sums) if (!sum.isServed) this.#count(sum);
@@ -130,7 +130,7 @@ export class Traffic {
 
   #recordSent(sum: ServiceTraffic, isOwn: boolean, nowMs: number): void {
     const { namespace, service, hadInstances } = sum;
-    this.book.record(sum, nowMs);
+    this.statsStore.record(sum, nowMs);
     this.requests.record(sum, isOwn, nowMs);
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
     if (isKnown && findsNoInstance(sum)) this.#registry.missed(namespace, service);

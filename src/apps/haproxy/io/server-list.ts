@@ -12,10 +12,10 @@ type Row = (column: string) => string;
 /** Reads the answers to `show servers state BACKEND; show stat BACKEND 4 -1`. */
 export function readServers(answer: string): PresentServer[] {
   const [states = "", statistics = ""] = answer.split("\n\n");
-  const figures = new Map(rowsOf(statistics, ",").map((row) => [row("svname"), row]));
+  const stats = new Map(rowsOf(statistics, ",").map((row) => [row("svname"), row]));
   return rowsOf(states, " ").map((row) => {
     const name = row("srv_name");
-    const of = (column: string): number => Number(figures.get(name)?.(column) ?? 0);
+    const of = (column: string): number => Number(stats.get(name)?.(column) ?? 0);
     return {
       name,
       address: row("srv_addr"),

@@ -15,7 +15,7 @@ import { aListing, aService, WALL_MS, wellFacts } from "../../../../../test/supp
 import type { MeshFacts, ServiceMeasures } from "../../../../diagnosis/facts.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import type { AlarmNotice } from "./alarm.ts";
-import { AlarmBook, type RuleSettings } from "./alarm-book.ts";
+import { AlarmTracker, type RuleSettings } from "./alarm-tracker.ts";
 import { MissingAgents } from "./missing-agents.ts";
 import { noticeText, noticeTitle, shortText } from "./notice-text.ts";
 
@@ -68,13 +68,13 @@ function withService(more: Partial<ServiceMeasures>, ids = ["a", "b"]) {
   );
 }
 
-function aBook(settings: Readonly<Record<string, RuleSettings>> = {}): AlarmBook<MeshFacts> {
-  return new AlarmBook({ rules: ALARM_RULES, settings, resolveAfterMs: 60_000 });
+function aTracker(settings: Readonly<Record<string, RuleSettings>> = {}): AlarmTracker<MeshFacts> {
+  return new AlarmTracker({ rules: ALARM_RULES, settings, resolveAfterMs: 60_000 });
 }
 
 /** Looks at the same facts every five seconds, as a replica does. @returns `SECONDS +RULE SUBJECT` and `-`. */
 function changesOf(
-  book: AlarmBook<MeshFacts>,
+  tracker: AlarmTracker<MeshFacts>,
   phases: readonly (readonly [seconds: number, facts: Partial<MeshFacts>])[],
 ): string[] {
   const changes: string[] = [];
@@ -82,8 +82,8 @@ function changesOf(
   let nowMs = 0;
   for (const [seconds, facts] of phases) {
     for (const endMs = nowMs + seconds * 1_000; nowMs < endMs; nowMs += 5_000) {
-      book.observe(book.judge({ ...HEALTHY, ...facts }), nowMs, nowMs);
-      const present = book.alarms.map(({ rule, subject }) => `${rule} ${subject}`);
+      tracker.observe(tracker.judge({ ...HEALTHY, ...facts }), nowMs, nowMs);
+      const present = tracker.alarms.map(({ rule, subject }) => `${rule} ${subject}`);
       const at = nowMs / 1_000;
       changes.push(...present.filter((one) => !known.includes(one)).map((one) => `${at} +${one}`));
       changes.push(...known.filter((one) => !present.includes(one)).map((one) => `${at} -${one}`));
@@ -203,7 +203,7 @@ test.each<[string, Partial<MeshFacts>, string]>([
   ] as const;
   const [, name = ""] = /\+(.*)/.exec(started) ?? [];
   const startsAt = 600 + Number.parseInt(started, 10);
-  expect(changesOf(aBook(), phases)).toEqual([`${startsAt} +${name}`, `1255 -${name}`]);
+  expect(changesOf(aTracker(), phases)).toEqual([`${startsAt} +${name}`, `1255 -${name}`]);
 });
 
 test("a problem that comes and goes is one alarm, and a short one is none", () => {
@@ -216,9 +216,9 @@ test("a problem that comes and goes is one alarm, and a short one is none", () =
         [10, {}],
       ] as const,
   ).flat();
-  expect(changesOf(aBook(), flapping)).toEqual(["40 +service-without-endpoints orders"]);
+  expect(changesOf(aTracker(), flapping)).toEqual(["40 +service-without-endpoints orders"]);
   expect(
-    changesOf(aBook(), [
+    changesOf(aTracker(), [
       [25, bad],
       [100, {}],
       [25, bad],
@@ -228,17 +228,19 @@ test("a problem that comes and goes is one alarm, and a short one is none", () =
 });
 
 test("the problems of one subject are one alarm", () => {
-  const book = aBook();
-  changesOf(book, [[65, changed(server({ degraded: ["journal", "snapshot"] }))]]);
-  expect(book.alarms.map(({ what }) => what)).toEqual(["Degraded: journal. Degraded: snapshot."]);
+  const tracker = aTracker();
+  changesOf(tracker, [[65, changed(server({ degraded: ["journal", "snapshot"] }))]]);
+  expect(tracker.alarms.map(({ what }) => what)).toEqual([
+    "Degraded: journal. Degraded: snapshot.",
+  ]);
 });
 
 test("a drain starts no alarm, and ends none", () => {
   const bad = { usableCount: 0 };
   const drained = withService({ ...bad, isMuted: true });
-  expect(changesOf(aBook(), [[600, drained]])).toEqual([]);
+  expect(changesOf(aTracker(), [[600, drained]])).toEqual([]);
   expect(
-    changesOf(aBook(), [
+    changesOf(aTracker(), [
       [60, withService(bad)],
       [600, drained],
     ]),
@@ -253,21 +255,21 @@ test("an unsettled view starts and ends no alarm of a service", () => {
     [600, UNSETTLED],
     [5, bad],
   ] as const;
-  expect(changesOf(aBook(off), phases)).toEqual(["30 +service-without-endpoints orders"]);
-  expect(changesOf(aBook(off), [[600, { ...bad, ...UNSETTLED }]])).toEqual([]);
+  expect(changesOf(aTracker(off), phases)).toEqual(["30 +service-without-endpoints orders"]);
+  expect(changesOf(aTracker(off), [[600, { ...bad, ...UNSETTLED }]])).toEqual([]);
 });
 
 test("a service without instances matters while clients ask for it", () => {
   const empty = { usableCount: 0, failed: undefined };
-  expect(changesOf(aBook(), [[600, withService(empty, [])]])).toEqual([]);
+  expect(changesOf(aTracker(), [[600, withService(empty, [])]])).toEqual([]);
   const asked = withService({ ...empty, failed: ofThousand(4) }, []);
-  expect(changesOf(aBook(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
+  expect(changesOf(aTracker(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
 });
 
 test("settings turn rules off, change them, and leave subjects out", () => {
   const slow = withService({ p99Ms: 3_000 });
   const changes = (settings: RuleSettings) =>
-    changesOf(aBook({ "service-slow": settings }), [[600, slow]]);
+    changesOf(aTracker({ "service-slow": settings }), [[600, slow]]);
   expect(changes({ isOff: true })).toEqual([]);
   expect(changes({ limit: 4_000 })).toEqual([]);
   expect(changes({ except: ["orders"] })).toEqual([]);
@@ -275,11 +277,11 @@ test("settings turn rules off, change them, and leave subjects out", () => {
 });
 
 test("an alarm of another replica ends here like any other", () => {
-  const book = aBook();
-  const other = aBook();
+  const tracker = aTracker();
+  const other = aTracker();
   changesOf(other, [[60, withService({ usableCount: 0 })]]);
-  for (const alarm of other.alarms) book.adopt(alarm, 0);
-  expect(changesOf(book, [[100, {}]])).toEqual([
+  for (const alarm of other.alarms) tracker.adopt(alarm, 0);
+  expect(changesOf(tracker, [[100, {}]])).toEqual([
     "0 +service-without-endpoints orders",
     "60 -service-without-endpoints orders",
   ]);
@@ -317,10 +319,10 @@ test.each([
 });
 
 test("messages say what happened, why it matters and what to do", () => {
-  const book = aBook();
-  changesOf(book, [[60, withService({ usableCount: 0 })]]);
+  const tracker = aTracker();
+  changesOf(tracker, [[60, withService({ usableCount: 0 })]]);
   const context = { cluster: "weir", wallMs: 0, ongoing: [] };
-  const notice: AlarmNotice = { ...context, started: book.alarms, resolved: [] };
+  const notice: AlarmNotice = { ...context, started: tracker.alarms, resolved: [] };
   expect(noticeTitle(notice)).toBe("[weir] 1 alarm: service-without-endpoints orders");
   expect(noticeText(notice)).toBe(
     [

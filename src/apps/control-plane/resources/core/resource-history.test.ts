@@ -7,9 +7,9 @@ import type { Revision } from "./revision.ts";
 const orders = resourceKey("Policy", serviceKey("default", "orders"));
 const carts = resourceKey("Policy", serviceKey("default", "carts"));
 
-let book: ResourceHistory;
+let resourceHistory: ResourceHistory;
 beforeEach(() => {
-  book = new ResourceHistory();
+  resourceHistory = new ResourceHistory();
 });
 
 function decided(key: ResourceKey, revision: number, more: Partial<Revision> = {}): Revision {
@@ -18,65 +18,70 @@ function decided(key: ResourceKey, revision: number, more: Partial<Revision> = {
 }
 
 const random = '{"balancing":"random"}';
-const revisionsOf = (key: ResourceKey): number[] => book.of(key).map(({ revision }) => revision);
+const revisionsOf = (key: ResourceKey): number[] =>
+  resourceHistory.of(key).map(({ revision }) => revision);
 
 test("a cleared policy has no history, only a marker", () => {
-  book.record(decided(orders, 1, { spec: random }));
-  book.record(decided(orders, 2));
-  book.record(decided(orders, 3, { clearedInTerm: 5 }));
+  resourceHistory.record(decided(orders, 1, { spec: random }));
+  resourceHistory.record(decided(orders, 2));
+  resourceHistory.record(decided(orders, 3, { clearedInTerm: 5 }));
   expect(revisionsOf(orders)).toEqual([]);
-  expect(book.get(orders)).toBeUndefined();
-  expect(book.latest()).toMatchObject([{ revision: 3, clearedInTerm: 5 }]);
-  expect(book.revisions()).toHaveLength(1);
-  expect(book.lastRevision).toBe(3);
+  expect(resourceHistory.get(orders)).toBeUndefined();
+  expect(resourceHistory.latest()).toMatchObject([{ revision: 3, clearedInTerm: 5 }]);
+  expect(resourceHistory.revisions()).toHaveLength(1);
+  expect(resourceHistory.lastRevision).toBe(3);
 });
 
 test("a cleared service can get a new policy, even when old revisions arrive late", () => {
-  book.record(decided(orders, 3, { clearedInTerm: 5 }));
-  book.record(decided(orders, 4, { spec: random }));
-  expect(book.record(decided(orders, 2, { spec: random }))).toBe(false);
+  resourceHistory.record(decided(orders, 3, { clearedInTerm: 5 }));
+  resourceHistory.record(decided(orders, 4, { spec: random }));
+  expect(resourceHistory.record(decided(orders, 2, { spec: random }))).toBe(false);
   expect(revisionsOf(orders)).toEqual([4]);
-  expect(book.get(orders)?.revision).toBe(4);
+  expect(resourceHistory.get(orders)?.revision).toBe(4);
 });
 
 test("a former leader clears nothing, and the current one still can", () => {
-  book.record(decided(orders, 1, { spec: random }));
-  book.record(decided(orders, 2));
-  book.record(decided(carts, 3));
-  book.record(decided(carts, 4, { clearedInTerm: 9 }));
-  book.record(decided(orders, 5, { clearedInTerm: 5 }));
+  resourceHistory.record(decided(orders, 1, { spec: random }));
+  resourceHistory.record(decided(orders, 2));
+  resourceHistory.record(decided(carts, 3));
+  resourceHistory.record(decided(carts, 4, { clearedInTerm: 9 }));
+  resourceHistory.record(decided(orders, 5, { clearedInTerm: 5 }));
   expect(revisionsOf(orders)).toEqual([5, 2, 1]);
-  expect(book.get(orders)).toBeUndefined();
-  expect(book.latest().map(({ clearedInTerm }) => clearedInTerm)).toEqual([undefined, 9]);
-  book.record(decided(orders, 6, { clearedInTerm: 9 }));
+  expect(resourceHistory.get(orders)).toBeUndefined();
+  expect(resourceHistory.latest().map(({ clearedInTerm }) => clearedInTerm)).toEqual([
+    undefined,
+    9,
+  ]);
+  resourceHistory.record(decided(orders, 6, { clearedInTerm: 9 }));
   expect(revisionsOf(orders)).toEqual([]);
 });
 
 test("restored from its own revisions, it rejects the same terms", () => {
-  book.record(decided(orders, 1, { clearedInTerm: 5 }));
-  book.record(decided(carts, 2, { clearedInTerm: 9 }));
-  book.record(decided(orders, 3, { spec: random }));
-  book.record(decided(orders, 4));
+  resourceHistory.record(decided(orders, 1, { clearedInTerm: 5 }));
+  resourceHistory.record(decided(carts, 2, { clearedInTerm: 9 }));
+  resourceHistory.record(decided(orders, 3, { spec: random }));
+  resourceHistory.record(decided(orders, 4));
   const copy = new ResourceHistory();
-  for (const revision of book.revisions()) copy.record(revision);
-  expect(copy.latest()).toEqual(book.latest());
+  for (const revision of resourceHistory.revisions()) copy.record(revision);
+  expect(copy.latest()).toEqual(resourceHistory.latest());
   expect(copy.highestTerm).toBe(9);
   copy.record(decided(orders, 5, { clearedInTerm: 8 }));
   expect(copy.of(orders)).toHaveLength(3);
 });
 
 test("only what is in force counts, in bytes of UTF-8", () => {
-  book.record(decided(orders, 1, { spec: random }));
-  book.record(decided(orders, 3, { spec: '"aä€😀"' }));
-  book.record(decided(orders, 2, { spec: random }));
-  book.record(decided(carts, 4, { spec: random }));
-  book.record(decided(carts, 5));
-  expect(book.usage).toEqual({ count: 1, bytes: 12 });
+  resourceHistory.record(decided(orders, 1, { spec: random }));
+  resourceHistory.record(decided(orders, 3, { spec: '"aä€😀"' }));
+  resourceHistory.record(decided(orders, 2, { spec: random }));
+  resourceHistory.record(decided(carts, 4, { spec: random }));
+  resourceHistory.record(decided(carts, 5));
+  expect(resourceHistory.usage).toEqual({ count: 1, bytes: 12 });
 });
 
 test("history has a limit in bytes, which never takes what is in force", () => {
   const spec = "€".repeat(MAX_HISTORY_BYTES / 12 - 1_000);
-  for (const revision of [1, 2, 3]) book.record(decided(carts, revision, { spec }));
-  for (const revision of [4, 5, 6, 7, 8]) book.record(decided(orders, revision, { spec }));
+  for (const revision of [1, 2, 3]) resourceHistory.record(decided(carts, revision, { spec }));
+  for (const revision of [4, 5, 6, 7, 8])
+    resourceHistory.record(decided(orders, revision, { spec }));
   expect([revisionsOf(carts), revisionsOf(orders)]).toEqual([[3], [8, 7, 6, 5, 4]]);
 });

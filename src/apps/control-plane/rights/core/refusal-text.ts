@@ -11,7 +11,7 @@ export const NOT_INITIALISED =
 
 /** Names the identity, the rule and the remedy. @param port that the caller came by, if its clients cannot authenticate */
 export function refusalText(
-  book: Rulebook,
+  rulebook: Rulebook,
   subject: Subject,
   request: PermissionRequest,
   port?: string,
@@ -22,7 +22,7 @@ export function refusalText(
   const what = `${subject.id} lacks the right ${request.verb} on ${targetOf(request)}`;
   const grant = `add {to: [${subject.names[0]}], verbs: [${request.verb}], on: ["${targetOf(request)}"]} to the grants of a Rights resource`;
   if (subject.role !== undefined) {
-    const role = book.describeRole(subject).join(" and ");
+    const role = rulebook.describeRole(subject).join(" and ");
     return `${what}: ${roleOf(subject)} allows ${role}, and no grant gives more; ${grant}`;
   }
   // A grant to anonymous callers is one to all that reach the port.

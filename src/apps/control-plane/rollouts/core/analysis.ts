@@ -182,12 +182,12 @@ function testsOf(tolerance: Tolerance, oldTotal: Sample): [errors: Test, ...Test
 
 function errorTest(how: string, badOf: (one: Sample) => number): Pick<Test, "sharesOf" | "text"> {
   const shareOf = (one: Sample): Share => ({ hits: badOf(one), count: one.requests });
-  const figures = (one: Sample): string =>
+  const stats = (one: Sample): string =>
     `${Number(((100 * badOf(one)) / one.requests).toFixed(1))} % (${badOf(one)} of ${one.requests})`;
   return {
     sharesOf: ({ fresh, old }) => ({ fresh: shareOf(fresh), old: shareOf(old) }),
     text: ({ fresh, old }) =>
-      `${figures(fresh)} of the new version's requests ${how}, and ${figures(old)} of the old one's`,
+      `${stats(fresh)} of the new version's requests ${how}, and ${stats(old)} of the old one's`,
   };
 }
 

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { serviceKey } from "../model/names.ts";
 import { type RequestResult, SUCCESS } from "../model/request-outcome.ts";
 import { resultOfCall } from "../resilience/outcome.ts";
-import { RequestBook } from "./request-book.ts";
 import { RequestCounter } from "./request-counter.ts";
 import { RequestRows } from "./request-rows.ts";
+import { RequestStatsStore } from "./request-stats-store.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { TrafficTally } from "./traffic-tally.ts";
 import { UnreportedTraffic } from "./unreported-traffic.ts";
@@ -28,36 +28,40 @@ function report(...rows: [operation: string, RequestResult, count: number][]): S
 }
 
 test("failing operations come first, and quick failures make nothing look fast", () => {
-  const book = new RequestBook();
-  book.record(report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]), true, 5_000);
-  expect(book.figuresOf(KEY, 6_000)).toMatchObject({
+  const statsStore = new RequestStatsStore();
+  statsStore.record(
+    report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]),
+    true,
+    5_000,
+  );
+  expect(statsStore.statsOf(KEY, 6_000)).toMatchObject({
     perSecond: 10,
     serverErrorShare: 0.65,
     p50Ms: expect.closeTo(100, -1.3),
     causes: [{ cause: "INTERNAL", share: 0.65 }],
   });
-  expect(book.operationsOf(KEY, 6_000).map(({ name }) => name)).toEqual(["Put", "Get"]);
-  expect(book.badRequests(KEY, ["server_error"], 6_000)).toEqual({
+  expect(statsStore.operationsOf(KEY, 6_000).map(({ name }) => name)).toEqual(["Put", "Get"]);
+  expect(statsStore.badRequests(KEY, ["server_error"], 6_000)).toEqual({
     ...{ count: 13, ended: 20 },
     worst: { operation: "Put", ...INTERNAL },
   });
-  expect(book.badRequests(KEY, ["refused"], 6_000)).toBeUndefined();
+  expect(statsStore.badRequests(KEY, ["refused"], 6_000)).toBeUndefined();
 });
 
 test("a pause is no recovery, and successes are", () => {
-  const book = new RequestBook();
-  book.record(report(["Put", INTERNAL, 5]), true, 0);
-  expect(book.badRequests(KEY, ["server_error"], 100_000)?.count).toBe(5);
-  expect(book.badRequests(KEY, ["server_error"], 131_000)).toBeUndefined();
-  book.record(report(["Put", SUCCESS, 1]), true, 10_000);
-  expect(book.badRequests(KEY, ["server_error"], 10_000)).toBeUndefined();
+  const statsStore = new RequestStatsStore();
+  statsStore.record(report(["Put", INTERNAL, 5]), true, 0);
+  expect(statsStore.badRequests(KEY, ["server_error"], 100_000)?.count).toBe(5);
+  expect(statsStore.badRequests(KEY, ["server_error"], 131_000)).toBeUndefined();
+  statsStore.record(report(["Put", SUCCESS, 1]), true, 10_000);
+  expect(statsStore.badRequests(KEY, ["server_error"], 10_000)).toBeUndefined();
 });
 
 test("metrics count only what this replica's agents report", () => {
-  const book = new RequestBook();
-  book.record(report(["Get", REFUSED, 2]), true, 0);
-  book.record(report(["Get", REFUSED, 5]), false, 0);
-  expect([...book.totals()][0]?.[1].refusals).toEqual([{ ...REFUSED, count: 2 }]);
+  const statsStore = new RequestStatsStore();
+  statsStore.record(report(["Get", REFUSED, 2]), true, 0);
+  statsStore.record(report(["Get", REFUSED, 5]), false, 0);
+  expect([...statsStore.totals()][0]?.[1].refusals).toEqual([{ ...REFUSED, count: 2 }]);
 });
 
 test("the attempts of an earlier release stand in for its requests", () => {
@@ -65,9 +69,9 @@ test("the attempts of an earlier release stand in for its requests", () => {
   const endpoints = attempts({ succeeded: 5, refused: 1, failed: 2, cancelled: 1 });
   tally.add({ ...NOTHING, endpoints, unavailable: 1 });
   tally.add(report(["Get", SUCCESS, 1]));
-  const book = new RequestBook();
-  for (const sum of tally.take()) book.record(sum, true, 0);
-  expect([...book.totals()][0]?.[1].outcomes).toEqual({
+  const statsStore = new RequestStatsStore();
+  for (const sum of tally.take()) statsStore.record(sum, true, 0);
+  expect([...statsStore.totals()][0]?.[1].outcomes).toEqual({
     ...{ success: 5, client_error: 1, server_error: 2 },
     ...{ refused: 0, abandoned: 1, no_response: 1 },
   });

@@ -14,7 +14,7 @@ const FORGET_AFTER_MS = 600_000;
 type Counts = { -readonly [Name in "succeeded" | "failed" | "latencySumMs"]: number };
 
 /** What one rule sends to one backend now. */
-export interface RouteFigures extends Pick<RouteTraffic, "rule" | "backend"> {
+export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"> {
   readonly perSecond: number;
   readonly failedShare: number;
   readonly meanMs: number;
@@ -51,7 +51,7 @@ type Entry = RouteTraffic &
   Counts & { readonly recent: Counts; readonly sinceMs: number; heardAtMs: number };
 
 /** The traffic of all services by rule and backend. */
-export class RouteBook {
+export class RouteStatsStore {
   readonly #services = new Map<ServiceKey, RouteSums<Entry>>();
 
   /** @param isOwn the agents of this replica reported it */
@@ -82,7 +82,7 @@ export class RouteBook {
       for (const entry of byName.values()) yield [key, entry];
   }
 
-  figuresOf(key: ServiceKey, nowMs: number): RouteFigures[] {
+  statsOf(key: ServiceKey, nowMs: number): RouteTrafficStats[] {
     return Array.from(this.#services.get(key)?.byName.values() ?? [], (entry) => {
       const { rule, backend, recent, sinceMs, heardAtMs } = entry;
       const ended = recent.succeeded + recent.failed;

@@ -18,7 +18,7 @@ export function rate(perSecond) {
 
 /**
  * How many requests succeed, in percent. Cut, not rounded: 100 means that none failed.
- * @param {Partial<import("./mesh.js").Figures>} figures
+ * @param {Partial<import("./mesh.js").Stats>} figures
  */
 export function success({ perSecond = 0, failedShare = 0 }) {
   if (perSecond === 0) return NONE;
@@ -50,7 +50,7 @@ export function counted(count, one, many = `${one}s`) {
   return `${whole.format(count)} ${count === 1 ? one : many}`;
 }
 
-/** How many responses have a 4xx status, in percent. @param {Partial<import("./mesh.js").Figures>} figures */
+/** How many responses have a 4xx status, in percent. @param {Partial<import("./mesh.js").Stats>} figures */
 export function refused({ perSecond = 0, refusedShare = 0 }) {
   if (perSecond === 0) return NONE;
   return refusedShare === 0 ? "0" : short(refusedShare * 100);

@@ -28,7 +28,7 @@ interface Entry {
   alarm: Alarm | undefined;
 }
 
-export interface AlarmBookOptions<Facts> {
+export interface AlarmTrackerOptions<Facts> {
   readonly rules: readonly AlarmRule<Facts>[];
   /** By id of the rule. */
   readonly settings: Readonly<Record<string, RuleSettings>>;
@@ -37,19 +37,19 @@ export interface AlarmBookOptions<Facts> {
 }
 
 /** Turns problems that last into alarms, and ends an alarm once its problem has been gone for a while. */
-export class AlarmBook<Facts> {
-  #options: AlarmBookOptions<Facts>;
+export class AlarmTracker<Facts> {
+  #options: AlarmTrackerOptions<Facts>;
   #rules: ReadonlyMap<string, AlarmRule<Facts>> = new Map();
   readonly #entries = new Map<string, Entry>();
   #lookedAtMs = 0;
 
-  constructor(options: AlarmBookOptions<Facts>) {
+  constructor(options: AlarmTrackerOptions<Facts>) {
     this.#options = options;
     this.reconfigure(options);
   }
 
   /** Keeps the problems. The alarms of a rule that is now off end like any other. */
-  reconfigure(options: AlarmBookOptions<Facts>): void {
+  reconfigure(options: AlarmTrackerOptions<Facts>): void {
     this.#options = options;
     const isOn = ({ id }: AlarmRule<Facts>) => options.settings[id]?.isOff !== true;
     this.#rules = new Map(options.rules.filter(isOn).map((rule) => [rule.id, rule]));
@@ -78,10 +78,10 @@ export class AlarmBook<Facts> {
   }
 
   /** The problems in these facts, without recording them. */
-  preview(facts: Facts): AlarmBook<Facts>["problems"] {
-    const book = new AlarmBook(this.#options);
-    book.observe(book.judge(facts), 0, 0);
-    return book.problems;
+  preview(facts: Facts): AlarmTracker<Facts>["problems"] {
+    const tracker = new AlarmTracker(this.#options);
+    tracker.observe(tracker.judge(facts), 0, 0);
+    return tracker.problems;
   }
 
   /** Applies the rules that are on. */

@@ -25,7 +25,7 @@ interface Entry {
 }
 
 /** The callers of each service, as the inbound ports of its instances see them. */
-export class CallerBook {
+export class CallerStatsStore {
   readonly #services = new Map<ServiceKey, Entry>();
 
   record(traffic: ServiceTraffic, nowMs: number): void {

@@ -1,5 +1,5 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
-import { RecentTraffic, type TrafficFigures } from "./recent-traffic.ts";
+import { RecentTraffic, type TrafficStats } from "./recent-traffic.ts";
 import { countsOfRequests, requestsOf } from "./request-rows.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { type TrafficPoint, TrafficSeries } from "./traffic-series.ts";
@@ -16,16 +16,16 @@ const FORGET_AFTER_MS = COARSE.stepMs * COARSE.length;
 const FORGET_PART_AFTER_MS = 60_000;
 
 /** One service as its clients see it. */
-export interface ServiceFigures extends TrafficFigures {
+export interface ServiceTrafficStats extends TrafficStats {
   readonly key: ServiceKey;
 }
 
-export interface CallerFigures extends TrafficFigures {
+export interface CallerStats extends TrafficStats {
   /** `NAMESPACE/SERVICE`; `""` for agents that serve none, or several. */
   readonly source: string;
 }
 
-export interface EndpointFigures extends TrafficFigures {
+export interface EndpointStats extends TrafficStats {
   readonly id: string;
 }
 
@@ -40,7 +40,7 @@ interface Entry {
 }
 
 /** The attempts at all services now, and their requests during the last hour: about 10 kB each, and 1 kB for each endpoint and caller. */
-export class TrafficBook {
+export class TrafficStatsStore {
   readonly #services = new Map<ServiceKey, Entry>();
 
   /** @param nowMs never less than before */
@@ -67,23 +67,23 @@ export class TrafficBook {
   }
 
   /** Every service with traffic during the last hour. */
-  services(nowMs: number): ServiceFigures[] {
-    return Array.from(this.#services, ([key, { recent }]) => ({ key, ...recent.figures(nowMs) }));
+  services(nowMs: number): ServiceTrafficStats[] {
+    return Array.from(this.#services, ([key, { recent }]) => ({ key, ...recent.stats(nowMs) }));
   }
 
   /** @returns `undefined` without traffic during the last hour. */
-  figuresOf(key: ServiceKey, nowMs: number): TrafficFigures | undefined {
-    return this.#services.get(key)?.recent.figures(nowMs);
+  statsOf(key: ServiceKey, nowMs: number): TrafficStats | undefined {
+    return this.#services.get(key)?.recent.stats(nowMs);
   }
 
-  endpointsOf(key: ServiceKey, nowMs: number): EndpointFigures[] {
+  endpointsOf(key: ServiceKey, nowMs: number): EndpointStats[] {
     const parts = this.#services.get(key)?.endpoints ?? [];
-    return Array.from(parts, ([id, recent]) => ({ id, ...recent.figures(nowMs) }));
+    return Array.from(parts, ([id, recent]) => ({ id, ...recent.stats(nowMs) }));
   }
 
-  callersOf(key: ServiceKey, nowMs: number): CallerFigures[] {
+  callersOf(key: ServiceKey, nowMs: number): CallerStats[] {
     const parts = this.#services.get(key)?.callers ?? [];
-    return Array.from(parts, ([source, recent]) => ({ source, ...recent.figures(nowMs) }));
+    return Array.from(parts, ([source, recent]) => ({ source, ...recent.stats(nowMs) }));
   }
 
   /** Whether a caller reaches all endpoints of the service by TLS. */

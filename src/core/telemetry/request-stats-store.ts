@@ -11,7 +11,7 @@ import {
   addResult,
   countOf,
   RecentRequests,
-  type RequestFigures,
+  type RequestStats,
   type ResultCount,
   unansweredShare,
 } from "./recent-requests.ts";
@@ -36,9 +36,9 @@ export interface RequestTotals extends Latencies {
   readonly operations: Map<string, { readonly outcomes: OutcomeCounts; successMs: number }>;
 }
 
-export interface OperationFigures {
+export interface OperationStats {
   readonly name: string;
-  readonly requests: RequestFigures;
+  readonly requests: RequestStats;
 }
 
 /** Requests of the last two minutes that had one of some outcomes. */
@@ -62,7 +62,7 @@ interface Entry {
 }
 
 /** What the callers of each service see: one outcome for each request, by operation and by caller. */
-export class RequestBook {
+export class RequestStatsStore {
   readonly #services = new Map<ServiceKey, Entry>();
   #freedAtMs: number | undefined;
 
@@ -94,24 +94,24 @@ export class RequestBook {
   }
 
   /** @param source one of its callers. @returns `undefined` when nothing is known of its requests */
-  figuresOf(key: ServiceKey, nowMs: number, source?: string): RequestFigures | undefined {
+  statsOf(key: ServiceKey, nowMs: number, source?: string): RequestStats | undefined {
     const entry = this.#services.get(key);
     const recent = source === undefined ? entry?.recent : entry?.callers.get(source);
-    return entry && recent?.figures(nowMs, entry.sinceMs);
+    return entry && recent?.stats(nowMs, entry.sinceMs);
   }
 
   /** Of the requests whose last attempt was at that instance. */
-  figuresAt(key: ServiceKey, endpoint: string, nowMs: number): RequestFigures | undefined {
+  statsAt(key: ServiceKey, endpoint: string, nowMs: number): RequestStats | undefined {
     const entry = this.#services.get(key);
-    return entry?.endpoints.get(endpoint)?.figures(nowMs, entry.sinceMs);
+    return entry?.endpoints.get(endpoint)?.stats(nowMs, entry.sinceMs);
   }
 
   /** Those that are called now: failing ones first, then those with client errors, then the busiest. */
-  operationsOf(key: ServiceKey, nowMs: number): OperationFigures[] {
+  operationsOf(key: ServiceKey, nowMs: number): OperationStats[] {
     const { operations = [], sinceMs = 0 } = this.#services.get(key) ?? {};
     return Array.from(operations, ([name, recent]) => ({
       name,
-      requests: recent.figures(nowMs, sinceMs),
+      requests: recent.stats(nowMs, sinceMs),
     }))
       .filter(({ requests }) => requests.perSecond > 0)
       .sort(
