@@ -28,15 +28,17 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
     [ALLOW_CREDENTIALS, allowCredentials ? "true" : ""],
     [EXPOSE_HEADERS, exposeHeaders.join(", ")],
   ]);
-  return (passage) => {
-    const origin = passage.exchange.header("origin");
+  return (filterContext) => {
+    const origin = filterContext.exchange.header("origin");
     const isAllowed = isForAll || (origin !== "" && allowed.test(origin));
     const permission: HeaderList = [[ALLOW_ORIGIN, isForAll ? "*" : origin], ...common];
-    const method = preflightMethod(passage.exchange);
+    const method = preflightMethod(filterContext.exchange);
     if (method !== "")
-      return preflight(isAllowed ? [...permission, ...grants(spec, passage.exchange, method)] : []);
+      return preflight(
+        isAllowed ? [...permission, ...grants(spec, filterContext.exchange, method)] : [],
+      );
     const response = isAllowed ? changesOf(REMOVED, [...permission, VARY]) : NO_PERMISSION.response;
-    passage.change({ ...NO_PERMISSION, response });
+    filterContext.change({ ...NO_PERMISSION, response });
     return undefined;
   };
 };

@@ -10,7 +10,7 @@ import { withoutQuery } from "../../core/routing/request-target.ts";
 import { serviceNamed } from "../../core/routing/split.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 import type { CallResponse } from "../../ports/filter-dependencies.ts";
-import { type OpenFilter, type Passage, UNDECIDED } from "./filter.ts";
+import { type FilterContext, type OpenFilter, UNDECIDED } from "./filter.ts";
 
 /** Leaves a service the time to renew a session at its identity provider. */
 const DEFAULT_TIMEOUT = "5s";
@@ -41,10 +41,10 @@ export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, c
   const copied = new Set(allowedResponseHeaders.map((name) => name.toLowerCase()));
   const removed = new Set(allowedResponseHeaders.flatMap(spellingsOf));
   const warnings = new TokenBucket();
-  return async (passage) => {
-    const headers = question(passage, sent);
+  return async (filterContext) => {
+    const headers = question(filterContext, sent);
     const result = await context.call(to, {
-      host: passage.exchange.host,
+      host: filterContext.exchange.host,
       path,
       headers,
       ...limits,
@@ -60,7 +60,7 @@ export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, c
     }
     if (result.status >= 300) return refusal(result, rule);
     const cookies = result.headers.filter(([name]) => name === "set-cookie");
-    passage.change({
+    filterContext.change({
       host: undefined,
       request: changesOf(
         removed,
@@ -73,7 +73,7 @@ export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, c
 };
 
 /** The headers that oauth2-proxy, Authelia and their like expect of a proxy. A client's own never take their place. */
-function question({ exchange, clientAddress }: Passage, sent: readonly string[]): HeaderList {
+function question({ exchange, clientAddress }: FilterContext, sent: readonly string[]): HeaderList {
   const path = withoutQuery(exchange.path);
   const own: HeaderList = [
     ["x-forwarded-method", exchange.method],

@@ -4,8 +4,8 @@ import type { FilterUse } from "../../core/routing/service-rules.ts";
 import {
   type Filter,
   type FilterContext,
+  type FilterRuntime,
   type OpenFilter,
-  type Passage,
   UNDECIDED,
   type Verdict,
 } from "./filter.ts";
@@ -26,43 +26,47 @@ const FOR_ALL: readonly FilterField[] = ["requestId", "networks", "cors"];
 
 /** Takes requests through the filters of their rules. */
 export class FilterChain {
-  readonly #context: FilterContext;
+  readonly #context: FilterRuntime;
   readonly #loaded = new Map<FilterField, OpenFilter<FilterField>>();
   readonly #opened = new WeakMap<FilterUse, Filter>();
 
-  constructor(context: FilterContext) {
+  constructor(context: FilterRuntime) {
     this.#context = context;
   }
 
   /** @param done called once, and at once unless a filter waits. A filter that fails refuses the request. */
   run(
     uses: readonly FilterUse[],
-    passage: Passage,
+    filterContext: FilterContext,
     isRefused: boolean,
     done: (verdict: Verdict) => void,
   ): void {
     const needed = isRefused ? uses.filter(({ field }) => FOR_ALL.includes(field)) : uses;
-    const verdict = this.#from(0, needed, passage);
+    const verdict = this.#from(0, needed, filterContext);
     if (!(verdict instanceof Promise)) done(verdict);
     else void verdict.catch((error: unknown) => this.#failed(error)).then(done);
   }
 
-  #from(start: number, uses: readonly FilterUse[], passage: Passage): ReturnType<Filter> {
+  #from(
+    start: number,
+    uses: readonly FilterUse[],
+    filterContext: FilterContext,
+  ): ReturnType<Filter> {
     for (let at = start; at < uses.length; at++) {
-      const verdict = this.#apply(uses[at] as FilterUse, passage);
+      const verdict = this.#apply(uses[at] as FilterUse, filterContext);
       if (verdict instanceof Promise)
-        return verdict.then((later) => later ?? this.#from(at + 1, uses, passage));
+        return verdict.then((later) => later ?? this.#from(at + 1, uses, filterContext));
       if (verdict !== undefined) return verdict;
     }
     return undefined;
   }
 
-  #apply(use: FilterUse, passage: Passage): ReturnType<Filter> {
+  #apply(use: FilterUse, filterContext: FilterContext): ReturnType<Filter> {
     try {
       const filter = this.#opened.get(use) ?? this.#open(use);
       return filter === undefined
-        ? this.#load(use.field).then(() => this.#apply(use, passage))
-        : filter(passage);
+        ? this.#load(use.field).then(() => this.#apply(use, filterContext))
+        : filter(filterContext);
     } catch (error) {
       return this.#failed(error);
     }

@@ -20,16 +20,16 @@ import type { TrustedProxies } from "../request/client-address.ts";
 export type Verdict = OwnResponse | undefined;
 
 /** Returns a promise only when it has to wait. */
-export type Filter = (passage: Passage) => Verdict | Promise<Verdict>;
+export type Filter = (filterContext: FilterContext) => Verdict | Promise<Verdict>;
 
 /** What each filter's file exports as `open`. It is called once for each rule. */
 export type OpenFilter<Field extends FilterField> = (
   use: FilterUse<Field>,
-  context: FilterContext,
+  context: FilterRuntime,
 ) => Filter;
 
 /** One for all filters of a process. */
-export interface FilterContext {
+export interface FilterRuntime {
   readonly clock: Clock;
   readonly log: Log;
   readonly deps: FilterDependencies;
@@ -39,7 +39,7 @@ export interface FilterContext {
 }
 
 /** One request on its way through filters. */
-export class Passage {
+export class FilterContext {
   readonly exchange: Exchange;
   readonly trustedProxies: TrustedProxies;
   /** What its rules add to the response. */

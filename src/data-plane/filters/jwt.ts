@@ -11,8 +11,8 @@ import type { SignatureFault } from "../../ports/filter-dependencies.ts";
 import {
   denial,
   type FilterContext,
+  type FilterRuntime,
   type OpenFilter,
-  type Passage,
   UNDECIDED,
   type Verdict,
 } from "./filter.ts";
@@ -26,7 +26,7 @@ const DEFAULT_SKEW = "30s";
 /** Key sets outlast changes of Routes. One that is forgotten stays with the rules that have it. */
 const MAX_KEY_SETS = 64;
 
-const keySets = new WeakMap<FilterContext, Map<string, KeySet>>();
+const keySets = new WeakMap<FilterRuntime, Map<string, KeySet>>();
 
 const FAULTS: Readonly<Record<SignatureFault, string>> = {
   malformed: "is not a JWT that is signed with a public key",
@@ -46,21 +46,21 @@ export const open: OpenFilter<"jwt"> = (use, context) => {
     denial(use, 401, `refuses the token, which ${why}`, [
       ["www-authenticate", `Bearer error="invalid_token", error_description="The token ${why}"`],
     ]);
-  const judge = (passage: Passage, claims: Claims): Verdict => {
+  const judge = (filterContext: FilterContext, claims: Claims): Verdict => {
     const why = whyNotValid(claims, spec, keys.wallMs(), skewMs);
     if (why !== "") return invalid(why);
-    passage.claims = claims;
-    if (changesFor !== undefined) passage.change(changesFor(claims));
+    filterContext.claims = claims;
+    if (changesFor !== undefined) filterContext.change(changesFor(claims));
     return undefined;
   };
-  return (passage) => {
-    const token = tokenOf(passage.exchange, spec.from);
+  return (filterContext) => {
+    const token = tokenOf(filterContext.exchange, spec.from);
     if (token === "") return missing;
     const known = keys.known(token, refreshMs);
-    if (known !== undefined) return judge(passage, known);
+    if (known !== undefined) return judge(filterContext, known);
     return keys.verify(token, refreshMs).then((result) => {
       if (result === undefined) return UNDECIDED;
-      return typeof result === "string" ? invalid(FAULTS[result]) : judge(passage, result);
+      return typeof result === "string" ? invalid(FAULTS[result]) : judge(filterContext, result);
     });
   };
 };
@@ -92,7 +92,7 @@ function claimChanges(claimHeaders: Readonly<Record<string, string>> = {}) {
   };
 }
 
-function keySetOf({ spec, service }: FilterUse<"jwt">, context: FilterContext): KeySet {
+function keySetOf({ spec, service }: FilterUse<"jwt">, context: FilterRuntime): KeySet {
   const url = new URL(spec.jwksUri);
   const inMesh = meshServiceOf(url.hostname, splitServiceKey(service).namespace);
   if (inMesh !== undefined) url.hostname = `${inMesh.service}.${inMesh.namespace}.${MESH_DOMAIN}`;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/fake-clock.ts";
 import type { CallResult, SavedKeySet, TokenTools } from "../../ports/filter-dependencies.ts";
-import type { FilterContext } from "./filter.ts";
+import type { FilterRuntime } from "./filter.ts";
 import { KeySet, MAX_KEY_AGE_MS } from "./key-set.ts";
 
 const REFRESH_MS = 60_000;
@@ -42,7 +42,7 @@ function aKeyServer() {
     clock,
     log,
     deps: { tokenTools: async () => tools },
-  } as unknown as FilterContext;
+  } as unknown as FilterRuntime;
   const start = () => {
     const keys = new KeySet(new URL("https://login.example.com/keys"), context);
     const ask = async (token: string) => {

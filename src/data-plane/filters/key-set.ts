@@ -9,7 +9,7 @@ import type {
   TokenTools,
   VerifyingKeys,
 } from "../../ports/filter-dependencies.ts";
-import type { FilterContext } from "./filter.ts";
+import type { FilterRuntime } from "./filter.ts";
 
 /** While the key server is down, its last keys count for this long; as long as saved endpoints do. */
 export const MAX_KEY_AGE_MS = 24 * 3_600_000;
@@ -68,7 +68,7 @@ class Keys {
 /** The signing keys at one URL. Requests drive its downloads, so it has no timer, and ends with the rules that use it. */
 export class KeySet {
   readonly #url: URL;
-  readonly #context: FilterContext;
+  readonly #context: FilterRuntime;
   readonly #downloads = new TokenBucket();
   #tools: Promise<TokenTools> | undefined;
   #keys: Keys | undefined;
@@ -81,7 +81,7 @@ export class KeySet {
   #isClockWrong = false;
 
   /** @param url with the namespace, if it names a service */
-  constructor(url: URL, context: FilterContext) {
+  constructor(url: URL, context: FilterRuntime) {
     this.#url = url;
     this.#context = context;
   }

@@ -10,13 +10,13 @@ const PLAIN_ID = /^[\w.:/+=@-]{1,128}$/;
 /** Gives request and response an id. Only that of a trusted proxy is kept, so that a visitor cannot pose as another request. */
 export const open: OpenFilter<"requestId"> =
   (_, { newId }) =>
-  (passage) => {
-    const { exchange, trustedProxies } = passage;
+  (filterContext) => {
+    const { exchange, trustedProxies } = filterContext;
     if (exchange.requestId !== undefined) return undefined;
     const given = exchange.header(HEADER);
     const isKept = PLAIN_ID.test(given) && trustedProxies.trusts(exchange.clientAddress);
     exchange.requestId = isKept ? given : newId();
     const changes = changesOf(REMOVED, [[HEADER, exchange.requestId]]);
-    passage.change({ host: undefined, request: changes, response: changes });
+    filterContext.change({ host: undefined, request: changes, response: changes });
     return undefined;
   };

@@ -19,7 +19,7 @@ import type {
   OwnResponse,
   RejectedRequest,
 } from "../../ports/exchange.ts";
-import type { FilterContext } from "../filters/filter.ts";
+import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
@@ -52,7 +52,7 @@ export const DEFAULT_MAX_IN_FLIGHT = 10_000;
 /** How long a service's first request waits for its endpoints: two round trips and a reconnect. */
 export const SERVICE_WAIT_MS = 2_000;
 
-type FilterOptions = Pick<FilterContext, "deps" | "log" | "newId">;
+type FilterOptions = Pick<FilterRuntime, "deps" | "log" | "newId">;
 
 export interface RequestPathOptions {
   readonly clock: Clock;
@@ -240,7 +240,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   }
 
   #filterChain({ deps, ...rest }: FilterOptions): FilterChain {
-    const call: FilterContext["call"] = (to, own) =>
+    const call: FilterRuntime["call"] = (to, own) =>
       new Promise((resolve) => {
         const exchange = deps.exchangeFor(own, resolve);
         if (exchange === undefined) return;

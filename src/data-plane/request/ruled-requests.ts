@@ -5,7 +5,7 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
-import { Passage } from "../filters/filter.ts";
+import { FilterContext } from "../filters/filter.ts";
 import type { FilterChain } from "../filters/filter-chain.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
@@ -79,11 +79,11 @@ export class RuledRequests {
     const { request, exchange, route, called } = asked;
     const { clock, origins, trustedProxies } = this.#context;
     const { changes, handling, backend } = routing.decision;
-    const passage = new Passage(exchange, trustedProxies, changes?.response?.added);
+    const filterContext = new FilterContext(exchange, trustedProxies, changes?.response?.added);
     const isClosed = isRefused || backend.why !== undefined;
-    this.#filters?.run(handling.filters ?? [], passage, isClosed, (verdict) => {
+    this.#filters?.run(handling.filters ?? [], filterContext, isClosed, (verdict) => {
       const nowMs = clock.nowMs();
-      const { claims } = passage;
+      const { claims } = filterContext;
       const limited =
         claims && called.limits?.refusal(exchange, route.path, origins, nowMs, claims);
       const response = limited ?? verdict;
@@ -92,7 +92,7 @@ export class RuledRequests {
         request.respond(response);
       } else if (isRefused) refuse(asked);
       else {
-        routing.filtered(passage.changes);
+        routing.filtered(filterContext.changes);
         this.#send(asked, routing, claims, nowMs);
       }
     });
