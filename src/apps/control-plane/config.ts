@@ -27,7 +27,7 @@ import { hostOf, joinHostPort, splitHostPort } from "../../core/model/host-port.
 import { isLoopback } from "../../core/model/loopback.ts";
 import { hostPartOfId } from "../../core/model/names.ts";
 import { DEFAULT_RETENTION_MS } from "../../core/registry/retention.ts";
-import { whyNoSeatAddress, whyNotAdvertised } from "./identity/core/seats.ts";
+import { whyNoNatsMemberAddress, whyNotAdvertised } from "./identity/core/nats-members.ts";
 import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 
 const DEFAULT_PORT = 7400;
@@ -112,28 +112,29 @@ const NO_CA =
 export type ServerConfig = z.infer<typeof schema>;
 
 /** What a state directory says of a replica that runs a NATS server. */
-type SeatReader = (stateDir: string) => { address: string; cluster: string } | undefined;
+type NatsMemberReader = (stateDir: string) => { address: string; cluster: string } | undefined;
 
 /** A replica that runs a NATS server has other defaults: it keeps state, and the other machines reach it. */
 function withOwnNats(
   raw: RawSettings,
   isInitialised: (stateDir: string) => boolean,
-  seatIn: SeatReader,
+  natsMemberIn: NatsMemberReader,
 ): ParsedSettings<ServerConfig> & { readonly violations: SettingViolation[] } {
   const plain = parseSettings(schema, raw);
   const { stateDir = DEFAULT_CLUSTER_STATE, nats, join, advertise, natsProgram } = plain.settings;
-  const seat = nats && plain.settings.stateDir === undefined ? undefined : seatIn(stateDir);
+  const natsMember =
+    nats && plain.settings.stateDir === undefined ? undefined : natsMemberIn(stateDir);
   const isJoining = join !== undefined && nats === undefined && !isInitialised(stateDir);
-  if (seat === undefined && !isJoining) {
+  if (natsMember === undefined && !isJoining) {
     const description = "has no effect unless `weir init --cluster` has made the cluster";
     return { ...plain, violations: natsProgram ? [{ path: ["natsProgram"], description }] : [] };
   }
   const own = schema.extend({
-    listen: setting(address.default(defaultListen(advertise ?? seat?.address, join)), LISTEN),
+    listen: setting(address.default(defaultListen(advertise ?? natsMember?.address, join)), LISTEN),
     stateDir: setting(z.string().min(1).default(stateDir), STATE_DIR),
   });
   const parsed = parseSettings<ServerConfig>(own, raw);
-  return { ...parsed, violations: ownNatsViolations(parsed, seat?.cluster) };
+  return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };
 }
 
 /** All interfaces, unless the cluster is on loopback. */
@@ -152,7 +153,7 @@ function ownNatsViolations(
   const { listen, advertise, nats, stateDir, cluster } = settings;
   const isRenamed = placeOf(["cluster"]) !== "default" && cluster !== name;
   const problems = {
-    listen: whyNoSeatAddress(listen),
+    listen: whyNoNatsMemberAddress(listen),
     advertise: advertise === undefined ? "" : whyNotAdvertised(advertise),
     nats: nats ? `the replica in ${stateDir} runs a NATS server itself; leave it out` : "",
     cluster: isRenamed ? `\`weir init --cluster\` has named it ${name}; leave it out` : "",
@@ -169,9 +170,9 @@ function ownNatsViolations(
 export function serverConfigFrom(
   raw: RawSettings,
   isInitialised: (stateDir: string) => boolean = () => false,
-  seatIn: SeatReader = () => undefined,
+  natsMemberIn: NatsMemberReader = () => undefined,
 ): ParsedSettings<ServerConfig> {
-  const { violations: ofOwnNats, ...parsed } = withOwnNats(raw, isInitialised, seatIn);
+  const { violations: ofOwnNats, ...parsed } = withOwnNats(raw, isInitialised, natsMemberIn);
   const { settings } = parsed;
   const { listen, admin, dns, consul, eureka, nacos, nacosHttp } = settings;
   const compatListeners = {
@@ -189,7 +190,7 @@ export function serverConfigFrom(
     ...securityViolations(settings, hasCa ? {} : { listen, admin, ...compatListeners }),
     ...(settings.requireCa && !hasCa ? [{ path: ["requireCa"], description: NO_CA }] : []),
     ...ofOwnNats,
-    ...joinViolations(settings, (folder) => isInitialised(folder) && !seatIn(folder)),
+    ...joinViolations(settings, (folder) => isInitialised(folder) && !natsMemberIn(folder)),
     ...kubernetesViolations(settings, hasCa),
     ...openPortViolations(settings, { dns }),
     ...natsViolations(settings),

@@ -35,8 +35,12 @@ export class SupervisedNats {
     try {
       this.signal("SIGKILL");
       const folder = join(stateDir, "nats");
-      for (const seat of readdirSync(folder).filter((name) => name !== "lock"))
-        await rm(join(folder, seat, "cluster"), { recursive: true, force: true, maxRetries: 5 });
+      for (const natsMember of readdirSync(folder).filter((name) => name !== "lock"))
+        await rm(join(folder, natsMember, "cluster"), {
+          recursive: true,
+          force: true,
+          maxRetries: 5,
+        });
     } catch {
       // Another fault has taken the whole disk.
     } finally {

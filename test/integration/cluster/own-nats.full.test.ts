@@ -60,15 +60,18 @@ async function aSite() {
 }
 
 /** The files of a replica's NATS server. */
-function seatOf(cwd: string, id: string): { readonly folder: string; readonly password: string } {
-  const [seat = ""] = readdirSync(join(cwd, id, "nats")).filter((name) => name !== "lock");
-  const folder = join(cwd, id, "nats", seat);
+function natsMemberOf(
+  cwd: string,
+  id: string,
+): { readonly folder: string; readonly password: string } {
+  const [natsMember = ""] = readdirSync(join(cwd, id, "nats")).filter((name) => name !== "lock");
+  const folder = join(cwd, id, "nats", natsMember);
   const settings = readFileSync(join(folder, "cluster.conf"), "utf8");
   return { folder, password: /password: "(\w+)"/.exec(settings)?.[1] ?? "" };
 }
 
 /** Whether the NATS server at `address` lets a client in with that replica's secrets. */
-function admits(address: string, { folder, password }: ReturnType<typeof seatOf>) {
+function admits(address: string, { folder, password }: ReturnType<typeof natsMemberOf>) {
   const [certFile, keyFile, caFile] = [
     `${folder}/cert.pem`,
     `${folder}/key.pem`,
@@ -146,23 +149,23 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       expect(JSON.stringify(before)).toContain("billing");
       expect(await resources("c")).toEqual(before);
 
-      const { folder: damagedSeat } = seatOf(cwd, "c");
+      const { folder: damagedNatsMember } = natsMemberOf(cwd, "c");
       await formerC.end();
-      const blocks = `${damagedSeat}/cluster/jetstream/WEIR/streams/KV_weir-weir-policies/msgs`;
+      const blocks = `${damagedNatsMember}/cluster/jetstream/WEIR/streams/KV_weir-weir-policies/msgs`;
       for (const name of readdirSync(blocks).filter((one) => one.endsWith(".blk")))
         truncateSync(join(blocks, name), Math.floor(statSync(join(blocks, name)).size / 2));
       const damaged = start("c");
-      await waitUntil("a damaged copy is replaced", LIMIT_MS, () => !existsSync(damagedSeat));
+      await waitUntil("a damaged copy is replaced", LIMIT_MS, () => !existsSync(damagedNatsMember));
       await waitUntil("all three have the data again", LIMIT_MS, async () =>
         (await ask("b", "members")).includes("no: its replicas share a machine"),
       );
-      const { folder: formerSeat } = seatOf(cwd, "c");
+      const { folder: formerNatsMember } = natsMemberOf(cwd, "c");
       await damaged.end();
       const c = start("c", "--replica-id=renamed");
       await waitUntil(
         "a disk under another id has a new seat",
         LIMIT_MS,
-        () => !existsSync(formerSeat),
+        () => !existsSync(formerNatsMember),
       );
       await apply("b", "orders", "3s");
       await ask("a", "token", "revoke", "replica/renamed");
@@ -170,9 +173,9 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await waitUntil(
         "c is shut out",
         LIMIT_MS,
-        async () => !(await admits(at("a", 2), seatOf(cwd, "c"))),
+        async () => !(await admits(at("a", 2), natsMemberOf(cwd, "c"))),
       );
-      expect(await admits(at("a", 2), seatOf(cwd, "b"))).toBe(true);
+      expect(await admits(at("a", 2), natsMemberOf(cwd, "b"))).toBe(true);
       await expect(weir("token", "revoke", "replica/b", "--server", at("a"))).rejects.toThrow(
         "no majority",
       );
@@ -203,7 +206,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await second.line(/connected to NATS/, LIMIT_MS);
       const forService = await ask("a", "token", "create", "--service=orders");
       await weir("join", forService.trim(), "--identity=orders");
-      const { folder, password } = seatOf(cwd, "b");
+      const { folder, password } = natsMemberOf(cwd, "b");
       const tls = `cert_file: "${cwd}/orders/cert.pem", key_file: "${cwd}/orders/key.pem", ca_file: "${folder}/ca.pem"`;
       const routes = `routes: ["nats://route:${password}@${at("b", 3)}"]`;
       const stranger = await NatsServerProcess.start({

@@ -61,9 +61,9 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
       // Not WEIR_CONFIG, which often names the agent's file for a whole machine.
-      const { isInitialised, ownSeatIn } = await context.localIdentity();
+      const { isInitialised, ownNatsMemberIn } = await context.localIdentity();
       const read = () =>
-        serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised, ownSeatIn);
+        serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised, ownNatsMemberIn);
       const { settings, sources } = read();
       return configured(sources, context.env, async () => {
         const { runServer } = await import("../../control-plane/main.ts");

@@ -11,7 +11,7 @@ import type { Bus } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
 import { activeRoot } from "./core/authority.ts";
-import { checkSeat } from "./core/seats.ts";
+import { checkNatsMember } from "./core/nats-members.ts";
 import { AuthenticatedBus } from "./io/authenticated-bus.ts";
 import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
 import { natsPinOf } from "./io/nats-keys.ts";
@@ -109,7 +109,7 @@ async function firstFiles(
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
   // A replica of an earlier release ignores the wish for a seat.
-  if (isOwn) checkSeat(state.authority, { replicaId, publicKey: publicKeyOf(key) }, nats);
+  if (isOwn) checkNatsMember(state.authority, { replicaId, publicKey: publicKeyOf(key) }, nats);
   await saveAuthority(stateDir, state);
   return { key, state };
 }

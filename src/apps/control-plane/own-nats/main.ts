@@ -14,7 +14,7 @@ import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
-import { isInitialised, ownSeatIn } from "../identity/io/signed-authority.ts";
+import { isInitialised, ownNatsMemberIn } from "../identity/io/signed-authority.ts";
 import { ThreadSigner } from "../identity/io/thread-signer.ts";
 import {
   foundingResources,
@@ -40,15 +40,16 @@ export async function planOwnNats(
 ): Promise<OwnNatsPlan | undefined> {
   const { stateDir, listen, nats, join: token, natsProgram } = config;
   if (stateDir === undefined || nats !== undefined) return undefined;
-  const seat = ownSeatIn(stateDir);
-  if (seat === undefined && (token === undefined || isInitialised(stateDir))) return undefined;
-  if (seat === undefined) refuseOwnResources(stateDir);
+  const natsMember = ownNatsMemberIn(stateDir);
+  if (natsMember === undefined && (token === undefined || isInitialised(stateDir)))
+    return undefined;
+  if (natsMember === undefined) refuseOwnResources(stateDir);
   // A restored replica has no NATS data, but it has the cluster's resources.
   const hasRun = existsSync(join(stateDir, "nats")) || hasClusterResources(stateDir);
-  const isNewCluster = seat?.others.length === 0 && !hasRun;
+  const isNewCluster = natsMember?.others.length === 0 && !hasRun;
   const program = await findNatsProgram(natsProgram, env["PATH"], isNewCluster);
   const advertise =
-    config.advertise ?? (await ownAddress({ stateDir, listen, token, seat }, systemNetwork));
+    config.advertise ?? (await ownAddress({ stateDir, listen, token, natsMember }, systemNetwork));
   return { stateDir, program, settings: { advertise } };
 }
 

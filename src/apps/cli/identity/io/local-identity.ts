@@ -10,10 +10,10 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { acceptedBy } from "../../../control-plane/identity/core/accepted.ts";
 import { trustOf } from "../../../control-plane/identity/core/authority.ts";
-import { whyNotAdvertised } from "../../../control-plane/identity/core/seats.ts";
+import { whyNotAdvertised } from "../../../control-plane/identity/core/nats-members.ts";
 import {
   isInitialised,
-  ownSeatIn,
+  ownNatsMemberIn,
   readAuthority,
 } from "../../../control-plane/identity/io/signed-authority.ts";
 import type { LocalIdentity, NewClusterOptions } from "../ports/local-identity.ts";
@@ -28,7 +28,7 @@ async function authorityIn(stateDir: string) {
 
 /** Before anything is written. @throws MeshError INVALID_ARGUMENT */
 function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClusterOptions) {
-  const former = ownSeatIn(stateDir);
+  const former = ownNatsMemberIn(stateDir);
   const given = advertise ?? (former?.address || mainAddress());
   const address = parseHostPort(given) ? given : joinHostPort(withoutBrackets(given), GRPC_PORT);
   const isWhole =
@@ -45,7 +45,7 @@ function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClust
 export function localIdentity(clock: Clock, log: Log): LocalIdentity {
   return {
     isInitialised,
-    ownSeatIn,
+    ownNatsMemberIn,
     hasIdentity,
     async init(stateDir, params, operator, newClusterOptions) {
       const planned = newClusterOptions && plannedCluster(stateDir, newClusterOptions);

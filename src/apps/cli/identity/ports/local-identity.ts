@@ -44,7 +44,9 @@ export interface FoundedCluster {
 export interface LocalIdentity {
   isInitialised(stateDir: string): boolean;
   /** Of a replica that runs a NATS server. */
-  ownSeatIn(stateDir: string): { readonly address: string; readonly cluster: string } | undefined;
+  ownNatsMemberIn(
+    stateDir: string,
+  ): { readonly address: string; readonly cluster: string } | undefined;
   hasIdentity(folder: string): boolean;
   /** Makes a CA unless there is one, and an operator's identity in `folder`. */
   init(

@@ -44,11 +44,11 @@ export interface Replica {
   /** The secrets, which only this replica's key opens. */
   readonly sealed: string;
   /** In a cluster that runs its own NATS. */
-  readonly nats?: Seat;
+  readonly nats?: NatsMember;
 }
 
 /** A replica's NATS server. */
-export interface Seat {
+export interface NatsMember {
   /** Never used twice, because NATS remembers the servers that it has removed. `""` once a later join has taken its place. */
   readonly name: string;
   /** SHA-256 of its public key, in hex. */

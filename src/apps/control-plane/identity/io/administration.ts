@@ -10,9 +10,9 @@ import type { Principal } from "../../../../ports/authorizer.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { type Authority, activeRoot, type Token, trustOf } from "../core/authority.ts";
 import { makersAfter } from "../core/holders.ts";
+import { checkNatsMembersLeft } from "../core/nats-members.ts";
 import { withDeleted } from "../core/refusals.ts";
 import { type Revocation, revocationOf, withRevocation } from "../core/revocation.ts";
-import { checkSeatsLeft } from "../core/seats.ts";
 import { newToken, type TokenOptions, withToken } from "../core/tokens.ts";
 import type { Signer } from "../ports/signer.ts";
 import { newTokenId } from "./names.ts";
@@ -101,7 +101,7 @@ export class Administration {
       if (isRevoked(trustOf(after), holder) && !isRevoked({ revoked: [name] }, holder))
         throw wrong("name", `that would revoke your own holder ${holder}; ${AS_ANOTHER}`);
       const own = before.replicas.find((one) => shared.isOwn(one))?.replicaId ?? "";
-      checkSeatsLeft(before, after, [own, ...this.#options.replicas().ids]);
+      checkNatsMembersLeft(before, after, [own, ...this.#options.replicas().ids]);
       const gone = before.replicas.filter((one) => !after.replicas.includes(one));
       return { after, ...revocation, replicaIds: gone.map(({ replicaId }) => replicaId) };
     };

@@ -22,13 +22,13 @@ import {
   withReplica,
 } from "../core/authority.ts";
 import { withHolder } from "../core/holders.ts";
-import { checkSeat, type SeatRequest, withSeat } from "../core/seats.ts";
+import { checkNatsMember, type NatsMemberRequest, withNatsMember } from "../core/nats-members.ts";
 import { idsOf, type Shown, validToken, withTokenUsed } from "../core/tokens.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { Issuer } from "./issuer.ts";
 import type { Issued, Members } from "./members.ts";
 import { holderOf, holderOfPod } from "./names.ts";
-import { newSeatName } from "./nats-keys.ts";
+import { newNatsMemberName } from "./nats-keys.ts";
 import { isPublicKey, type OpenAuthority, seal } from "./sealed-secrets.ts";
 import type { SharedAuthority } from "./shared-authority.ts";
 
@@ -155,7 +155,7 @@ export class Enrolment {
     this.#count(holder);
     if (grant.role === "replica") {
       await shared.update(({ authority, secrets }) => {
-        checkSeat(authority, { replicaId, publicKey }, undefined);
+        checkNatsMember(authority, { replicaId, publicKey }, undefined);
         // Its predecessor lost its volume, and with it its key.
         const replicas = authority.replicas.filter(
           (one) => one.replicaId !== replicaId || shared.isOwn(one),
@@ -237,14 +237,17 @@ export class Enrolment {
 function withJoined(
   authority: Authority,
   replica: Replica,
-  requested: SeatRequest | undefined,
+  requested: NatsMemberRequest | undefined,
 ): Authority {
-  checkSeat(authority, replica, requested);
+  checkNatsMember(authority, replica, requested);
   const joined = withReplica(authority, replica);
   if (requested === undefined) return joined;
   // A request that is repeated keeps its seat.
   const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
-  return withSeat(joined, replica.publicKey, { ...requested, name: former?.name || newSeatName() });
+  return withNatsMember(joined, replica.publicKey, {
+    ...requested,
+    name: former?.name || newNatsMemberName(),
+  });
 }
 
 /** Also for a token that is over: its caller would go on as the identity that it has. */

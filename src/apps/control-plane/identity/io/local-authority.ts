@@ -12,14 +12,14 @@ import {
   type Replica,
   withRevoked,
 } from "../core/authority.ts";
-import { seated, withSeat } from "../core/seats.ts";
+import { natsReplicas, withNatsMember } from "../core/nats-members.ts";
 import { withToken } from "../core/tokens.ts";
 import type { SigningPair } from "../ports/signer.ts";
 import { mintToken } from "./administration.ts";
 import { type Certified, certify } from "./enrolment.ts";
 import { Issuer } from "./issuer.ts";
 import { holderOf, newTokenId } from "./names.ts";
-import { natsPinOf, newSeatName } from "./nats-keys.ts";
+import { natsPinOf, newNatsMemberName } from "./nats-keys.ts";
 import { founded } from "./roots.ts";
 import { afterRotation, checkLeafLife, notesOn, type Rotation } from "./rotation-steps.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
@@ -102,7 +102,7 @@ export class LocalAuthority {
     const certified = await certify(new Issuer(sign), this.#open(), grant, issuedAtMs);
     const { certificates, trust } = certified;
     const { generation } = trust;
-    const replicas = seated(this.#open().authority).map(({ nats }) => nats.address);
+    const replicas = natsReplicas(this.#open().authority).map(({ nats }) => nats.address);
     const joinedAt = replicas.length > 0 ? replicas : undefined;
     const saved = { key, certificates, trust, generation, issuedAtMs, replicas, joinedAt };
     await saveIdentity(folder, saved, true);
@@ -125,11 +125,19 @@ export class LocalAuthority {
       const own = former.replicas.find((one) => one.publicKey === publicKey)?.nats;
       // Under its name, the server finds its data again.
       const isSame = !isAlone && own !== undefined && former.nats?.hasMoved === false;
-      const seat = { name: isSame ? own.name : newSeatName(), pin: natsPinOf(key), address };
-      const nats = { cluster, founder: seat.name, hasMoved: false, names: [] };
+      const natsMember = {
+        name: isSame ? own.name : newNatsMemberName(),
+        pin: natsPinOf(key),
+        address,
+      };
+      const nats = { cluster, founder: natsMember.name, hasMoved: false, names: [] };
       const params = { role: "replica", names: [], isBearer: false, uses: 2, ttlMs: undefined };
       const { token, secret } = mintToken(params, { createdBy: "weir init", makers: [] }, nowMs);
-      const next = withToken(withSeat({ ...rest, nats }, publicKey, seat), token, nowMs);
+      const next = withToken(
+        withNatsMember({ ...rest, nats }, publicKey, natsMember),
+        token,
+        nowMs,
+      );
       const least = Math.max(nowMs, former.version + (isAlone ? OVERTAKE : 0));
       await saveAuthority(this.#stateDir, signed(numbered(next, former, least), secrets));
       const { pin } = activeRoot(next);

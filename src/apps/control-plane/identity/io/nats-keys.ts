@@ -24,7 +24,7 @@ export function natsPasswordOf({ storeKey }: Secrets): string {
   return createHmac("sha256", storeKey).update("weir nats password").digest("hex");
 }
 
-export function newSeatName(): string {
+export function newNatsMemberName(): string {
   return `weir-${newTokenId()}`;
 }
 

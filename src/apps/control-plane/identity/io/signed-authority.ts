@@ -78,7 +78,7 @@ export function readAuthority(stateDir: string): Authority {
  * What a state directory says of a replica that runs a NATS server.
  * @returns `undefined` for any other, and for files that `readReplicaFiles` refuses
  */
-export function ownSeatIn(
+export function ownNatsMemberIn(
   stateDir: string,
 ): { readonly address: string; readonly cluster: string; readonly others: string[] } | undefined {
   let authority: Authority;

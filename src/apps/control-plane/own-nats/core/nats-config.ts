@@ -1,4 +1,4 @@
-import { natsAddress } from "../../identity/core/seats.ts";
+import { natsAddress } from "../../identity/core/nats-members.ts";
 
 /**
  * The users differ between the single server and the cluster, so that no replica takes one for the other. Pins decide which

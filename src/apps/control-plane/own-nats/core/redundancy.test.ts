@@ -1,16 +1,21 @@
 import { expect, test } from "vitest";
-import type { Seated } from "../../identity/core/seats.ts";
+import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import { damagedOf, redundancyOf, type Situation } from "./redundancy.ts";
 
-const seat = (id: string, host: string): Seated => ({
+const natsMember = (id: string, host: string): NatsReplica => ({
   ...{ replicaId: id, holder: id, publicKey: id, sealed: "" },
   nats: { name: id, pin: "", address: `${host}:7400` },
 });
 
 const ALL = ["a", "b", "c"];
-const [A, B] = [seat("a", "10.0.0.1"), seat("b", "10.0.0.2")];
+const [A, B] = [natsMember("a", "10.0.0.1"), natsMember("b", "10.0.0.2")];
 const WELL: Situation = {
-  ...{ seats: [A, B, seat("c", "10.0.0.3")], aliveIds: ALL, hasMoved: true, problem: "" },
+  ...{
+    natsMembers: [A, B, natsMember("c", "10.0.0.3")],
+    aliveIds: ALL,
+    hasMoved: true,
+    problem: "",
+  },
   groups: [{ size: 3, current: ALL }],
 };
 
@@ -19,13 +24,13 @@ test("three replicas on three machines, each with all data, would survive a loss
 });
 
 test.each<[string, Partial<Situation>]>([
-  ["it has 2 of 3 replicas", { seats: [A, B] }],
+  ["it has 2 of 3 replicas", { natsMembers: [A, B] }],
   ["nothing is heard of c", { aliveIds: ["a", "b"] }],
   ["has not moved", { hasMoved: false }],
   ["NATS does not say", { groups: undefined }],
   ["the NATS server of c", { groups: [{ size: 3, current: ["a", "b"] }] }],
   ["still counts a server", { groups: [{ size: 4, current: ALL }] }],
-  ["share a machine", { seats: [A, B, seat("c", "10.0.0.2")] }],
+  ["share a machine", { natsMembers: [A, B, natsMember("c", "10.0.0.2")] }],
 ])("a cluster would not survive when it says: %s", (reason, change) => {
   expect(redundancyOf({ ...WELL, ...change })).toEqual({
     survivesLoss: false,

@@ -1,6 +1,6 @@
 import { hostOf } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
-import type { Seated } from "../../identity/core/seats.ts";
+import type { NatsReplica } from "../../identity/core/nats-members.ts";
 
 /** Servers that keep each bucket. */
 export const COPIES = 3;
@@ -14,7 +14,7 @@ export interface Group {
 }
 
 export interface Situation {
-  readonly seats: readonly Seated[];
+  readonly natsMembers: readonly NatsReplica[];
   /** The replicas that are heard. */
   readonly aliveIds: readonly string[];
   readonly hasMoved: boolean;
@@ -29,14 +29,14 @@ export function redundancyOf(situation: Situation): { survivesLoss: boolean; rea
   return { survivesLoss: reason === "", reason };
 }
 
-function whyNot({ seats, aliveIds, hasMoved, groups, problem }: Situation): string {
+function whyNot({ natsMembers, aliveIds, hasMoved, groups, problem }: Situation): string {
   const because = problem === "" ? "" : ` (${problem})`;
-  if (seats.length < COPIES) {
+  if (natsMembers.length < COPIES) {
     const how = "`weir server --join` and a token of `weir token create --role replica`";
-    return `it has ${seats.length} of ${COPIES} replicas; add the others with ${how}`;
+    return `it has ${natsMembers.length} of ${COPIES} replicas; add the others with ${how}`;
   }
-  const alive = seats.filter(({ replicaId }) => aliveIds.includes(replicaId));
-  const silent = seats.filter((one) => !alive.includes(one));
+  const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
+  const silent = natsMembers.filter((one) => !alive.includes(one));
   const isEnough = hasMoved && groups !== undefined && holds(groups, alive, (one) => one.publicKey);
   if (isEnough) {
     const isSpread = holds(groups, alive, machineOf);
@@ -48,7 +48,9 @@ function whyNot({ seats, aliveIds, hasMoved, groups, problem }: Situation): stri
   }
   if (!hasMoved) return `its data has not moved from the first replica to three yet${because}`;
   if (groups === undefined) return `NATS does not say which servers have the data${because}`;
-  const behind = seats.filter(({ nats }) => groups.some((one) => !one.current.includes(nats.name)));
+  const behind = natsMembers.filter(({ nats }) =>
+    groups.some((one) => !one.current.includes(nats.name)),
+  );
   if (behind.length === 0) return `NATS still counts a server that has left${because}`;
   return `the NATS server of ${idsOf(behind)} is not reached, or does not have all data yet`;
 }
@@ -56,10 +58,10 @@ function whyNot({ seats, aliveIds, hasMoved, groups, problem }: Situation): stri
 /** Whether each group keeps its majority without any one of the parts that fail together. */
 function holds(
   groups: readonly Group[],
-  alive: readonly Seated[],
-  partOf: (seat: Seated) => string,
+  alive: readonly NatsReplica[],
+  partOf: (natsMember: NatsReplica) => string,
 ): boolean {
-  const survives = (lost: Seated): boolean => {
+  const survives = (lost: NatsReplica): boolean => {
     const left = alive.filter((one) => partOf(one) !== partOf(lost)).map(({ nats }) => nats.name);
     return groups.every(
       ({ size, current }) => 2 * current.filter((name) => left.includes(name)).length > size,
@@ -68,12 +70,12 @@ function holds(
   return alive.length > 0 && alive.every(survives);
 }
 
-function machineOf({ nats: { address } }: Seated): string {
+function machineOf({ nats: { address } }: NatsReplica): string {
   return isLoopback(address) ? "" : hostOf(address);
 }
 
-function idsOf(seats: readonly Seated[]): string {
-  return seats.map(({ replicaId }) => replicaId).join(", ");
+function idsOf(natsMembers: readonly NatsReplica[]): string {
+  return natsMembers.map(({ replicaId }) => replicaId).join(", ");
 }
 
 /** What one server holds of a stream. */

@@ -4,13 +4,13 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { USERS } from "../core/nats-config.ts";
 import { COPIES } from "../core/redundancy.ts";
+import type { NatsMemberServers, Wanted } from "./nats-member-servers.ts";
 import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
-import type { SeatServers, Wanted } from "./seat-servers.ts";
 import { ANSWER_WITHIN_MS, ResourceStream } from "./stream-copy.ts";
 
 /** What a step works on. */
 export interface Site {
-  readonly servers: SeatServers;
+  readonly servers: NatsMemberServers;
   readonly wanted: Wanted;
   readonly cluster: string;
   readonly clock: Clock;

@@ -15,9 +15,9 @@ test.each([
   "a replica at 10.0.0.1 that advertised %s, and is now at %s, advertises %s",
   async (former, now, next) => {
     const stateDir = scratchFolder();
-    const seat = { address: `${former}:7400`, others: ["10.0.0.2:7400"] };
-    noteAddress(stateDir, seat.address, machineAt("10.0.0.1"));
-    const facts = { stateDir, listen: "0.0.0.0:7400", token: undefined, seat };
+    const natsMember = { address: `${former}:7400`, others: ["10.0.0.2:7400"] };
+    noteAddress(stateDir, natsMember.address, machineAt("10.0.0.1"));
+    const facts = { stateDir, listen: "0.0.0.0:7400", token: undefined, natsMember };
     expect(await ownAddress(facts, machineAt(now))).toBe(`${next}:7400`);
   },
 );

@@ -19,19 +19,19 @@ export interface AddressFacts {
   readonly listen: string;
   readonly token: string | undefined;
   /** Of a replica that has joined: its address, and those of the others. */
-  readonly seat: { readonly address: string; readonly others: readonly string[] } | undefined;
+  readonly natsMember: { readonly address: string; readonly others: readonly string[] } | undefined;
 }
 
 type Network = Pick<LocalNetwork, "has" | "routeTo">;
 
 /** Where it listens, where it was before unless the machine has moved, or the address from which it reaches the cluster. */
 export async function ownAddress(
-  { stateDir, listen, token, seat }: AddressFacts,
+  { stateDir, listen, token, natsMember }: AddressFacts,
   network: Network,
 ): Promise<string> {
   if (!isWildcard(listen)) return listen;
   const { port } = splitHostPort(listen);
-  const { address: former = "", others = [] } = seat ?? {};
+  const { address: former = "", others = [] } = natsMember ?? {};
   if (former === "" && token !== undefined)
     return joinHostPort(await sourceTo(readJoinToken(token).addresses, network), port);
   // Without its key it has no address, and the CA says what to do.

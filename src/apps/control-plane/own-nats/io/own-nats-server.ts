@@ -7,15 +7,26 @@ import { RepeatedMessages } from "../../../../io/nats/repeated-messages.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import type { Authority, OwnNats, Replica } from "../../identity/core/authority.ts";
-import { checkSeat, endedNames, natsAddress, seated, withSeat } from "../../identity/core/seats.ts";
+import {
+  checkNatsMember,
+  endedNames,
+  natsAddress,
+  natsReplicas,
+  withNatsMember,
+} from "../../identity/core/nats-members.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
-import { newSeatName } from "../../identity/io/nats-keys.ts";
+import { newNatsMemberName } from "../../identity/io/nats-keys.ts";
 import { USERS } from "../core/nats-config.ts";
 import { COPIES, damagedOf, type Group, redundancyOf } from "../core/redundancy.ts";
 import type { Credentials } from "./credentials.ts";
 import { advanceMove, jetStreamAt, type Site } from "./move.ts";
+import {
+  clientOf,
+  type NatsMemberOptions,
+  NatsMemberServers,
+  type Wanted,
+} from "./nats-member-servers.ts";
 import { copiesOf, groupOf, metaGroup, removeEnded, streamGroup } from "./peer-groups.ts";
-import { clientOf, type SeatOptions, SeatServers, type Wanted } from "./seat-servers.ts";
 import type { StreamContent } from "./stream-copy.ts";
 
 const TICK_MS = 1_000;
@@ -32,12 +43,12 @@ const WARN_AFTER_MS = 15_000;
 /** A server that has just removed old revisions also has fewer than the others, for a moment. */
 const DAMAGED_AFTER_MS = 10_000;
 
-const NO_SEAT =
+const NO_NATS_MEMBER =
   "it does not run, because this replica's --replica-id or --advertise has changed, or a copy of its disk runs. It starts anew once that copy is gone and a majority of the others runs";
 
 type Job = "servers" | "data" | "record";
 
-export interface OwnNatsOptions extends SeatOptions {
+export interface OwnNatsOptions extends NatsMemberOptions {
   readonly ca: Pick<ClusterCa, "shared" | "doubts">;
   readonly credentialsFor: (replicaKey: string) => Promise<Credentials>;
   /** The resources of the time before this cluster. */
@@ -55,12 +66,12 @@ export class OwnNatsServer {
   readonly #said = new RepeatedMessages();
   readonly #pinnedUntilMs = new Map<string, number>();
   readonly #stops: (() => void)[] = [];
-  #servers: SeatServers;
+  #servers: NatsMemberServers;
   #key: string;
   #sawMove = false;
   /** When this server's copy of the resources began to lack some. */
   #lacksSinceMs: number | undefined;
-  #damagedSeat: string | undefined;
+  #damagedNatsMember: string | undefined;
   #isStopped = false;
   #survey: { readonly atMs: number; readonly groups: readonly Group[] } | undefined;
 
@@ -68,7 +79,7 @@ export class OwnNatsServer {
   constructor(options: OwnNatsOptions, credentials: Credentials) {
     this.#options = options;
     this.#key = options.ca.shared.key;
-    this.#servers = new SeatServers(this.#own?.nats?.name ?? "", credentials, options);
+    this.#servers = new NatsMemberServers(this.#own?.nats?.name ?? "", credentials, options);
     const certificates = clientOf(() => this.#servers.credentials);
     this.access = { live: () => this.#live(), certificates };
   }
@@ -84,7 +95,7 @@ export class OwnNatsServer {
   readonly redundancy = (aliveIds: readonly string[]): Redundancy => {
     const isFresh = this.#options.clock.nowMs() - (this.#survey?.atMs ?? 0) < SURVEY_LIFE_MS;
     return redundancyOf({
-      ...{ seats: seated(this.#authority), aliveIds, hasMoved: this.#nats.hasMoved },
+      ...{ natsMembers: natsReplicas(this.#authority), aliveIds, hasMoved: this.#nats.hasMoved },
       groups: isFresh ? this.#survey?.groups : undefined,
       problem: (this.#failures.get("servers") ?? this.#failures.get("data"))?.message ?? "",
     });
@@ -140,15 +151,19 @@ export class OwnNatsServer {
   }
 
   /** Two servers of one name can lose confirmed writes, and a moved disk looks like a copy. Either needs a new seat. */
-  #holdsSeat(own = this.#own): boolean {
+  #holdsNatsMember(own = this.#own): boolean {
     const { replicaId, advertise } = this.#options;
     const isSame = own?.replicaId === replicaId && own.nats?.address === advertise;
     const isInherited = own?.nats?.name === this.#servers.name && this.#servers.isInherited;
-    return this.#isFounding || (isSame && !isInherited && own.nats?.name !== this.#damagedSeat);
+    return (
+      this.#isFounding || (isSame && !isInherited && own.nats?.name !== this.#damagedNatsMember)
+    );
   }
 
   get #others(): string[] {
-    const others = seated(this.#authority).filter(({ nats }) => nats.name !== this.#servers.name);
+    const others = natsReplicas(this.#authority).filter(
+      ({ nats }) => nats.name !== this.#servers.name,
+    );
     return others.map(({ nats }) => nats.address);
   }
 
@@ -156,7 +171,8 @@ export class OwnNatsServer {
     const servers = this.#servers;
     const peers = [...new Set([this.#options.advertise, ...this.#others])];
     const all = { peers, pins: this.#pins() };
-    if (servers.name === "" || !this.#holdsSeat()) return { ...all, single: "off", cluster: "off" };
+    if (servers.name === "" || !this.#holdsNatsMember())
+      return { ...all, single: "off", cluster: "off" };
     if (!this.#isFounding) return { ...all, single: "off", cluster: "public" };
     const isMoving = peers.length >= COPIES || servers.has("cluster");
     const single = servers.has("frozen") ? "private" : "public";
@@ -178,7 +194,9 @@ export class OwnNatsServer {
     const servers = this.#servers;
     const own = servers.local(natsAddress(this.#options.listen, "clients"));
     if (!this.#hasMoved) {
-      const founder = seated(this.#authority).find(({ nats }) => nats.name === this.#nats.founder);
+      const founder = natsReplicas(this.#authority).find(
+        ({ nats }) => nats.name === this.#nats.founder,
+      );
       const isOther = founder !== undefined && !this.#isFounding;
       const address = isOther ? natsAddress(founder.nats.address, "clients") : own;
       return { servers: [servers.urlOf(USERS.single, address)], replicas: 1 };
@@ -215,7 +233,7 @@ export class OwnNatsServer {
     const { ca, credentialsFor } = this.#options;
     const [name = "", { key }] = [this.#own?.nats?.name, ca.shared];
     if (name !== this.#servers.name || key !== this.#key) {
-      const next = new SeatServers(name, await credentialsFor(key), this.#options);
+      const next = new NatsMemberServers(name, await credentialsFor(key), this.#options);
       await this.#servers.stop();
       [this.#servers, this.#key, this.#survey] = [next, key, undefined];
     }
@@ -244,7 +262,7 @@ export class OwnNatsServer {
   async #tend(): Promise<void> {
     const site = this.#site();
     const { servers, wanted, clock, log } = site;
-    if (wanted.cluster === "off") throw new Error(NO_SEAT);
+    if (wanted.cluster === "off") throw new Error(NO_NATS_MEMBER);
     const atMs = clock.nowMs();
     const system = await servers.connect("cluster", USERS.system, wanted);
     const meta = await metaGroup(system);
@@ -260,7 +278,7 @@ export class OwnNatsServer {
     const damaged = damagedOf(await copiesOf(system, resources.current, buckets.policies));
     const current = resources.current.filter((name) => name !== damaged);
     this.#noteDamage(damaged === servers.name, atMs);
-    if (this.#survey === undefined) await servers.clearEarlierSeats();
+    if (this.#survey === undefined) await servers.clearEarlierNatsMembers();
     this.#survey = { atMs, groups: [groupOf(meta), { ...resources, current }, leader] };
   }
 
@@ -268,7 +286,7 @@ export class OwnNatsServer {
   #noteDamage(isDamaged: boolean, nowMs: number): void {
     this.#lacksSinceMs = isDamaged ? (this.#lacksSinceMs ?? nowMs) : undefined;
     if (nowMs - (this.#lacksSinceMs ?? nowMs) < DAMAGED_AFTER_MS) return;
-    [this.#damagedSeat, this.#lacksSinceMs] = [this.#servers.name, undefined];
+    [this.#damagedNatsMember, this.#lacksSinceMs] = [this.#servers.name, undefined];
     this.#options.log.error(
       {},
       "this replica's NATS data is damaged, and is copied from the others",
@@ -291,10 +309,14 @@ export class OwnNatsServer {
     const own = next.replicas.find((one) => ca.shared.isOwn(one));
     if (own?.replicaId !== replicaId) return next;
     const { pin } = this.#servers.credentials;
-    const seat = { name: (this.#holdsSeat(own) && own.nats?.name) || newSeatName(), pin, address };
-    if (isDeepStrictEqual(seat, own.nats)) return next;
-    checkSeat(next, own, seat);
-    return withSeat(next, own.publicKey, seat);
+    const natsMember = {
+      name: (this.#holdsNatsMember(own) && own.nats?.name) || newNatsMemberName(),
+      pin,
+      address,
+    };
+    if (isDeepStrictEqual(natsMember, own.nats)) return next;
+    checkNatsMember(next, own, natsMember);
+    return withNatsMember(next, own.publicKey, natsMember);
   }
 
   /** One at a time. A failure is retried at the next tick, and logged when it lasts. */

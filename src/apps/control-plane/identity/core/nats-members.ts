@@ -6,7 +6,7 @@ import {
 } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { echo } from "../../../../core/model/text.ts";
-import type { Authority, OwnNats, Replica, Seat } from "./authority.ts";
+import type { Authority, NatsMember, OwnNats, Replica } from "./authority.ts";
 
 /** The ports of a replica's NATS server, counted from its gRPC port. */
 const PORT_OFFSETS = { clients: 2, routes: 3 } as const;
@@ -16,10 +16,10 @@ const MAX_ENDED_NAMES = 32;
 
 const PIN = /^[0-9a-f]{64}$/;
 
-export type Seated = Replica & { readonly nats: Seat };
+export type NatsReplica = Replica & { readonly nats: NatsMember };
 
 /** What a replica says of its NATS server. */
-export type SeatRequest = Omit<Seat, "name">;
+export type NatsMemberRequest = Omit<NatsMember, "name">;
 
 export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): string {
   const { host, port } = splitHostPort(address);
@@ -27,7 +27,7 @@ export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): s
 }
 
 /** Why a replica's NATS server cannot use this address; `""` when it can. */
-export function whyNoSeatAddress(address: string): string {
+export function whyNoNatsMemberAddress(address: string): string {
   const { host = "", port = 0 } = parseHostPort(address) ?? {};
   if (!/^[\w.:-]+$/.test(host)) return `${echo(address)} is not HOST:PORT`;
   const most = 65_535 - PORT_OFFSETS.routes;
@@ -36,45 +36,49 @@ export function whyNoSeatAddress(address: string): string {
     : `needs a port of 1..${most}, because the replica's NATS server uses the second and third after it`;
 }
 
-/** As `whyNoSeatAddress`, for the address that others dial. */
+/** As `whyNoNatsMemberAddress`, for the address that others dial. */
 export function whyNotAdvertised(address: string): string {
   return isWildcard(address)
     ? `${address} names no machine; give an address that the other replicas reach`
-    : whyNoSeatAddress(address);
+    : whyNoNatsMemberAddress(address);
 }
 
 /** The replicas whose NATS servers belong to the cluster. */
-export function seated({ replicas }: Authority): Seated[] {
-  return replicas.filter((one): one is Seated => Boolean(one.nats?.name));
+export function natsReplicas({ replicas }: Authority): NatsReplica[] {
+  return replicas.filter((one): one is NatsReplica => Boolean(one.nats?.name));
 }
 
 /** The servers that NATS should no longer count. */
 export function endedNames(authority: Authority): string[] {
-  const present = seated(authority).map(({ nats }) => nats.name);
+  const present = natsReplicas(authority).map(({ nats }) => nats.name);
   return (authority.nats?.names ?? []).filter((name) => !present.includes(name));
 }
 
 /** Gives the replica of that key its seat. It takes the place of an earlier replica of its id. */
-export function withSeat(authority: Authority, publicKey: string, seat: Seat): Authority {
+export function withNatsMember(
+  authority: Authority,
+  publicKey: string,
+  natsMember: NatsMember,
+): Authority {
   const { nats } = authority;
   const own = authority.replicas.find((one) => one.publicKey === publicKey);
   if (nats === undefined || own === undefined) return authority;
   const replicas = authority.replicas.map((one) => {
-    if (one === own) return { ...one, nats: seat };
+    if (one === own) return { ...one, nats: natsMember };
     const isReplaced = one.nats !== undefined && one.replicaId === own.replicaId;
     return isReplaced ? { ...one, nats: { ...one.nats, name: "" } } : one;
   });
   const next = { ...authority, replicas };
-  const present = seated(next).map((one) => one.nats.name);
+  const present = natsReplicas(next).map((one) => one.nats.name);
   const names = [...endedNames(next).slice(-MAX_ENDED_NAMES), ...present];
   return { ...next, nats: { ...nats, names } };
 }
 
 /** Before a replica's token is used. @param requested `undefined` from one that has `--nats`. @throws MeshError INVALID_ARGUMENT */
-export function checkSeat(
+export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,
-  requested: SeatRequest | undefined,
+  requested: NatsMemberRequest | undefined,
 ): void {
   const { nats } = authority;
   if (nats === undefined && requested === undefined) return;
@@ -87,13 +91,13 @@ export function checkSeat(
     ? whyNotAdvertised(requested.address)
     : "the pin is not SHA-256 in hex";
   if (why !== "") throw refused(why);
-  for (const other of seated(authority).filter((one) => one.publicKey !== publicKey))
+  for (const other of natsReplicas(authority).filter((one) => one.publicKey !== publicKey))
     checkBeside(other, { replicaId, address: requested.address }, nats);
 }
 
 /** A replica with the id and the address of another is that one, after it lost its disk. */
 function checkBeside(
-  other: Seated,
+  other: NatsReplica,
   { replicaId, address }: { readonly replicaId: string; readonly address: string },
   { hasMoved, founder }: OwnNats,
 ): void {
@@ -113,12 +117,12 @@ function checkBeside(
  * @param aliveIds the replicas that are heard
  * @throws MeshError INVALID_ARGUMENT
  */
-export function checkSeatsLeft(
+export function checkNatsMembersLeft(
   before: Authority,
   after: Authority,
   aliveIds: readonly string[],
 ): void {
-  const [{ nats }, former, left] = [before, seated(before), seated(after)];
+  const [{ nats }, former, left] = [before, natsReplicas(before), natsReplicas(after)];
   if (nats === undefined || left.length === former.length) return;
   const running = left.filter(({ replicaId }) => aliveIds.includes(replicaId));
   const alone = "or stop a replica that stays, and run `weir init --cluster --alone` for it";

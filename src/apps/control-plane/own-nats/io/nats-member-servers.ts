@@ -30,7 +30,7 @@ type Mark = "seeded" | "frozen";
 /** Names the replica and the address under which the clustered server first ran. */
 const OWNER_FILE = "owner";
 
-export interface SeatOptions {
+export interface NatsMemberOptions {
   readonly replicaId: string;
   /** Holds a folder for each seat. */
   readonly folder: string;
@@ -48,17 +48,17 @@ export interface Wanted extends Pick<ServerPlan, "peers" | "pins"> {
 }
 
 /** The processes and files of one seat. Only the founder has two servers, and only during the move. */
-export class SeatServers {
+export class NatsMemberServers {
   readonly name: string;
   readonly credentials: Credentials;
-  readonly #options: SeatOptions;
+  readonly #options: NatsMemberOptions;
   readonly #folder: string;
   readonly #processes: Readonly<Record<Kind, NatsProcess>>;
   readonly #connections = new Map<string, NatsConnection>();
   #hasFiles = false;
   #owner: string | undefined;
 
-  constructor(name: string, credentials: Credentials, options: SeatOptions) {
+  constructor(name: string, credentials: Credentials, options: NatsMemberOptions) {
     this.name = name;
     this.credentials = credentials;
     this.#options = options;
@@ -95,7 +95,7 @@ export class SeatServers {
   }
 
   /** Removes the stores of this replica's earlier seats. */
-  async clearEarlierSeats(): Promise<void> {
+  async clearEarlierNatsMembers(): Promise<void> {
     const { folder } = this.#options;
     for (const name of readdirSync(folder).filter((one) => one.startsWith("weir-")))
       if (name !== this.name) await rm(join(folder, name), { recursive: true, force: true });

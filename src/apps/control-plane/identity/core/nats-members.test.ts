@@ -2,20 +2,24 @@ import { expect, test } from "vitest";
 import { BASE, replica } from "../../../../../test/support/authorities.ts";
 import type { Authority } from "./authority.ts";
 import {
-  checkSeat,
-  checkSeatsLeft,
+  checkNatsMember,
+  checkNatsMembersLeft,
   endedNames,
   natsAddress,
-  seated,
+  natsReplicas,
   whyNotAdvertised,
-  withSeat,
-} from "./seats.ts";
+  withNatsMember,
+} from "./nats-members.ts";
 
 const PIN = "a".repeat(64);
 
 function joined(authority: Authority, id: string, name = id): Authority {
   const replicas = [...authority.replicas, { ...replica(id), publicKey: name }];
-  return withSeat({ ...authority, replicas }, name, { name, pin: PIN, address: `${id}:7400` });
+  return withNatsMember({ ...authority, replicas }, name, {
+    name,
+    pin: PIN,
+    address: `${id}:7400`,
+  });
 }
 
 function cluster(ids: readonly string[], hasMoved: boolean): Authority {
@@ -46,7 +50,7 @@ test.each([
 
 test("a replica that joins again ends its former seat, and the last 32 ended ones are remembered", () => {
   let authority = joined(cluster(["a", "b"], true), "b", "b0");
-  expect(seated(authority).map(({ nats }) => nats.name)).toEqual(["a", "b0"]);
+  expect(natsReplicas(authority).map(({ nats }) => nats.name)).toEqual(["a", "b0"]);
   expect(endedNames(authority)).toEqual(["b"]);
   for (let i = 1; i <= 40; i++) authority = joined(authority, "b", `b${i}`);
   expect(endedNames(authority)).toEqual(Array.from({ length: 32 }, (_, i) => `b${i + 8}`));
@@ -54,11 +58,13 @@ test("a replica that joins again ends its former seat, and the last 32 ended one
 
 test("a cluster with another's NATS has no seats", () => {
   const me = { replicaId: "x", publicKey: "x" };
-  expect(seated(joined({ ...BASE, replicas: [] }, "x"))).toEqual([]);
-  expect(() => checkSeat(BASE, me, undefined)).not.toThrow();
-  expect(() => checkSeat(BASE, me, { pin: PIN, address: "x:7400" })).toThrow("add --nats");
-  expect(() => checkSeat(cluster(["a"], false), me, undefined)).toThrow("leave out --nats");
-  expect(() => checkSeat(cluster(["a"], false), me, { pin: "x", address: "x:1" })).toThrow("pin");
+  expect(natsReplicas(joined({ ...BASE, replicas: [] }, "x"))).toEqual([]);
+  expect(() => checkNatsMember(BASE, me, undefined)).not.toThrow();
+  expect(() => checkNatsMember(BASE, me, { pin: PIN, address: "x:7400" })).toThrow("add --nats");
+  expect(() => checkNatsMember(cluster(["a"], false), me, undefined)).toThrow("leave out --nats");
+  expect(() => checkNatsMember(cluster(["a"], false), me, { pin: "x", address: "x:1" })).toThrow(
+    "pin",
+  );
 });
 
 test.each([
@@ -70,14 +76,14 @@ test.each([
   ["x", "b:7400", true, "choose another --listen, or if it is gone for good"],
 ])("a join as %s at %s, data moved: %s", (replicaId, address, hasMoved, why) => {
   const me = { replicaId, publicKey: "new" };
-  const check = () => checkSeat(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });
+  const check = () => checkNatsMember(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });
   if (why === "") expect(check).not.toThrow();
   else expect(check).toThrow(why);
 });
 
 test("a revocation must leave the data and a running majority", () => {
   const revoke = (before: Authority, id: string, alive: string[]) => () =>
-    checkSeatsLeft(before, without(before, id), alive);
+    checkNatsMembersLeft(before, without(before, id), alive);
   const [young, moved] = [cluster(["a", "b"], false), cluster(["a", "b", "c"], true)];
   expect(revoke(young, "b", ["a"])).not.toThrow();
   expect(revoke(young, "a", ["a", "b"])).toThrow("keeps the cluster's data");
