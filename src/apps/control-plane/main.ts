@@ -199,7 +199,7 @@ function startPlane(
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
-    ...{ fenced, authorizer: ca?.doubts ?? (unjoined as Unjoined) },
+    ...{ fenced, authorizer: ca?.staleStateGate ?? (unjoined as Unjoined) },
     trust: () => ca?.members.trust,
     controllers: controllerNames(config.kubernetesRoles ?? []),
     peers: () => (address === "" ? [] : [{ replicaId, address }]),

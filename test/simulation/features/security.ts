@@ -71,7 +71,7 @@ function open(world: World): FeatureRun<Kind> {
     prepare: () => mesh.found(),
     options(options, process) {
       const { ca, unjoined } = machineOf(process)?.open(process) ?? {};
-      const authorizer = ca?.doubts ?? unjoined;
+      const authorizer = ca?.staleStateGate ?? unjoined;
       signWith(process, ca?.valueSigner ?? unjoined);
       return { ...options, ...(authorizer && { authorizer }) };
     },

@@ -42,7 +42,7 @@ export function tokenOf(name: string, id: string, text: string, isBearer: boolea
     isAcceptedBy(replica) {
       if (shown === true) return replica.acceptsBearer(text);
       const { ca } = replica;
-      if (ca === undefined || ca.doubts.whyOutdated !== undefined) return false;
+      if (ca === undefined || ca.staleStateGate.whyOutdated !== undefined) return false;
       return typeof validToken(ca.shared.current.authority, shown, ca.members.nowMs) === "object";
     },
     isEndedIn: ({ revoked, deleted }) => [...revoked, ...deleted].some((one) => one.name === id),

@@ -26,13 +26,13 @@ import type { AuthorityStore, SharedGuards } from "../ports/authority-store.ts";
 import type { Signer } from "../ports/signer.ts";
 import { Administration, type AdministrationOptions } from "./administration.ts";
 import type { BusKeys } from "./authenticated-bus.ts";
-import { Doubts, type RestoreMark } from "./doubts.ts";
 import { Enrolment } from "./enrolment.ts";
 import { Issuer } from "./issuer.ts";
 import { Members } from "./members.ts";
 import { ReplicaCertificate, type ReplicaName } from "./replica-certificate.ts";
 import type { OpenAuthority } from "./sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./shared-authority.ts";
+import { type RestoreMark, StaleStateGate } from "./stale-state-gate.ts";
 import { TrustWaits } from "./trust-waits.ts";
 import { valueSigner } from "./value-signer.ts";
 
@@ -65,7 +65,7 @@ export class ClusterCa {
   readonly callers: MeshCallers;
   readonly trustWaits: TrustWaits;
   readonly accounts: Accounts | undefined;
-  readonly doubts: Doubts;
+  readonly staleStateGate: StaleStateGate;
   readonly valueSigner = valueSigner(
     () => this.shared.current,
     () => this.#guards?.hasEarlierReplica() ?? false,
@@ -99,7 +99,7 @@ export class ClusterCa {
     this.#certificate = new ReplicaCertificate(options, new Issuer(sign), clock);
     this.shared = shared;
     this.members = members;
-    this.doubts = new Doubts(() => shared.current.authority, options.restoreMark);
+    this.staleStateGate = new StaleStateGate(() => shared.current.authority, options.restoreMark);
     this.trustWaits = new TrustWaits(shared, members, clock);
     this.enrolment = new Enrolment({ shared, members, issuer, clock, accounts });
     this.administration = new Administration({
@@ -203,7 +203,7 @@ export class ClusterCa {
   start(store: AuthorityStore, replicas: AdministrationOptions["replicas"]): void {
     this.#replicas = replicas;
     this.#guards = store.shared;
-    this.doubts.follow(store);
+    this.staleStateGate.follow(store);
     this.#renamesAtMs = this.#clock.nowMs() + RENAME_AFTER_MS;
     this.#stops.push(
       this.shared.follow(store),
@@ -237,7 +237,7 @@ export class ClusterCa {
     const { shared } = this;
     if (shared.problem !== "") return;
     this.#refreshCertificate();
-    if (this.doubts.whyOutdated !== undefined) return;
+    if (this.staleStateGate.whyOutdated !== undefined) return;
     const { authority } = shared.current;
     if (authority.mode === "strict") this.#run("guards", async () => this.#guards?.recount());
     const isDue = shared.isUnshared || this.#unrecorded.size > 0;

@@ -98,7 +98,7 @@ export class MemberCalls {
   }
 
   #checkCurrent(): void {
-    const why = this.#ca.doubts.whyOutdated;
+    const why = this.#ca.staleStateGate.whyOutdated;
     if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 1_000 });
   }
 }

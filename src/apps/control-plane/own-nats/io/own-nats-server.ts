@@ -49,7 +49,7 @@ const NO_NATS_MEMBER =
 type Job = "servers" | "data" | "record";
 
 export interface OwnNatsOptions extends NatsMemberOptions {
-  readonly ca: Pick<ClusterCa, "shared" | "doubts">;
+  readonly ca: Pick<ClusterCa, "shared" | "staleStateGate">;
   readonly credentialsFor: (replicaKey: string) => Promise<Credentials>;
   /** The resources of the time before this cluster. */
   readonly founding: () => Promise<StreamContent | undefined>;
@@ -295,8 +295,8 @@ export class OwnNatsServer {
 
   /** Tells the others of the move, and of this replica's address and key. */
   async #record(): Promise<void> {
-    const { shared, doubts } = this.#options.ca;
-    if (doubts.whyOutdated !== undefined) return;
+    const { shared, staleStateGate } = this.#options.ca;
+    if (staleStateGate.whyOutdated !== undefined) return;
     if (this.#recorded(this.#authority) === this.#authority) return;
     await shared.update((open) => ({ ...open, authority: this.#recorded(open.authority) }));
   }

@@ -16,7 +16,7 @@ export interface RestoreMark {
 }
 
 /** Keeps a replica from serving by a state that may lack what the cluster refuses. */
-export class Doubts implements Authorizer {
+export class StaleStateGate implements Authorizer {
   readonly #authority: () => Authority;
   #mark: RestoreMark | undefined;
   #store: AuthorityStore | undefined;
