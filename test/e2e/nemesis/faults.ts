@@ -17,14 +17,14 @@ const BEHIND_SECONDS = 480;
 /** Beyond the life of every certificate and token, and the 30 days in which a member may still renew. */
 const MONTHS_SECONDS = 75 * 86_400;
 
-interface Scene {
+interface FaultContext {
   readonly mesh: Mesh;
   readonly callers: readonly Caller[];
   readonly probes: Probes;
   readonly backups: Backups;
 }
 
-interface Target extends Scene {
+interface Target extends FaultContext {
   readonly zone: Zone;
   readonly others: readonly Zone[];
   /** Resolves when the fault is to be repaired. */
@@ -149,14 +149,17 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
 };
 
 /** Runs the faults of a schedule, and records them. Resolves when all are repaired. */
-export async function inflict(scene: Scene, schedule: readonly PlannedFault[]): Promise<void> {
-  const { recorder, stage, zones } = scene.mesh;
+export async function inflict(
+  context: FaultContext,
+  schedule: readonly PlannedFault[],
+): Promise<void> {
+  const { recorder, stage, zones } = context.mesh;
   const running: { readonly planned: PlannedFault; readonly repaired: Promise<void> }[] = [];
   const run = async ({ kind, zone: at, forMs }: PlannedFault) => {
     const zone = zones[at] as Zone;
     const name = `${kind} in zone ${at + 1}`;
     const others = zones.filter((other) => other !== zone);
-    const target = { ...scene, zone, others };
+    const target = { ...context, zone, others };
     stage.note(name);
     const record = await recorder.timed(async () => ({
       name,

@@ -13,7 +13,7 @@ import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { commanded } from "./core/commands.ts";
 import { isOver, type RolloutSpec, settingsOf } from "./core/rollout-spec.ts";
-import { type Scene, started } from "./core/transitions.ts";
+import { type RolloutContext, started } from "./core/transitions.ts";
 import { versionsOf, withRole } from "./core/versions.ts";
 import { FollowedRollout } from "./followed-rollout.ts";
 import type { RolloutService } from "./ports/rollout-service.ts";
@@ -28,7 +28,7 @@ interface Parts {
   readonly guard: Guard;
 }
 
-type Change = (spec: RolloutSpec | undefined, scene: Scene) => RolloutSpec;
+type Change = (spec: RolloutSpec | undefined, context: RolloutContext) => RolloutSpec;
 
 /** Rollouts with access checks. Any replica takes an operator's change; the leader does the rest. */
 export function rolloutAccess(parts: Parts): RolloutService {
@@ -36,24 +36,24 @@ export function rolloutAccess(parts: Parts): RolloutService {
   return {
     async start(caller, service, { to, ...given }, requestId) {
       guard.allow(caller, "policy", service, "start a rollout");
-      return write(parts, { caller, service, requestId }, (former, scene) => {
+      return write(parts, { caller, service, requestId }, (former, context) => {
         if (former !== undefined && !isOver(former)) throw underWay(service, former);
         checkPlan(parts, service, to);
         const plan = { to, ...settingsOf(given, rollouts.policies.get(service)) };
-        const next = started(plan, former, scene);
-        const hasOld = withRole(next, "old", scene.members).length > 0;
+        const next = started(plan, former, context);
+        const hasOld = withRole(next, "old", context.members).length > 0;
         if (!hasOld && Object.keys(to).length > 0) throw onlyRetired(service);
         return next;
       });
     },
     async change(caller, service, action, requestId) {
       guard.allow(caller, "policy", service, `${action} a rollout`);
-      return write(parts, { caller, service, requestId }, (spec, scene) => {
+      return write(parts, { caller, service, requestId }, (spec, context) => {
         if (spec === undefined) throw noRollout(resources, service);
         // The way back stays open while a replica settles: a retired version serves when no other does.
         if (action === "promote" || action === "undo") checkSettled(parts);
         const next = commanded(spec, {
-          ...{ ...scene, action, service, by: caller.name },
+          ...{ ...context, action, service, by: caller.name },
           beforeEnd: beforeEnd(resources, service, spec),
           whyOverruled: rollouts.whyOverruled(service, spec.to),
         });

@@ -146,13 +146,13 @@ export class Rollouts {
     const isLeader = cluster === undefined || cluster.leadership?.term() !== undefined;
     const isUnread = (stored === undefined) !== (rollout === undefined);
     if (!isLeader || !discovery.isComplete || isUnread || this.#writing.has(service)) return;
-    const scene = { wallMs: Math.round(this.clock.wallMs()), members, seen: rollout?.seen ?? [] };
-    const asked = byPolicy(rollout?.spec, this.policies.get(service), scene);
+    const context = { wallMs: Math.round(this.clock.wallMs()), members, seen: rollout?.seen ?? [] };
+    const asked = byPolicy(rollout?.spec, this.policies.get(service), context);
     if (asked !== undefined) void this.#write(service, stored, asked);
     if (asked || !rollout || !absences || !stored || isOver(rollout.spec)) return;
     const { spec, traffic } = rollout;
     const next = advanced(spec, {
-      ...{ ...scene, ...absences, nowMs, traffic },
+      ...{ ...context, ...absences, nowMs, traffic },
       isDelivered: rollout.deliveredRevision === stored.revision,
       isOverruled: this.whyOverruled(service, spec.to) !== undefined,
     });

@@ -75,7 +75,7 @@ interface Test {
   text(pair: Pair): string;
 }
 
-export interface Scrutiny {
+export interface TestOptions {
   readonly falseAlarm?: number;
   /** A pass needs that of each frequent operation. */
   readonly needsEach?: boolean;
@@ -85,7 +85,7 @@ export function judge(
   fresh: Samples,
   old: Samples,
   tolerance: Tolerance,
-  { falseAlarm = FALSE_ALARM, needsEach = false }: Scrutiny = {},
+  { falseAlarm = FALSE_ALARM, needsEach = false }: TestOptions = {},
 ): Verdict {
   const oldTotal = totalOf(old);
   const pairs: Pair[] = [];

@@ -8,7 +8,7 @@ import {
   type RolloutSpec,
   settingsOf,
 } from "./rollout-spec.ts";
-import { adopted, type Scene, started, withdrawn } from "./transitions.ts";
+import { adopted, type RolloutContext, started, withdrawn } from "./transitions.ts";
 import { retiring, roleOf, versionsOf, withRole, works } from "./versions.ts";
 
 /** The `rollout` of a Policy. */
@@ -36,32 +36,34 @@ export function isWaiting(
 export function byPolicy(
   spec: RolloutSpec | undefined,
   policy: RolloutPolicy | undefined,
-  scene: Scene,
+  context: RolloutContext,
 ): RolloutSpec | undefined {
   if (policy === undefined) return spec?.from && { ...spec, from: undefined };
   const { label } = policy;
-  const { members } = scene;
+  const { members } = context;
   if (!spec?.from || ![spec.to, ...spec.from].some((one) => Object.hasOwn(one, label))) {
     const earlier = members.filter(({ metadata }) => !isWaiting(undefined, policy, metadata));
-    const then = earlier.some(isUp) ? { ...scene, members: earlier } : scene;
+    const then = earlier.some(isUp) ? { ...context, members: earlier } : context;
     return spec === undefined ? first(policy, then) : withKnown(spec, label, then);
   }
   const waiting = withRole(spec, "waiting", members).filter(({ state }) => state !== "draining");
   const versions = versionsOf([label], waiting);
   const to = versions.pop();
-  if (to === undefined || spec.state === "paused" || isStandingIn(spec, scene)) return undefined;
+  if (to === undefined || spec.state === "paused" || isStandingIn(spec, context)) return undefined;
   const former = isOver(spec)
     ? spec
-    : withdrawn(spec, "aborted", `superseded by ${labelsText(to)}`, scene);
+    : withdrawn(spec, "aborted", `superseded by ${labelsText(to)}`, context);
   const retired = retiring(former, versions, members);
-  const next = started({ ...settingsOf(policy), to }, { ...former, retired }, scene);
+  const next = started({ ...settingsOf(policy), to }, { ...former, retired }, context);
   if (withRole(next, "old", members).length > 0) return next;
   // Until it is healthy, the old version may only be restarting.
-  return waiting.some(isUp) ? adopted(next, "no other version had an instance", scene) : undefined;
+  return waiting.some(isUp)
+    ? adopted(next, "no other version had an instance", context)
+    : undefined;
 }
 
 /** A version that has not passed serves in place of the old one, which may return. It must not become the next yardstick. */
-function isStandingIn(spec: RolloutSpec, { members }: Scene): boolean {
+function isStandingIn(spec: RolloutSpec, { members }: RolloutContext): boolean {
   if (hasArrived(spec) ? works(spec, "fresh", members) : works(spec, "old", members)) return false;
   const standIns = hasArrived(spec) ? (["retired"] as const) : (["fresh", "retired"] as const);
   if (!standIns.some((role) => works(spec, role, members))) return false;
@@ -70,20 +72,24 @@ function isStandingIn(spec: RolloutSpec, { members }: Scene): boolean {
 }
 
 /** A version that waits has no weight. */
-function isUp({ state }: Scene["members"][number]): boolean {
+function isUp({ state }: RolloutContext["members"][number]): boolean {
   return state === "healthy";
 }
 
-function first(policy: RolloutPolicy, scene: Scene): RolloutSpec | undefined {
-  const from = versionsOf([policy.label], scene.members.filter(isUp));
+function first(policy: RolloutPolicy, context: RolloutContext): RolloutSpec | undefined {
+  const from = versionsOf([policy.label], context.members.filter(isUp));
   const to = from.pop();
   if (to === undefined) return undefined;
-  const spec = { ...started({ ...settingsOf(policy), to }, undefined, scene), from };
-  return adopted(spec, "it was the first version under the Policy", scene);
+  const spec = { ...started({ ...settingsOf(policy), to }, undefined, context), from };
+  return adopted(spec, "it was the first version under the Policy", context);
 }
 
 /** The Policy is new, or has another label: the versions that serve now need no rollout. */
-function withKnown(spec: RolloutSpec, label: string, { members }: Scene): RolloutSpec | undefined {
+function withKnown(
+  spec: RolloutSpec,
+  label: string,
+  { members }: RolloutContext,
+): RolloutSpec | undefined {
   const roles = Object.hasOwn(spec.to, label) ? ["old"] : ["old", "fresh"];
   const unbound = { ...spec, from: undefined };
   const serving = members.filter(({ metadata }) => roles.includes(roleOf(unbound, metadata)));

@@ -1,14 +1,14 @@
 import { labelsText } from "../../../../core/routing/label-subset.ts";
 import type { Labels } from "../../../../core/routing/route-spec.ts";
 import { hasArrived, isOver, type RolloutSpec } from "./rollout-spec.ts";
-import { promoted, type Scene, withdrawn, withRevived } from "./transitions.ts";
+import { promoted, type RolloutContext, withdrawn, withRevived } from "./transitions.ts";
 import { without, works } from "./versions.ts";
 
 export const ROLLOUT_ACTIONS = ["pause", "resume", "promote", "abort", "undo"] as const;
 
 export type RolloutAction = (typeof ROLLOUT_ACTIONS)[number];
 
-export interface Command extends Scene {
+export interface Command extends RolloutContext {
   readonly action: RolloutAction;
   readonly by: string;
   /** As people write it. */

@@ -1,6 +1,6 @@
 import type { RolloutSpec } from "./rollout-spec.ts";
 import { type Comparison, NO_BASELINE, type StepTraffic } from "./step-traffic.ts";
-import { adopted, promoted, type Scene, withdrawn } from "./transitions.ts";
+import { adopted, promoted, type RolloutContext, withdrawn } from "./transitions.ts";
 import { works } from "./versions.ts";
 
 /** For how long one version may have no healthy instance while the other has. */
@@ -17,7 +17,7 @@ export interface Absences {
 }
 
 /** What the leader knows of a rollout that is not over. */
-export interface RolloutFacts extends Scene, Absences {
+export interface RolloutFacts extends RolloutContext, Absences {
   readonly nowMs: number;
   readonly traffic: StepTraffic;
   /** Every agent goes by the stored revision. */

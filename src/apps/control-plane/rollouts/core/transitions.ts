@@ -14,7 +14,7 @@ import {
 
 /** How rollouts begin and end, for commands and verdicts alike. */
 
-export interface Scene {
+export interface RolloutContext {
   readonly wallMs: number;
   readonly members: readonly Member[];
   /** Old versions that this replica saw during the rollout. They may be down now. */
@@ -25,7 +25,7 @@ export interface Scene {
 export function started(
   plan: RolloutPlan,
   former: RolloutSpec | undefined,
-  { members, wallMs }: Scene,
+  { members, wallMs }: RolloutContext,
 ): RolloutSpec {
   const { to } = plan;
   const kept = apartFrom(to, former?.retired ?? [], members);
@@ -50,12 +50,12 @@ export function started(
 }
 
 /** Retires the old versions. Later ones get requests as they would without a rollout. */
-export function promoted(spec: RolloutSpec, reason: string, scene: Scene): RolloutSpec {
-  const { members, seen = [] } = scene;
+export function promoted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
+  const { members, seen = [] } = context;
   const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", members));
   const old = [...(spec.from ?? []), ...seen, ...present];
   const retired = apartFrom(spec.to, retiring(spec, old, members), members);
-  return { ...ended(spec, reason, scene), state: "promoted", retired, from: spec.from && [] };
+  return { ...ended(spec, reason, context), state: "promoted", retired, from: spec.from && [] };
 }
 
 /** Retires the new version. */
@@ -63,18 +63,18 @@ export function withdrawn(
   spec: RolloutSpec,
   state: "rolled-back" | "aborted",
   reason: string,
-  scene: Scene,
+  context: RolloutContext,
 ): RolloutSpec {
   return {
-    ...ended(spec, reason, scene),
+    ...ended(spec, reason, context),
     state,
-    retired: retiring(spec, [spec.to], scene.members),
+    retired: retiring(spec, [spec.to], context.members),
   };
 }
 
 /** Retires nothing, because nothing was compared. */
-export function adopted(spec: RolloutSpec, reason: string, scene: Scene): RolloutSpec {
-  return { ...ended(spec, reason, scene), state: "adopted" };
+export function adopted(spec: RolloutSpec, reason: string, context: RolloutContext): RolloutSpec {
+  return { ...ended(spec, reason, context), state: "adopted" };
 }
 
 /** The rollout before its promotion retired these versions. */
@@ -83,6 +83,6 @@ export function withRevived(spec: RolloutSpec, replaced: readonly Labels[]): Rol
   return { ...spec, retired: without(spec.retired ?? [], replaced), from };
 }
 
-function ended(spec: RolloutSpec, reason: string, { wallMs }: Scene): RolloutSpec {
+function ended(spec: RolloutSpec, reason: string, { wallMs }: RolloutContext): RolloutSpec {
   return { ...spec, percent: undefined, baseline: undefined, reason, changedAtMs: wallMs };
 }
