@@ -5,7 +5,7 @@ import type { Protocol } from "../../src/gen/weir/v1/types.ts";
 import { startAgent } from "../e2e/harness/agents.ts";
 import type { ControlPlane } from "../e2e/harness/control-plane.ts";
 import { buildGo } from "../e2e/harness/grpc-programs.ts";
-import { Keeper } from "../e2e/harness/keeper.ts";
+import { Registrar } from "../e2e/harness/registrar.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
 
 /** Its go.mod and go.sum pin the suites and everything that they import. */
@@ -48,8 +48,8 @@ export async function agentInFront(
   server: { readonly name: string; readonly port: number; readonly protocol: Protocol },
 ): Promise<Front> {
   const service = `${server.name}-${server.port}`;
-  const keeper = new Keeper(stage, plane, service, server.protocol);
-  await keeper.register({ name: service, port: server.port, pid: process.pid });
+  const registrar = new Registrar(stage, plane, service, server.protocol);
+  await registrar.register({ name: service, port: server.port, pid: process.pid });
   const config = { subscribe: [service], routes: [{ pathPrefix: "/", service }] };
   const id = `agent-${service}`;
   const agent = await startAgent(stage, { id, controlPlane: plane.address, config });

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { Keeper } from "../../src/apps/agent/certificates/keeper.ts";
+import { CertificateManager } from "../../src/apps/agent/certificates/certificate-manager.ts";
 import type {
   Answer,
   Authority,
@@ -63,7 +63,7 @@ export class AcmeFixture {
   readonly misdirected = new Set<string>();
   /** Called when the authority has issued, before the gateway knows. */
   onIssued = ignore;
-  readonly #running = new Set<Keeper>();
+  readonly #running = new Set<CertificateManager>();
   readonly #reports = new GatewayReports({
     ...{ replicaId: "a", clock: this.clock },
     isComplete: () => true,
@@ -101,14 +101,14 @@ export class AcmeFixture {
       clock,
       log,
     };
-    const keeper = new Keeper(fixture);
-    keeper.start({
+    const manager = new CertificateManager(fixture);
+    manager.start({
       hosts: () => this.hosts,
       hasFileFor: (host) => files.includes(host),
       serve: ignore,
     });
     const stop = startRounds({
-      ...{ keeper, clock, log, states: () => keeper.states() },
+      ...{ manager, clock, log, states: () => manager.states() },
       report: async (certificates, note) => {
         const report = { runId, namespace: "default", route: "edge", certificates, note };
         return this.isControlPlaneAway
@@ -116,15 +116,15 @@ export class AcmeFixture {
           : this.#reports.report("", checkedReport(report));
       },
     });
-    this.#running.add(keeper);
+    this.#running.add(manager);
     const kill = (): void => {
       isDead = true;
-      this.#running.delete(keeper);
+      this.#running.delete(manager);
     };
     return {
-      ...{ keeper, disk, kill },
-      stop: () => Promise.all([stop(), keeper.stop()]).then(kill),
-      certs: () => keeper.issued.certificates.map(({ cert }) => cert).sort(),
+      ...{ manager, disk, kill },
+      stop: () => Promise.all([stop(), manager.stop()]).then(kill),
+      certs: () => manager.issued.certificates.map(({ cert }) => cert).sort(),
     };
   }
 

@@ -19,7 +19,7 @@ import type { JournaledRegistry } from "./registry/journaled-registry.ts";
 import { LeaseReaper } from "./registry/lease-reaper.ts";
 import { newRefusalTally } from "./registry/registry-errors.ts";
 import { longestLeaseMs, nextEpoch, restore } from "./registry/restore.ts";
-import { SnapshotKeeper } from "./registry/snapshot-keeper.ts";
+import { SnapshotScheduler } from "./registry/snapshot-scheduler.ts";
 import type { RegistryReplica } from "./registry-replica.ts";
 import type { Resources } from "./resources/resources.ts";
 import { Guard, type GuardOptions } from "./rights/guard.ts";
@@ -122,7 +122,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
 function guarded(
   options: ControlPlaneOptions,
   parts: ReplicaParts,
-  running: Pick<GuardOptions, "refusals"> & { admin: AdminViews; snapshots: SnapshotKeeper },
+  running: Pick<GuardOptions, "refusals"> & { admin: AdminViews; snapshots: SnapshotScheduler },
 ): Pick<ControlPlane, "access" | "features"> {
   const all = { ...options, ...parts, ...running, cluster: options.cluster };
   const guard = new Guard(all);
@@ -150,14 +150,14 @@ function keepSnapshots(
   { registry, cluster, discovery, sharedClock: clock }: ReplicaParts,
   { header }: LoadedState,
   epoch: number,
-): SnapshotKeeper {
+): SnapshotScheduler {
   const peers = () => {
     const known = cluster?.missing.peers();
     // That there are no others is known only once this replica has settled.
     return known?.length === 0 && !discovery.isSettled ? header?.peers : known;
   };
   const identity = { epoch, replicaId };
-  return new SnapshotKeeper({ clock, log, store, registry: registry.records, identity, peers });
+  return new SnapshotScheduler({ clock, log, store, registry: registry.records, identity, peers });
 }
 
 function newRebalancer(

@@ -4,7 +4,7 @@ import type { RejectedEndpoint } from "../../core/discovery/update.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { Log } from "../../ports/log.ts";
-import { BackendKeeper, type WantedServers } from "./backend-keeper.ts";
+import { BackendReconciler, type WantedServers } from "./backend-reconciler.ts";
 import { serverName } from "./core/server.ts";
 import { servingEndpoints } from "./core/serving-endpoints.ts";
 import { type ServerDependencies, serverOf, whyNoServer } from "./endpoint-server.ts";
@@ -35,7 +35,7 @@ export class ServedService {
   readonly service: string;
   readonly #options: ServedServiceOptions;
   readonly #deps: ServedServiceDependencies;
-  readonly #keepers: readonly BackendKeeper[];
+  readonly #reconcilers: readonly BackendReconciler[];
   #cached: CachedService | undefined;
   #rules: ServiceRules | undefined;
 
@@ -47,24 +47,24 @@ export class ServedService {
     this.#options = options;
     this.#deps = deps;
     const wanted = () => this.#wanted();
-    this.#keepers = deps.haproxies.map(
-      (haproxy) => new BackendKeeper({ haproxy, backend, wanted, clock, log, onPoll }),
+    this.#reconcilers = deps.haproxies.map(
+      (haproxy) => new BackendReconciler({ haproxy, backend, wanted, clock, log, onPoll }),
     );
   }
 
   start(): void {
-    for (const keeper of this.#keepers) void keeper.run();
+    for (const reconciler of this.#reconcilers) void reconciler.run();
   }
 
   /** HAProxy keeps its servers. */
   stop(): void {
-    for (const keeper of this.#keepers) keeper.stop();
+    for (const reconciler of this.#reconcilers) reconciler.stop();
   }
 
   /** @returns those of the updated endpoints that HAProxy cannot take */
   changed(cached: CachedService, updated: readonly Endpoint[]): RejectedEndpoint[] {
     this.#cached = cached;
-    for (const keeper of this.#keepers) keeper.changed();
+    for (const reconciler of this.#reconcilers) reconciler.changed();
     return updated.flatMap((endpoint) => {
       const reason = whyNoServer(endpoint, this.#options.port, this.#deps);
       return reason === undefined ? [] : [{ id: endpoint.id, reason }];
@@ -76,18 +76,19 @@ export class ServedService {
     const rules = readRollout(cached.key, cached.resources);
     if (typeof rules !== "string") this.#rules = rules;
     else this.#deps.log.warn({ service: cached.key, reason: rules }, "the rollout cannot be read");
-    if (this.#cached !== undefined) for (const keeper of this.#keepers) keeper.changed();
+    if (this.#cached !== undefined)
+      for (const reconciler of this.#reconcilers) reconciler.changed();
   }
 
   /** Resolves when every HAProxy has the endpoints that are known now. */
   async applied(): Promise<void> {
-    await Promise.all(this.#keepers.map((keeper) => keeper.applied()));
+    await Promise.all(this.#reconcilers.map((reconciler) => reconciler.applied()));
   }
 
   /** The requests that HAProxy may be sending to an endpoint. */
   requestsTo(endpoint: Endpoint): number {
     const name = serverName(endpoint);
-    return this.#keepers.reduce((sum, keeper) => sum + keeper.requestsTo(name), 0);
+    return this.#reconcilers.reduce((sum, reconciler) => sum + reconciler.requestsTo(name), 0);
   }
 
   async #wanted(): Promise<WantedServers> {

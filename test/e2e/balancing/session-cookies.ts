@@ -5,7 +5,7 @@ import { seededRandom } from "../../support/seeded-random.ts";
 import { startAgent } from "../harness/agents.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { drainAndKill } from "../harness/drain-and-kill.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { Visitors } from "./visitors.ts";
@@ -28,8 +28,8 @@ export function sessionCookies(
 ): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter });
-    const keeper = new Keeper(stage, plane, SERVICE);
-    const olds = await joinFive(stage, keeper, "old");
+    const registrar = new Registrar(stage, plane, SERVICE);
+    const olds = await joinFive(stage, registrar, "old");
     await apply(stage, plane.address);
     const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
     const agents = [
@@ -43,12 +43,12 @@ export function sessionCookies(
     await visitors.round();
     stage.note(`${sessions} clients have a session at one of ${visitors.instances.size} instances`);
     const finish = visitors.keepAsking();
-    const news = await joinFive(stage, keeper, "new");
+    const news = await joinFive(stage, registrar, "new");
     const [drained] = olds;
     if (drained === undefined) throw new Error("there is no instance to drain");
     const settled = visitors.countAt(drained.name);
     const { commandMs } = await drainAndKill(stage, plane, SERVICE, drained);
-    await keeper.deregister(drained);
+    await registrar.deregister(drained);
     stage.note(
       `${drained.name} with ${settled} clients: SAFE after ${commandMs.toFixed(0)} ms, killed`,
     );
@@ -60,11 +60,11 @@ export function sessionCookies(
   });
 }
 
-async function joinFive(stage: Stage, keeper: Keeper, name: string): Promise<Nginx[]> {
+async function joinFive(stage: Stage, registrar: Registrar, name: string): Promise<Nginx[]> {
   const joined: Nginx[] = [];
   for (let number = 1; number <= 5; number++) {
     const nginx = await stage.nginx({ name: `${name}-${number}` });
-    await keeper.register(nginx);
+    await registrar.register(nginx);
     joined.push(nginx);
   }
   return joined;

@@ -8,7 +8,7 @@ import {
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
   failureLines,
@@ -36,11 +36,11 @@ const CLAIMED_RATE = 1_000;
 export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const keeper = new Keeper(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, SERVICE);
     const olds: Nginx[] = [];
     for (let number = 1; number <= scale.instances; number++) {
       const nginx = await stage.nginx({ name: `old-${number}` });
-      await keeper.register(nginx);
+      await registrar.register(nginx);
       olds.push(nginx);
     }
     const agents: Agent[] = [];
@@ -62,7 +62,8 @@ export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> 
     await waitUntilSettled(plane);
     stage.note("the server is settled");
     const drains: Drain[] = [];
-    for (const old of olds) drains.push(await replace({ stage, plane, keeper, load, agents }, old));
+    for (const old of olds)
+      drains.push(await replace({ stage, plane, registrar, load, agents }, old));
     const retries = await retriesOf(agents);
     return summarise(scale, await load.finish(), retries, drains);
   });
@@ -71,20 +72,20 @@ export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> 
 interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly load: Load;
   readonly agents: readonly Agent[];
 }
 
 async function replace(
-  { stage, plane, keeper, load, agents }: Setting,
+  { stage, plane, registrar, load, agents }: Setting,
   old: Nginx,
 ): Promise<Drain> {
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
-  await keeper.register(replacement);
+  await registrar.register(replacement);
   await waitUntilServed(load, agents, [replacement.name]);
   const drain = await drainAndKill(stage, plane, SERVICE, old);
-  await keeper.deregister(old);
+  await registrar.deregister(old);
   stage.note(
     `${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms (command ${drain.commandMs.toFixed(0)} ms), killed`,
   );

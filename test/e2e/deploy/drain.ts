@@ -17,7 +17,7 @@ import {
   waitUntilAllSettled,
 } from "../harness/cluster.ts";
 import { answer } from "../harness/control-plane.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
   failureLines,
@@ -70,7 +70,7 @@ interface Setting {
   /** Replicas that answer. */
   readonly live: Replica[];
   readonly random: () => number;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly load: Load;
   /** Those under load, one at each replica. */
   readonly relayed: readonly RelayedAgent[];
@@ -94,7 +94,7 @@ export function drain(scale: Scale, say: (line: string) => void): Promise<Run> {
     const olds: Nginx[] = [];
     for (let number = 1; number <= scale.instances; number++) {
       const nginx = await stage.nginx({ name: `old-${number}` });
-      await setting.keeper.register(nginx);
+      await setting.registrar.register(nginx);
       olds.push(nginx);
     }
     const agents = setting.relayed.map(({ agent }) => agent);
@@ -119,7 +119,7 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
       return anyOf(live, random).registry;
     },
   };
-  const keeper = new Keeper(stage, plane, SERVICE);
+  const registrar = new Registrar(stage, plane, SERVICE);
   const config = { subscribe: [SERVICE], retries: { attempts: 0 } };
   const relayed: RelayedAgent[] = [];
   for (const [i, { address }] of cluster.replicas.entries()) {
@@ -146,13 +146,13 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
     ...{ drains: 0, named: 0, held: 0, calmMsMax: 0 },
     ...{ agentCountMin: Number.POSITIVE_INFINITY, shortfalls: [] },
   };
-  return { stage, cluster, live, random, keeper, load, relayed, sleeper, tally };
+  return { stage, cluster, live, random, registrar, load, relayed, sleeper, tally };
 }
 
 async function replace(setting: Setting, old: Nginx, situation: Situation): Promise<void> {
-  const { stage, keeper, load, relayed } = setting;
+  const { stage, registrar, load, relayed } = setting;
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
-  await keeper.register(replacement);
+  await registrar.register(replacement);
   const agents = relayed.map(({ agent }) => agent);
   await waitUntilServed(load, agents, [replacement.name]);
   if (situation === "frozen") await whileFrozen(setting, old);
@@ -162,7 +162,7 @@ async function replace(setting: Setting, old: Nginx, situation: Situation): Prom
     const waitedMs = await safe(setting, old, situation);
     setting.tally.calmMsMax = Math.max(setting.tally.calmMsMax, waitedMs);
   }
-  await keeper.deregister(old);
+  await registrar.deregister(old);
 }
 
 /** An agent that hears nothing may send by what it last knew, should it wake up. */

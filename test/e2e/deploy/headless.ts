@@ -4,7 +4,7 @@ import { Load } from "../../support/load.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { startControlPlane, status, waitUntilSettled } from "../harness/control-plane.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
   failureLines,
@@ -37,9 +37,9 @@ const END_TIMEOUT_MS = 20_000;
 export function headless(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const keeper = new Keeper(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, SERVICE);
     for (let number = 1; number <= scale.instances; number++) {
-      await keeper.register(await stage.nginx({ name: `orders-${number}` }));
+      await registrar.register(await stage.nginx({ name: `orders-${number}` }));
     }
     const agents: Agent[] = [];
     const config = { subscribe: [SERVICE] };

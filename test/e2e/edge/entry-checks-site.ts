@@ -7,7 +7,7 @@ import { freePort } from "../../support/free-port.ts";
 import { type Asked, askHttp1 } from "../../support/routed-mesh.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";
 
@@ -29,7 +29,7 @@ export async function startEntrySite(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s", name: "entry-server" });
   await waitUntilSettled(plane);
   const register = (service: string, port: number) =>
-    new Keeper(stage, plane, service).register({ name: service, port, pid: process.pid });
+    new Registrar(stage, plane, service).register({ name: service, port, pid: process.pid });
   /** The method and path of each request that has passed the gateway. */
   const reached: string[] = [];
   const shop = await serve(stage, ({ method, url, headers }, response) => {

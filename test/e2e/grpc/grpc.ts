@@ -5,7 +5,7 @@ import type { Drain } from "../harness/drain-and-kill.ts";
 import { GrpcCaller, type GrpcReport } from "../harness/grpc-caller.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { type GrpcPrograms, goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -25,10 +25,10 @@ export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
     const python = await pythonPrograms();
     const go = scale.grpc.withGo ? await goIfPossible(stage) : undefined;
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
     const olds: GrpcInstance[] = [];
     for (let number = 1; number <= scale.grpc.instances; number++)
-      olds.push(await startInstance(stage, keeper, python, `old-${number}`));
+      olds.push(await startInstance(stage, registrar, python, `old-${number}`));
     const config = { subscribe: [SERVICE], policy: "round_robin", retries: { attempts: 0 } };
     const agent = await startAgent(stage, { id: "agent", controlPlane: plane.address, config });
     const callers = [python, ...(go === undefined ? [] : [go])].map(
@@ -40,7 +40,7 @@ export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
     await waitUntilSettled(plane);
     for (const caller of callers) await caller.start();
     const drains: Drain[] = [];
-    const deployment = { stage, plane, service: SERVICE, keeper, callers };
+    const deployment = { stage, plane, service: SERVICE, registrar, callers };
     for (const old of olds) drains.push(await replaceInstance(deployment, go ?? python, old));
     const steady = await Promise.all(callers.map((caller) => caller.finish()));
     return await summarise(scale, agent, { equal, steady, drains });

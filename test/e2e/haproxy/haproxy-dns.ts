@@ -7,7 +7,7 @@ import { Load } from "../../support/load.ts";
 import type { Nginx } from "../../support/nginx.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
   HOST,
@@ -32,10 +32,10 @@ export function haproxyByDns(scale: Scale, say: (line: string) => void): Promise
       settleAfter: scale.settleAfter,
       flags: ["--dns", `127.0.0.1:${dnsPort}`],
     });
-    const keeper = new Keeper(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, SERVICE);
     const start = async (name: string): Promise<Nginx> => {
       const nginx = await stage.nginx({ name });
-      await keeper.register(nginx);
+      await registrar.register(nginx);
       return nginx;
     };
     const olds: Nginx[] = [];
@@ -66,7 +66,7 @@ resolvers weir
       await stage.command(["drain", SERVICE, old.name, "--server", plane.address]);
       await sleep(GRACE_MS);
       await old.kill();
-      await keeper.deregister(old);
+      await registrar.deregister(old);
     }
     const { requests, failed } = await load.finish();
     stage.note(`by DNS, ${failed} of ${requests} requests failed`);

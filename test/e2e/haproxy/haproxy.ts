@@ -13,7 +13,7 @@ import {
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import { type Drain, drainAndKill } from "../harness/drain-and-kill.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import {
   BODY_BYTES,
   failureLines,
@@ -50,7 +50,7 @@ interface Planes {
 interface Setting {
   readonly stage: Stage;
   readonly plane: Plane;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly load: Load;
 }
 
@@ -68,11 +68,11 @@ export async function haproxy(scale: Scale, say: (line: string) => void): Promis
 function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const { plane, watched, settled, loseWatched } = await startPlanes(stage, scale);
-    const keeper = new Keeper(stage, plane, SERVICE);
+    const registrar = new Registrar(stage, plane, SERVICE);
     const olds: Nginx[] = [];
     for (let number = 1; number <= scale.instances; number++) {
       const nginx = await stage.nginx({ name: `old-${number}` });
-      await keeper.register(nginx);
+      await registrar.register(nginx);
       olds.push(nginx);
     }
     const origin = await startHaproxy(stage, watched);
@@ -87,7 +87,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
       host: HOST,
     });
     stage.onClose(() => load.stop() as undefined);
-    const setting = { stage, plane, keeper, load };
+    const setting = { stage, plane, registrar, load };
     const drains: Drain[] = [];
     for (const [i, old] of olds.entries()) {
       if (i === Math.floor(olds.length / 2)) await loseWatched();
@@ -131,15 +131,15 @@ export async function startHaproxy(
   return `http://127.0.0.1:${port}`;
 }
 
-async function replace({ stage, plane, keeper, load }: Setting, old: Nginx): Promise<Drain> {
+async function replace({ stage, plane, registrar, load }: Setting, old: Nginx): Promise<Drain> {
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
-  await keeper.register(replacement);
+  await registrar.register(replacement);
   await waitUntil(`HAProxy sends to ${replacement.name}`, SERVED_TIMEOUT_MS, async () => {
     const { served } = await load.report();
     return served.some(({ instance }) => instance === replacement.name);
   });
   const drain = await drainAndKill(stage, plane, SERVICE, old);
-  await keeper.deregister(old);
+  await registrar.deregister(old);
   stage.note(`${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
   return drain;
 }

@@ -3,7 +3,7 @@ import { freePort } from "../../support/free-port.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { applyPolicy } from "./apply-policy.ts";
 import { type ControlPlane, startControlPlane, waitUntilSettled } from "./control-plane.ts";
-import { Keeper, type KeptProcess } from "./keeper.ts";
+import { type KeptProcess, Registrar } from "./registrar.ts";
 import type { Stage } from "./stage.ts";
 import { startEnvoy } from "./xds-clients.ts";
 
@@ -12,7 +12,7 @@ const INSTANCE = fileURLToPath(new URL("./envoy-fleet-instance.ts", import.meta.
 const TIMEOUT_MS = 20_000;
 
 export interface FleetInstance extends KeptProcess {
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   /** Kills the process; its registration stays. */
   crash(): Promise<void>;
 }
@@ -47,18 +47,18 @@ export class EnvoyFleet {
 
   /** Starts and registers processes, and waits until Envoy has reached each. */
   async join(service: string, names: readonly string[]): Promise<FleetInstance[]> {
-    const keeper = new Keeper(this.#stage, this.plane, service);
+    const registrar = new Registrar(this.#stage, this.plane, service);
     const start = async (name: string): Promise<FleetInstance> => {
       const { child, pid, exited, signal } = this.#stage.script(`${service}-${name}`, INSTANCE, [
         name,
       ]);
       const port = await new Promise<number>((resolve) => child.once("message", resolve));
-      await keeper.register({ name, port, pid });
+      await registrar.register({ name, port, pid });
       const crash = async (): Promise<void> => {
         signal("SIGKILL");
         await exited;
       };
-      return { name, port, pid, keeper, crash };
+      return { name, port, pid, registrar, crash };
     };
     const instances = await Promise.all(names.map(start));
     const missing = new Set(names);

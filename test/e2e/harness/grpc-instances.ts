@@ -3,7 +3,7 @@ import type { ControlPlane } from "./control-plane.ts";
 import { type Drain, drainAndKill, type Replaceable } from "./drain-and-kill.ts";
 import type { GrpcCaller } from "./grpc-caller.ts";
 import type { GrpcPrograms } from "./grpc-programs.ts";
-import type { Keeper, KeptProcess } from "./keeper.ts";
+import type { KeptProcess, Registrar } from "./registrar.ts";
 import type { Stage } from "./stage.ts";
 
 const START_TIMEOUT_MS = 60_000;
@@ -16,7 +16,7 @@ export type GrpcInstance = KeptProcess & Replaceable;
 /** Starts a gRPC server, and registers it once it listens. */
 export async function startInstance(
   stage: Stage,
-  keeper: Keeper,
+  registrar: Registrar,
   programs: GrpcPrograms,
   name: string,
   more: Pick<KeptProcess, "weight" | "priority" | "metadata"> = {},
@@ -35,7 +35,7 @@ export async function startInstance(
     return program.exited;
   };
   const instance = { name, port, pid: program.pid, kill, ...more };
-  await keeper.register(instance);
+  await registrar.register(instance);
   return instance;
 }
 
@@ -44,23 +44,23 @@ export interface Deployment {
   readonly stage: Stage;
   readonly plane: ControlPlane;
   readonly service: string;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly callers: readonly GrpcCaller[];
 }
 
 /** Starts `new-N` for `old-N`, waits until every client calls it, and drains and kills the old one. */
 export async function replaceInstance(
-  { stage, plane, service, keeper, callers }: Deployment,
+  { stage, plane, service, registrar, callers }: Deployment,
   programs: GrpcPrograms,
   old: GrpcInstance,
 ): Promise<Drain> {
-  const { name } = await startInstance(stage, keeper, programs, old.name.replace("old", "new"));
+  const { name } = await startInstance(stage, registrar, programs, old.name.replace("old", "new"));
   await waitUntil(`${name} answers every client`, SERVED_TIMEOUT_MS, async () => {
     const reports = await Promise.all(callers.map((caller) => caller.report()));
     return reports.every(({ answered }) => name in answered);
   });
   const drain = await drainAndKill(stage, plane, service, old);
-  await keeper.deregister(old);
+  await registrar.deregister(old);
   stage.note(`${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
   return drain;
 }

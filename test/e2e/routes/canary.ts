@@ -9,7 +9,7 @@ import { startAgent } from "../harness/agents.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
@@ -135,8 +135,8 @@ function shareError(share: number, wanted: number): number {
 }
 
 async function startInstances(stage: Stage, replica: Replica, withGo: boolean): Promise<void> {
-  const http = new Keeper(stage, replica, SERVICE);
-  const grpc = new Keeper(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
+  const http = new Registrar(stage, replica, SERVICE);
+  const grpc = new Registrar(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
   const programs = await (withGo ? goPrograms().catch(pythonPrograms) : pythonPrograms());
   for (const name of INSTANCES) {
     await http.register(await startVersion(stage, name));

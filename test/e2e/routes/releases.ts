@@ -2,7 +2,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/wait-until.ts";
-import type { Keeper, KeptProcess } from "../harness/keeper.ts";
+import type { KeptProcess, Registrar } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startVersion } from "./versions.ts";
 
@@ -13,7 +13,7 @@ type Version = Parameters<typeof startVersion>[2];
 export interface Team {
   readonly stage: Stage;
   readonly service: string;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   /** The flags of `weir rollout start`. */
   readonly plan: readonly string[];
   weir(...args: string[]): ReturnType<Stage["command"]>;
@@ -33,12 +33,12 @@ function check(isRight: boolean, what: string): void {
 }
 
 async function deploy(
-  { stage, keeper }: Team,
+  { stage, registrar }: Team,
   name: string,
   version: Version = OLD,
 ): Promise<KeptProcess> {
   const process = await startVersion(stage, name, version);
-  await keeper.register(process);
+  await registrar.register(process);
   return process;
 }
 
@@ -184,11 +184,11 @@ export const RELEASES = {
   async returning(team) {
     const fresh = await halfWay(team, "50");
     await rollout(team, "abort", "--wait");
-    await team.keeper.deregister(fresh);
+    await team.registrar.deregister(fresh);
     await delay(1_000);
     await rollout(team, "start", "--to=version=v3");
     await rollout(team, "pause", "--wait");
-    await team.keeper.register({ ...fresh, name: "v2-again" });
+    await team.registrar.register({ ...fresh, name: "v2-again" });
     await delay(1_000);
     await checkShare(team, "v1", 100, 100);
     return (await rollout(team, "abort")).state;

@@ -10,7 +10,7 @@ import {
   startCluster,
   waitUntilAllSettled,
 } from "../harness/cluster.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { judged, OLD, RELEASES, type Release } from "./releases.ts";
@@ -61,8 +61,8 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
     const leaderKilled = Promise.withResolvers<void>();
     const work = async (): Promise<void> => {
       for (const [service, release] of queue) {
-        const keeper = new Keeper(stage, other, service);
-        const team = { stage, service, keeper, plan, weir, ...callerOf(pool, service) };
+        const registrar = new Registrar(stage, other, service);
+        const team = { stage, service, registrar, plan, weir, ...callerOf(pool, service) };
         const end = await release(team).then(
           (state) => ({ state }),
           (error: Error) => ({ state: "", problem: `${service}: ${error.message}` }),

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { KeptProcess } from "../harness/keeper.ts";
+import type { KeptProcess } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 
 const INSTANCE = fileURLToPath(new URL("./version-instance.ts", import.meta.url));

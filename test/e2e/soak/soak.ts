@@ -13,8 +13,8 @@ import {
   startControlPlane,
   waitUntilSettled,
 } from "../harness/control-plane.ts";
-import { Keeper } from "../harness/keeper.ts";
 import { measured } from "../harness/measure.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { failureLines, HOST, type Run, runOf, type Scale, SERVICE } from "../harness/scale.ts";
 import { type Program, Stage, type Started } from "../harness/stage.ts";
 
@@ -41,7 +41,7 @@ export function soak(scale: Scale, say: (line: string) => void): Promise<Run> {
     const flags = ["--retention", `${RETENTION_MS}ms`];
     const plane = await startControlPlane(stage, { settleAfter: "1s", flags, within: PROBED });
     const nginx = await stage.nginx({ name: "app" });
-    await new Keeper(stage, plane, SERVICE).register(nginx);
+    await new Registrar(stage, plane, SERVICE).register(nginx);
     const common = { controlPlane: plane.address, within: PROBED };
     const agents = [
       await startAgent(stage, { ...common, id: "gateway", config: { subscribe: ["*"] } }),

@@ -12,7 +12,7 @@ import {
   waitUntilSettled,
 } from "../harness/control-plane.ts";
 import { type Drain, drainAndKill, type Replaceable } from "../harness/drain-and-kill.ts";
-import { Keeper, type KeptProcess } from "../harness/keeper.ts";
+import { type KeptProcess, Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { Sessions } from "./sessions.ts";
@@ -29,7 +29,7 @@ type Instance = KeptProcess & Replaceable;
 /** A service whose instances are replaced one after another. */
 interface Fleet {
   readonly service: string;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly start: (name: string) => Promise<Instance>;
   readonly olds: readonly Instance[];
 }
@@ -85,15 +85,15 @@ async function startFleet(
   { service, start, count }: FleetPlan,
 ): Promise<Fleet> {
   const protocol = service === "postgres" ? Protocol.PROTOCOL_TCP : Protocol.PROTOCOL_HTTP1;
-  const keeper = new Keeper(stage, plane, service, protocol);
+  const registrar = new Registrar(stage, plane, service, protocol);
   const olds: Instance[] = [];
   for (let number = 1; number <= count; number++) {
     const old = await start(`old-${number}`);
     stage.onClose(() => old.kill());
-    await keeper.register(old);
+    await registrar.register(old);
     olds.push(old);
   }
-  return { service, keeper, start, olds };
+  return { service, registrar, start, olds };
 }
 
 interface Setting {
@@ -104,17 +104,17 @@ interface Setting {
 }
 
 async function replace({ stage, plane, agent, fleet }: Setting, old: Instance): Promise<Drain> {
-  const { service, keeper, start } = fleet;
+  const { service, registrar, start } = fleet;
   const replacement = await start(old.name.replace("old", "new"));
   stage.onClose(() => replacement.kill());
-  await keeper.register(replacement);
+  await registrar.register(replacement);
   await waitUntil(`${service} ${replacement.name} is known`, KNOWN_TIMEOUT_MS, async () => {
     const labels = `{service="default/${service}",endpoint="${replacement.name}"}`;
     const samples = await metrics(agent);
     return samples.some((sample) => sample.labels === labels);
   });
   const drain = await drainAndKill(stage, plane, service, old);
-  await keeper.deregister(old);
+  await registrar.deregister(old);
   stage.note(`${service} ${old.name}: SAFE after ${drain.waitedMs.toFixed(0)} ms, killed`);
   return drain;
 }

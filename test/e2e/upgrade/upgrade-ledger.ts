@@ -92,8 +92,8 @@ export class Ledger {
       if (policy.balancing !== balancing) missing.push(`policy of ${service}`);
     }
     const kept = await ask<object>(replica.consul, "/v1/agent/services");
-    for (const [id, keeper] of this.#kept)
-      if (keeper === replica && !(id in kept)) missing.push(`Consul's registration of ${id}`);
+    for (const [id, registrar] of this.#kept)
+      if (registrar === replica && !(id in kept)) missing.push(`Consul's registration of ${id}`);
     return missing;
   }
 

@@ -9,8 +9,8 @@ import type { Cluster, Replica } from "../harness/cluster.ts";
 import type { GrpcCaller } from "../harness/grpc-caller.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
 import { measured } from "../harness/measure.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { failureLines, HOST, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startEnvoy, startXdsClients } from "../harness/xds-clients.ts";
@@ -80,8 +80,8 @@ export async function setWeights(stage: Stage, cluster: Cluster, scale: Scale): 
 }
 
 async function startInstances(stage: Stage, replica: Replica): Promise<void> {
-  const http = new Keeper(stage, replica, SERVICE);
-  const grpc = new Keeper(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
+  const http = new Registrar(stage, replica, SERVICE);
+  const grpc = new Registrar(stage, replica, GRPC_SERVICE, Protocol.PROTOCOL_GRPC);
   const python = await pythonPrograms();
   for (const [name, version] of Object.entries(VERSIONS)) {
     const metadata = new Map([["version", version]]);

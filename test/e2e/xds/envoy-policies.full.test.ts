@@ -67,7 +67,7 @@ withEnvoy(
     const [, b] = await fleet.join("app", ["a", "b"]);
     const failing = () => fleet.get("/app", { "x-fail": "a" });
     await until("a is ejected", async () => (await reached(failing)) === "b");
-    await b?.keeper.deregister(b);
+    await b?.registrar.deregister(b);
     await until("b has left", async () => (await fleet.get("/app")).body !== "b");
     expect(await reached(() => fleet.get("/app"), 5)).toBe("a");
   },
@@ -114,7 +114,7 @@ withEnvoy("a session in a header stays at weight 0, and ends with the policy", a
   const { body, headers } = await fleet.get("/app");
   const again = () => fleet.get("/app", { "x-home": headers.get("x-home") ?? "" });
   const home = instances.find(({ name }) => name === body);
-  await home?.keeper.register({ ...home, weight: 0 });
+  await home?.registrar.register({ ...home, weight: 0 });
   await until("no new users", async () => !(await reached(() => fleet.get("/app"))).includes(body));
   expect(await reached(again)).toBe(body);
   await fleet.apply("app", { policy: "round_robin" });

@@ -3,7 +3,7 @@ import { freePort } from "../../support/free-port.ts";
 import { askHttp1, tally } from "../../support/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
@@ -48,10 +48,10 @@ test("Envoy follows a service's rules, and fails no request while a rule gets a 
 async function scenario(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s" });
   await waitUntilSettled(plane);
-  const orders = new Keeper(stage, plane, "orders");
+  const orders = new Registrar(stage, plane, "orders");
   for (const name of ["v1", "v2"]) await orders.register(await startVersion(stage, name));
   await orders.register(await startVersion(stage, "v3", { failedShare: 0.5 }));
-  await new Keeper(stage, plane, "carts").register(await startVersion(stage, "carts"));
+  await new Registrar(stage, plane, "carts").register(await startVersion(stage, "carts"));
   const apply = (rules: object[]) =>
     applyRoutes(stage, plane.address, { orders: { backends: [v("v1")], rules } });
   await apply(RULES);

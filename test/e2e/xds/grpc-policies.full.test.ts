@@ -9,7 +9,7 @@ import { applyPolicy } from "../harness/apply-policy.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -27,8 +27,9 @@ test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain 
 async function scenario(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s" });
   await waitUntilSettled(plane);
-  const keeper = new Keeper(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
-  for (const name of ["a", "b"]) await startInstance(stage, keeper, await pythonPrograms(), name);
+  const registrar = new Registrar(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
+  for (const name of ["a", "b"])
+    await startInstance(stage, registrar, await pythonPrograms(), name);
   await applyPolicy(stage, plane, "echo", "source_hash?hashOn=header:X-User");
   const call = await aClient(stage, plane.address);
   const reached = async (metadata: (i: number) => object) => {

@@ -3,7 +3,7 @@ import { Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
@@ -23,9 +23,11 @@ test("gRPC's own clients follow the rules that they can, and are not confused by
 async function scenario(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s" });
   await waitUntilSettled(plane);
-  const keeper = new Keeper(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
+  const registrar = new Registrar(stage, plane, "echo", Protocol.PROTOCOL_GRPC);
   for (const name of ["v1", "v2"])
-    await startInstance(stage, keeper, await pythonPrograms(), name, { metadata: labelsOf(name) });
+    await startInstance(stage, registrar, await pythonPrograms(), name, {
+      metadata: labelsOf(name),
+    });
   const hasGo = await goPrograms().then(Boolean, () => false);
   const callers = await startXdsClients(stage, plane, "echo", [
     "python",

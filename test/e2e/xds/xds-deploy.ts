@@ -3,7 +3,7 @@ import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts
 import type { Drain } from "../harness/drain-and-kill.ts";
 import { type GrpcInstance, replaceInstance, startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
@@ -18,15 +18,15 @@ export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Ru
   return Stage.run(say, async (stage) => {
     const python = await pythonPrograms();
     const plane = await startControlPlane(stage, { settleAfter: scale.settleAfter });
-    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
     const olds: GrpcInstance[] = [];
     for (let number = 1; number <= scale.xds.instances; number++)
-      olds.push(await startInstance(stage, keeper, python, `old-${number}`));
+      olds.push(await startInstance(stage, registrar, python, `old-${number}`));
     await waitUntilSettled(plane);
     const callers = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     for (const caller of callers) await caller.start();
     const drains: Drain[] = [];
-    const deployment = { stage, plane, service: SERVICE, keeper, callers };
+    const deployment = { stage, plane, service: SERVICE, registrar, callers };
     for (const old of olds) drains.push(await replaceInstance(deployment, python, old));
     const reports = await Promise.all(callers.map((caller) => caller.finish()));
     const failures = reports.flatMap((report, i) =>

@@ -10,7 +10,7 @@ import { drainAndKill } from "../harness/drain-and-kill.ts";
 import type { GrpcCaller, GrpcReport } from "../harness/grpc-caller.ts";
 import { type GrpcInstance, startInstance } from "../harness/grpc-instances.ts";
 import { type GrpcPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
-import { Keeper } from "../harness/keeper.ts";
+import { Registrar } from "../harness/registrar.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startXdsClients } from "../harness/xds-clients.ts";
@@ -31,7 +31,7 @@ const MAX_DEVIATION = 0.1;
 interface Setting {
   readonly stage: Stage;
   readonly plane: ControlPlane;
-  readonly keeper: Keeper;
+  readonly registrar: Registrar;
   readonly python: GrpcPrograms;
   readonly clients: readonly GrpcCaller[];
   readonly shortfalls: string[];
@@ -49,11 +49,11 @@ export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const plane = await startControlPlane(stage, { settleAfter: "1s" });
     await waitUntilSettled(plane);
-    const keeper = new Keeper(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
+    const registrar = new Registrar(stage, plane, SERVICE, Protocol.PROTOCOL_GRPC);
     const python = await pythonPrograms();
     const clients = await startXdsClients(stage, plane, SERVICE, scale.xds.clients);
     const setting: Setting = {
-      ...{ stage, plane, keeper, python, clients },
+      ...{ stage, plane, registrar, python, clients },
       shortfalls: [],
       situations: 0,
     };
@@ -70,13 +70,13 @@ export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
 }
 
 async function growsAndFailsOver(setting: Setting): Promise<void> {
-  const { stage, plane, keeper } = setting;
+  const { stage, plane, registrar } = setting;
   await expectNoInstance(setting, "before the first instance");
   const a = await start(setting, "a");
   await expectShares(setting, "with one instance", { a: 1 });
   const b = await start(setting, "b");
   await expectShares(setting, "with two instances", { a: 0.5, b: 0.5 });
-  await keeper.register({ ...b, weight: 300 });
+  await registrar.register({ ...b, weight: 300 });
   await expectShares(setting, "with weights 1:3", { a: 0.25, b: 0.75 });
   await apply(setting, "random");
   await expectShares(setting, "with another policy", { a: 0.25, b: 0.75 });
@@ -85,14 +85,14 @@ async function growsAndFailsOver(setting: Setting): Promise<void> {
   const { waitedMs } = await drainAndKill(stage, plane, SERVICE, a);
   stage.note(`drained within ${(waitedMs / 1_000).toFixed(1)} s`);
   await expectShares(setting, "after a drain", { b: 1 });
-  await keeper.deregister(a);
-  await keeper.deregister(b);
+  await registrar.deregister(a);
+  await registrar.deregister(b);
   await expectShares(setting, "when only the backup is left", { backup: 1 });
 }
 
 async function vanishesAndReturns(setting: Setting): Promise<void> {
-  const { keeper } = setting;
-  await keeper.deregister({ name: "backup", port: 0, pid: 0 });
+  const { registrar } = setting;
+  await registrar.deregister({ name: "backup", port: 0, pid: 0 });
   await expectNoInstance(setting, "after the last instance left");
   await start(setting, "c");
   await expectShares(setting, "when an instance is back", { c: 1 });
@@ -100,10 +100,10 @@ async function vanishesAndReturns(setting: Setting): Promise<void> {
 
 /** The control plane stands in for a broken instance: it accepts connections, and knows none of the methods. */
 async function ejectsAnOutlier(setting: Setting): Promise<void> {
-  const { keeper, plane } = setting;
+  const { registrar, plane } = setting;
   const broken = { name: "broken", port: Number(plane.address.split(":").at(-1)), pid: 0 };
   const when = "when one of two instances fails every call";
-  await keeper.register(broken);
+  await registrar.register(broken);
   await expectAll(setting, when, async (client) => {
     await until(client, when, ({ failures }) => failures.length > 0);
     // Java is sent no outlier detection.
@@ -111,7 +111,7 @@ async function ejectsAnOutlier(setting: Setting): Promise<void> {
     await until(client, when, ({ failures }) => failures.length === 0);
     return undefined;
   });
-  await keeper.deregister(broken);
+  await registrar.deregister(broken);
   await expectShares(setting, "after the outlier left", { c: 1 });
 }
 
@@ -141,11 +141,11 @@ async function losesItsControlPlane(setting: Setting): Promise<void> {
 }
 
 function start(
-  { stage, keeper, python }: Setting,
+  { stage, registrar, python }: Setting,
   name: string,
   more: Parameters<typeof startInstance>[4] = {},
 ): Promise<GrpcInstance> {
-  return startInstance(stage, keeper, python, name, more);
+  return startInstance(stage, registrar, python, name, more);
 }
 
 function apply({ stage, plane }: Setting, balancing: string): Promise<void> {

@@ -13,8 +13,8 @@ import type {
   PublicCertificates,
 } from "../../../ports/gateway.ts";
 import type { Log } from "../../../ports/log.ts";
+import type { CertificateManager } from "./certificate-manager.ts";
 import { hostsOf } from "./core/hosts.ts";
-import type { Keeper } from "./keeper.ts";
 import { type RoundsDependencies, startRounds } from "./rounds.ts";
 
 export interface CertificatesOptions {
@@ -44,17 +44,17 @@ export interface KeptCertificates {
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
   const { gateway, plane, log } = options;
   const runId = randomUUID();
-  const keeper = gateway.acme && (await newKeeper(gateway.acme, runId, options));
+  const manager = gateway.acme && (await newCertificateManager(gateway.acme, runId, options));
   const route = gateway.ports[0]?.route;
   let served: PublicCertificates | undefined;
   let stopRounds: (() => Promise<void>) | undefined;
-  const states = () => [...(served?.states() ?? []), ...(keeper?.states() ?? [])];
+  const states = () => [...(served?.states() ?? []), ...(manager?.states() ?? [])];
   return {
-    issued: () => keeper?.issued,
+    issued: () => manager?.issued,
     start(ports) {
       served = ports;
       if (route === undefined) return;
-      keeper?.start({
+      manager?.start({
         hosts() {
           const entry = plane.table.entry(serviceKey(route.namespace, route.service));
           if (entry === undefined || entry.origin === "waiting") return undefined;
@@ -67,43 +67,44 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
         },
       });
       const { report, close } = reporter(runId, route, options);
-      const stop = startRounds({ keeper, states, report, clock, log });
+      const stop = startRounds({ manager, states, report, clock, log });
       stopRounds = () => stop().finally(close);
     },
     states,
-    whyNotReady: () => keeper?.whyNotReady() ?? [],
+    whyNotReady: () => manager?.whyNotReady() ?? [],
     reload({ ports }) {
       served?.use(ports, "new");
-      keeper?.hurry();
+      manager?.hurry();
     },
     async stop() {
-      await Promise.all([stopRounds?.(), keeper?.stop()]);
+      await Promise.all([stopRounds?.(), manager?.stop()]);
     },
   };
 }
 
 /** Loaded only with the setting. */
-async function newKeeper(
+async function newCertificateManager(
   { directory, email, ca: caFile }: AcmeSettings,
   runId: string,
   { stateDir, isJoined, log }: CertificatesOptions,
-): Promise<Keeper> {
+): Promise<CertificateManager> {
   if (!isJoined)
     log.warn(
       {},
       "without --join, every program that the control plane takes for this gateway can ask for its keys",
     );
-  const [{ Keeper }, { acmeAuthority }, { AcmeFolder }, { siteKeys }] = await Promise.all([
-    import("./keeper.ts"),
-    import("./io/acme-authority.ts"),
-    import("./io/acme-folder.ts"),
-    import("./io/site-keys.ts"),
-  ]);
+  const [{ CertificateManager }, { acmeAuthority }, { AcmeFolder }, { siteKeys }] =
+    await Promise.all([
+      import("./certificate-manager.ts"),
+      import("./io/acme-authority.ts"),
+      import("./io/acme-folder.ts"),
+      import("./io/site-keys.ts"),
+    ]);
   const [store, keys] = [new AcmeFolder(stateDir, log), siteKeys()];
   const ca = caFile && readCaBundle(caFile, clock.wallMs());
   const accountKey = () => store.accountKey(keys.newKey);
   const authority = acmeAuthority({ directory, email, ca, accountKey });
-  return new Keeper({ runId, directory, authority, store, keys, clock, log });
+  return new CertificateManager({ runId, directory, authority, store, keys, clock, log });
 }
 
 /** Calls the replica that has the gateway's Watch, and so follows its failover. */

@@ -7,7 +7,7 @@ import {
 import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { Keeper } from "./keeper.ts";
+import type { CertificateManager } from "./certificate-manager.ts";
 
 /** An order takes some six rounds. */
 const ROUND_MS = 1_000;
@@ -16,7 +16,7 @@ const ROUND_MS = 1_000;
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
 export interface RoundsDependencies {
-  readonly keeper: Pick<Keeper, "note" | "heard" | "isAhead"> | undefined;
+  readonly manager: Pick<CertificateManager, "note" | "heard" | "isAhead"> | undefined;
   readonly states: () => CertificateState[];
   /** @returns `undefined` while there is no control plane to ask. @throws MeshError */
   readonly report: (
@@ -29,7 +29,7 @@ export interface RoundsDependencies {
 
 /** Reports to the control plane again and again. @returns stops that */
 export function startRounds({
-  keeper,
+  manager,
   states,
   report,
   clock,
@@ -38,7 +38,7 @@ export function startRounds({
   let [isStopped, hasFailed, hasReported] = [false, false, false];
   let cancel = (): void => undefined;
   const round = async (): Promise<void> => {
-    const note = keeper?.note() ?? "";
+    const note = manager?.note() ?? "";
     const certificates = reportable(states());
     const isSilent = note === "" && certificates.length === 0;
     const reported = isSilent ? Promise.resolve(undefined) : report(certificates, note);
@@ -53,14 +53,14 @@ export function startRounds({
     });
     if (isStopped) return;
     if (answer !== undefined) [hasFailed, hasReported] = [false, true];
-    keeper?.heard(answer);
-    cancel = clock.after(keeper || !hasReported ? ROUND_MS : REPORT_MS, () => void round());
+    manager?.heard(answer);
+    cancel = clock.after(manager || !hasReported ? ROUND_MS : REPORT_MS, () => void round());
   };
   void round();
   return async () => {
     isStopped = true;
     cancel();
     // A report that is not withdrawn holds the others back for the time of a restart.
-    if (hasReported && !keeper?.isAhead) await report([], "").catch(() => undefined);
+    if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
   };
 }

@@ -1,7 +1,7 @@
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { SnapshotKeeper } from "../registry/snapshot-keeper.ts";
+import type { SnapshotScheduler } from "../registry/snapshot-scheduler.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { Backup, BackupService, StateCopy } from "./ports/backup-service.ts";
@@ -14,7 +14,7 @@ const KEEP_MS = 60_000;
 export interface BackupsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
-  readonly snapshots: Pick<SnapshotKeeper, "write" | "failure">;
+  readonly snapshots: Pick<SnapshotScheduler, "write" | "failure">;
   readonly resources: Resources;
   /** Reads the state files as they are now. Default: there are none. */
   readonly copyState?: () => Promise<StateCopy>;

@@ -28,7 +28,7 @@ import { LaterLife } from "./later-life.ts";
 import { isAlone, MissingReplicas } from "./missing-replicas.ts";
 import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
-import { OrphanKeeper } from "./orphan-keeper.ts";
+import { OrphanManager } from "./orphan-manager.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
 import { PeerCopies } from "./peer-copies.ts";
 import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
@@ -111,7 +111,7 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #context: ClusterContext;
   readonly #caughtUp: MonotonicReads;
-  readonly #orphans: OrphanKeeper | undefined;
+  readonly #orphans: OrphanManager | undefined;
   readonly #copies: PeerCopies | undefined;
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
   readonly #laterLife = new LaterLife(TWIN_HEARD_WITHIN_MS);
@@ -158,7 +158,7 @@ export class Cluster {
     const { missing, replicator } = this;
     const heard = { members, missing, hasWitness: options.leadership !== undefined };
     this.contact = new ClusterContact({ ...heard, clock, own: replicator.own, isSynced });
-    this.#orphans = options.prober && this.#orphanKeeper(options.prober);
+    this.#orphans = options.prober && this.#orphanManager(options.prober);
     this.view = new ClusterViews({
       ...options,
       ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
@@ -376,10 +376,10 @@ export class Cluster {
     return new PeerCopies({ ...parts, codec: this.#options.codec, saved: loaded.peerCopies });
   }
 
-  #orphanKeeper(prober: Prober<TcpProbeTarget>): OrphanKeeper {
+  #orphanManager(prober: Prober<TcpProbeTarget>): OrphanManager {
     const { registry, clock, log, discovery } = this.#context;
     const { membership } = this.members;
-    return new OrphanKeeper({
+    return new OrphanManager({
       ...{ clock, log, prober, random: this.#options.random, registry: registry.records },
       isAdopter: (key, formerId) => membership.isAdopter(key, formerId),
       stateOf: (replicaId) => membership.stateOf(replicaId),

@@ -7,7 +7,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { PeerCopyStore, SavedPeerCopies } from "../../../ports/registry-store.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
-import { pauseAfterWriteMs } from "../registry/snapshot-keeper.ts";
+import { pauseAfterWriteMs } from "../registry/snapshot-scheduler.ts";
 import type { Replicator } from "./replicator.ts";
 
 /** The owners save their instances each second; these copies only stand in for an owner that is missing. */

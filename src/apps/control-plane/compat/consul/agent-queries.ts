@@ -39,7 +39,7 @@ export function agentQueries(
   options: ConsulApiOptions,
   answers: SharedAnswers,
 ): Record<string, ConsulRoute> {
-  const { agent, keeper } = options;
+  const { agent, serviceManager } = options;
   /** Those that this replica keeps, then those of the caller's machine, which take their place where IDs are equal. */
   const listed =
     <Entry extends object>(
@@ -57,7 +57,7 @@ export function agentQueries(
             byId.set(idOf(entry), entry);
         };
         const pace = new Pace();
-        await pace.each([...keeper.kept], ([record, { registration }]) =>
+        await pace.each([...serviceManager.kept], ([record, { registration }]) =>
           add({ record, registration }),
         );
         await pace.each(agent.ofMachine(sender), add);

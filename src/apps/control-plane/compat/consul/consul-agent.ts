@@ -11,7 +11,6 @@ import { leaseOf } from "../../registry/attach-sessions.ts";
 import { notSynced } from "../../registry/find-record.ts";
 import { serviceFor } from "../named-services.ts";
 import type { CheckDefinition } from "./check-definition.ts";
-import { type Keeper, type KeeperOptions, scopedId } from "./keeper.ts";
 import type { Place } from "./kept-service.ts";
 import { isOfAnotherMachine, meant, type Origin } from "./machines.ts";
 import type { PeerReports } from "./peer-reports.ts";
@@ -19,6 +18,7 @@ import { callerOf, joinedFor, type Registration } from "./registration.ts";
 import type { CheckResult } from "./running-check.ts";
 import { named, type ServiceDefinition } from "./service-definition.ts";
 import type { Found } from "./service-index.ts";
+import { type ServiceManager, type ServiceManagerOptions, scopedId } from "./service-manager.ts";
 
 /** A request's caller, and the machine that it speaks for. */
 export interface Sender {
@@ -34,13 +34,17 @@ type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
 
 /** What Consul's agent does for the programs of its machine, here for those of any, at any replica. Methods throw MeshError. */
 export class ConsulAgent {
-  readonly #options: KeeperOptions;
-  readonly #keeper: Keeper;
+  readonly #options: ServiceManagerOptions;
+  readonly #serviceManager: ServiceManager;
   readonly #reports: PeerReports;
 
-  constructor(options: KeeperOptions, keeper: Keeper, reports: PeerReports) {
+  constructor(
+    options: ServiceManagerOptions,
+    serviceManager: ServiceManager,
+    reports: PeerReports,
+  ) {
     this.#options = options;
-    this.#keeper = keeper;
+    this.#serviceManager = serviceManager;
     this.#reports = reports;
   }
 
@@ -50,20 +54,20 @@ export class ConsulAgent {
     id: string,
     by: "id" | "check" = "id",
   ): Found | undefined {
-    const found = meant(this.#keeper.index.find(by, id), origin, id);
-    return found && this.#keeper.present(found);
+    const found = meant(this.#serviceManager.index.find(by, id), origin, id);
+    return found && this.#serviceManager.present(found);
   }
 
   /** The services of the sender's machine. */
   ofMachine({ origin }: Pick<Sender, "origin">): Found[] {
-    return this.#keeper.index
+    return this.#serviceManager.index
       .find("machine", origin.address)
-      .map((found) => this.#keeper.present(found));
+      .map((found) => this.#serviceManager.present(found));
   }
 
   /** What `/v1/catalog/register` wrote for a node. */
   ofNode(name: string): Found[] {
-    return this.#keeper.index.find("node", name);
+    return this.#serviceManager.index.find("node", name);
   }
 
   /**
@@ -83,9 +87,11 @@ export class ConsulAgent {
       machine: sender.origin.address,
       results: [],
     };
-    const twins = node ? this.ofNode(node.name) : this.#keeper.index.find("id", definition.id);
+    const twins = node
+      ? this.ofNode(node.name)
+      : this.#serviceManager.index.find("id", definition.id);
     const former = sameMachine(
-      twins.map((one) => this.#keeper.present(one)),
+      twins.map((one) => this.#serviceManager.present(one)),
       next,
       sender.origin.isLocal,
     );
@@ -126,8 +132,9 @@ export class ConsulAgent {
     const found = this.find(sender, id);
     const machine = found?.registration.machine ?? origin.address;
     const own = (): InstanceRecord | undefined =>
-      this.#keeper.index.find("id", id).find(({ registration }) => registration.machine === machine)
-        ?.record;
+      this.#serviceManager.index
+        .find("id", id)
+        .find(({ registration }) => registration.machine === machine)?.record;
     if (found !== undefined || !this.#options.contact.isCutOff)
       registry.deregisterOnArrival(caller, `consul ${machine} ${id}`, own);
     await registry.deregister(caller, this.#leaseOf(sender, id));
@@ -191,11 +198,15 @@ export class ConsulAgent {
       const description = `${echo(checkId)} has no TTL: the server probes it, and takes no reports`;
       throw invalidArgument([{ field: "CheckID", description }]);
     }
-    if (!this.#keeper.kept.has(record) && (await this.#reports.forward(record, checkId, result)))
+    if (
+      !this.#serviceManager.kept.has(record) &&
+      (await this.#reports.forward(record, checkId, result))
+    )
       return;
-    if (!this.#keeper.kept.has(record) && !record.isGone)
-      this.#keeper.takeOver(registration, leaseOf(record));
-    const { changedAtMs } = this.#keeper.report(record, checkId, result) ?? unknownCheck(checkId);
+    if (!this.#serviceManager.kept.has(record) && !record.isGone)
+      this.#serviceManager.takeOver(registration, leaseOf(record));
+    const { changedAtMs } =
+      this.#serviceManager.report(record, checkId, result) ?? unknownCheck(checkId);
     // The others keep the status that they know, so a report that repeats it is honoured.
     const { contact } = this.#options;
     if (contact.isCutOff && !contact.isShared(changedAtMs))
@@ -210,7 +221,7 @@ export class ConsulAgent {
     const { address, checks } = registration.definition;
     const probed = checks.flatMap(({ plan }) => plan?.target.host ?? []);
     this.#options.registry.checkAddress(sender.caller, place.service, address, probed);
-    const record = this.#keeper.keep(registration, place, sender.caller);
+    const record = this.#serviceManager.keep(registration, place, sender.caller);
     const saved = this.#options.records.save(record).catch(() => undefined);
     const isOut = (registration.maintenance ?? registration.nodeMaintenance) !== undefined;
     if (isOut && !record.isDraining) await this.#setDraining(sender, leaseOf(record), true);
@@ -227,7 +238,7 @@ export class ConsulAgent {
     const owner = callerOf(registration);
     // First, because answers are made as soon as it is drained.
     const saved = this.#options.records
-      .save(this.#keeper.keep(next, leaseOf(record), owner))
+      .save(this.#serviceManager.keep(next, leaseOf(record), owner))
       .catch(() => undefined);
     await this.#setDraining(
       sender,
@@ -253,17 +264,19 @@ export class ConsulAgent {
 
   #maintenanceOf({ origin }: Sender, next: Registration, former: Found | undefined): Maintenance {
     if (former !== undefined) return maintenanceIn(former);
-    const sibling = next.node ? undefined : this.#keeper.index.first("machine", origin.address);
+    const sibling = next.node
+      ? undefined
+      : this.#serviceManager.index.first("machine", origin.address);
     return { nodeMaintenance: sibling && maintenanceIn(sibling).nodeMaintenance };
   }
 
   /** Some programs register again and again: their checks go on, and it counts as a sign of life. */
   #isRepeated({ caller }: Sender, record: InstanceRecord, registration: Registration): boolean {
-    const kept = this.#keeper.kept.get(record);
+    const kept = this.#serviceManager.kept.get(record);
     if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
       return false;
     this.#options.registry.checkRight(caller, "register", leaseOf(record));
-    this.#keeper.repeat(kept);
+    this.#serviceManager.repeat(kept);
     return true;
   }
 
@@ -277,7 +290,8 @@ export class ConsulAgent {
       registrationId: "",
     } as const;
     const holder = this.#options.records.records.find(plain);
-    const isTaken = holder !== undefined && this.#keeper.index.registrationOf(holder) !== undefined;
+    const isTaken =
+      holder !== undefined && this.#serviceManager.index.registrationOf(holder) !== undefined;
     return isTaken ? { ...plain, instanceId: scopedId(registration) } : plain;
   }
 
@@ -310,11 +324,11 @@ export class ConsulAgent {
         (service) =>
           (service.namespace === "default" && service.records.get(instanceIdOf(id))) || [],
       )
-      .filter((record) => this.#keeper.index.registrationOf(record) === undefined);
+      .filter((record) => this.#serviceManager.index.registrationOf(record) === undefined);
     const [first, second] = others;
     if (first === undefined && mayLack(this.#options)) throw notSynced(echo(id));
     if (first === undefined)
-      return unknownService(id, this.#keeper.index.first("id", id)?.registration.machine);
+      return unknownService(id, this.#serviceManager.index.first("id", id)?.registration.machine);
     if (second === undefined) return { ...leaseOf(first), registrationId: "" };
     const description = `${others.map(({ service }) => service.key).join(", ")} each have ${echo(id)}; use \`weir evict\` or \`weir drain\``;
     throw invalidArgument([{ field: "ID", description }]);
@@ -355,7 +369,7 @@ export function unknownService(id: string, machine = ""): never {
 export function mayLack({
   contact,
   registry,
-}: Pick<KeeperOptions, "contact" | "registry">): boolean {
+}: Pick<ServiceManagerOptions, "contact" | "registry">): boolean {
   return contact.isCutOff || registry.awaitsPeers;
 }
 

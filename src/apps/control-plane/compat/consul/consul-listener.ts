@@ -3,12 +3,12 @@ import type { SavedBody } from "../../../../ports/saved-body.ts";
 import { ConsulAgent } from "./consul-agent.ts";
 import { consulApi } from "./consul-api.ts";
 import type { ConsulApiOptions } from "./consul-route.ts";
-import { Keeper, type KeeperOptions } from "./keeper.ts";
 import { migrate, saveForRollback } from "./legacy-file.ts";
 import { type ConsulPeers, PeerReports } from "./peer-reports.ts";
+import { ServiceManager, type ServiceManagerOptions } from "./service-manager.ts";
 
 export interface ConsulListenerOptions
-  extends KeeperOptions,
+  extends ServiceManagerOptions,
     Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
   /** Left out by a replica that runs alone. */
   readonly peers?: ConsulPeers | undefined;
@@ -28,18 +28,18 @@ export function openConsulListener(options: ConsulListenerOptions): ConsulListen
   if ((memory ?? peers) === undefined) {
     log.warn({}, "programs register with Consul once: give --state-dir, or a restart forgets them");
   }
-  const keeper = new Keeper(options);
-  const cancelMigration = memory && migrate(memory, keeper, options);
-  const reports = new PeerReports(options, keeper, peers);
-  const agent = new ConsulAgent(options, keeper, reports);
+  const serviceManager = new ServiceManager(options);
+  const cancelMigration = memory && migrate(memory, serviceManager, options);
+  const reports = new PeerReports(options, serviceManager, peers);
+  const agent = new ConsulAgent(options, serviceManager, reports);
   return {
-    api: consulApi({ ...options, agent, keeper, host: keeper.host }),
+    api: consulApi({ ...options, agent, serviceManager, host: serviceManager.host }),
     async stop() {
       cancelMigration?.();
       reports.stop();
-      keeper.stop();
+      serviceManager.stop();
       if (memory === undefined) return;
-      await saveForRollback(memory, keeper).catch((err: unknown) =>
+      await saveForRollback(memory, serviceManager).catch((err: unknown) =>
         log.warn({ err }, "the file for a rollback was not written"),
       );
     },

@@ -2,18 +2,19 @@ import type { ReplicaAddress } from "../../../../ports/destination.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { ConsulAgent, Sender } from "./consul-agent.ts";
-import type { Keeper, KeeperOptions } from "./keeper.ts";
 import { originOf } from "./machines.ts";
+import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
 /** What the routes of Consul's API use. */
-export interface ConsulApiOptions extends Pick<KeeperOptions, "registry" | "clock" | "contact"> {
+export interface ConsulApiOptions
+  extends Pick<ServiceManagerOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;
   /** The replicas with an address; they stand for Consul's servers. */
   readonly replicas: () => readonly ReplicaAddress[];
   /** Makes a regular expression that runs in linear time, because clients choose it. */
   readonly linearRegExp: (source: string) => RegExp;
   readonly agent: ConsulAgent;
-  readonly keeper: Pick<Keeper, "kept">;
+  readonly serviceManager: Pick<ServiceManager, "kept">;
   /** The host at which others reach this machine. */
   readonly host: string;
 }

@@ -1,8 +1,8 @@
 import { instanceIdOf, serviceKeysOf, serviceNameOf } from "../../../../core/consul/names.ts";
 import type { RegistrationId } from "../../../../core/model/names.ts";
 import type { SavedBody } from "../../../../ports/saved-body.ts";
-import type { Keeper, KeeperOptions } from "./keeper.ts";
 import type { Registration } from "./registration.ts";
+import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
 /**
  * Release 0.1 kept the services of Consul's clients in the file `consul` of their replica. It is read at the start, and
@@ -21,8 +21,8 @@ export interface SavedService extends Pick<Registration, "definition" | "caller"
 /** Moves the file's services into the registry, and empties it. @returns cancels what is left of that */
 export function migrate(
   file: SavedBody,
-  keeper: Keeper,
-  { records, clock, log }: KeeperOptions,
+  serviceManager: ServiceManager,
+  { records, clock, log }: ServiceManagerOptions,
 ): () => void {
   const body = file.load();
   const all: readonly SavedService[] =
@@ -42,7 +42,7 @@ export function migrate(
       present && (present.instance.native !== undefined || !(present.isOwn || present.isSuspect));
     const record = isTaken
       ? undefined
-      : keeper.takeOver(
+      : serviceManager.takeOver(
           { ...saved, machine: "", maintenance: present?.isDraining ? drainReason : undefined },
           place,
         );
@@ -61,9 +61,12 @@ export function migrate(
 }
 
 /** Release 0.1 derives an instance's place from its name and ID, so those that have another one are saved under it. */
-export async function saveForRollback(file: SavedBody, keeper: Keeper): Promise<void> {
+export async function saveForRollback(
+  file: SavedBody,
+  serviceManager: ServiceManager,
+): Promise<void> {
   const all = Array.from(
-    keeper.kept,
+    serviceManager.kept,
     ([{ service, id, instance }, { registration }]): SavedService => {
       const { definition, caller, results, maintenance = "" } = registration;
       const placed = {

@@ -6,8 +6,8 @@ import type { Bus, BusMessage } from "../../../../ports/bus.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
 import { fromJsonBytes, jsonBytes } from "../../topic.ts";
 import { STATUSES } from "./check-definition.ts";
-import type { Keeper, KeeperOptions } from "./keeper.ts";
 import type { CheckResult } from "./running-check.ts";
+import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
 /** A program waits for the response; an owner that takes longer is as good as gone. */
 const TIMEOUT_MS = 1_000;
@@ -31,8 +31,8 @@ export class PeerReports {
   readonly #peers: ConsulPeers | undefined;
 
   constructor(
-    { registry, records }: KeeperOptions,
-    keeper: Keeper,
+    { registry, records }: ServiceManagerOptions,
+    serviceManager: ServiceManager,
     peers: ConsulPeers | undefined,
   ) {
     this.#peers = peers;
@@ -41,7 +41,7 @@ export class PeerReports {
       if (given === undefined) return;
       const { lease, checkId, result } = given;
       const record = records.records.find(lease as LeaseKey);
-      const kept = record && keeper.report(record, checkId, result);
+      const kept = record && serviceManager.report(record, checkId, result);
       message.reply(kept === undefined ? new Uint8Array() : TAKEN);
     };
     const subscription = peers?.bus.subscribe(

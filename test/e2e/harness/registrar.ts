@@ -27,7 +27,7 @@ interface Kept {
 }
 
 /** Registers instances through the public unary calls and keeps their leases, as a small client would. */
-export class Keeper {
+export class Registrar {
   readonly #plane: Pick<ControlPlane, "registry">;
   readonly #service: string;
   readonly #protocol: Protocol;

@@ -34,7 +34,7 @@ const OUTPUT_DELAY_MS = 60_000;
 /** Changes are taken from the registry itself. */
 const SINK: AttachSink = { isLocal: true, notice() {}, drain() {}, end() {} };
 
-export interface KeeperOptions {
+export interface ServiceManagerOptions {
   readonly registry: RegistryService;
   readonly records: Pick<JournaledRegistry, "records" | "observe" | "save" | "expire">;
   readonly contact: Contact;
@@ -50,11 +50,11 @@ export interface KeeperOptions {
  * Keeps the leases and runs the checks of the Consul services that this replica owns, however it came to own them: by a
  * request, from its disk, or by adoption after another replica died.
  */
-export class Keeper {
+export class ServiceManager {
   readonly index = new ServiceIndex();
   /** At which others reach this machine. */
   readonly host: string;
-  readonly #options: KeeperOptions;
+  readonly #options: ServiceManagerOptions;
   readonly #kept = new Map<InstanceRecord, KeptService>();
   /** One for each caller, with its rights. */
   readonly #sessions = new Map<string, AttachSession>();
@@ -65,7 +65,7 @@ export class Keeper {
   #isStopped = false;
   #heardAll = true;
 
-  constructor(options: KeeperOptions) {
+  constructor(options: ServiceManagerOptions) {
     this.#options = options;
     const { records, clock, advertise = "127.0.0.1:0" } = options;
     this.host = hostOf(advertise);

@@ -21,7 +21,7 @@ export function pauseAfterWriteMs(tookMs: number, instanceCount: number): number
 }
 
 /** Writes snapshots for a warm restart, and reports failures. */
-export class SnapshotKeeper {
+export class SnapshotScheduler {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #store: RegistryStore;

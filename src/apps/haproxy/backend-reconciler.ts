@@ -19,7 +19,7 @@ export interface WantedServers {
   mayRemove(name: string): boolean;
 }
 
-export interface BackendKeeperOptions {
+export interface BackendReconcilerOptions {
   readonly haproxy: Haproxy;
   readonly backend: string;
   readonly wanted: () => Promise<WantedServers>;
@@ -30,8 +30,8 @@ export interface BackendKeeperOptions {
 }
 
 /** Keeps the servers of one backend of one HAProxy equal to those that it should have. */
-export class BackendKeeper {
-  readonly #options: BackendKeeperOptions;
+export class BackendReconciler {
+  readonly #options: BackendReconcilerOptions;
   /** By name, as last seen; `undefined` before the first answer. */
   #present: Map<string, PresentServer> | undefined;
   #answeredAtMs: number;
@@ -44,7 +44,7 @@ export class BackendKeeper {
   /** What the log has already said. */
   #problem = "";
 
-  constructor(options: BackendKeeperOptions) {
+  constructor(options: BackendReconcilerOptions) {
     this.#options = options;
     this.#answeredAtMs = options.clock.nowMs();
   }

@@ -11,7 +11,7 @@ import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { SelfPreservation } from "../../../core/registry/self-preservation.ts";
 import type { ProbeResult } from "../../../ports/prober.ts";
-import { OrphanKeeper } from "./orphan-keeper.ts";
+import { OrphanManager } from "./orphan-manager.ts";
 
 const ALIVE: ProbeResult = { ok: true, detail: "connection accepted" };
 const REFUSED: ProbeResult = { ok: false, detail: "nothing listens", isRefused: true };
@@ -19,7 +19,7 @@ const SILENT: ProbeResult = { ok: false, detail: "no answer" };
 
 let clock: FakeClock;
 let registry: Registry;
-let keeper: OrphanKeeper;
+let manager: OrphanManager;
 let answer: ProbeResult | "pending";
 let asked: number;
 let open: number;
@@ -40,7 +40,7 @@ beforeEach(() => {
   ended = [];
   ownerState = "alive";
   registry = aRegistry({ removed: ({ id }) => void ended.push(id) });
-  keeper = new OrphanKeeper({
+  manager = new OrphanManager({
     ...{ registry, clock, log: quietLog, random: () => 0.5, isOneMachine: () => false },
     prober: {
       probe: async () => {
@@ -58,7 +58,7 @@ beforeEach(() => {
     mayJudge: () => mayJudge,
     publish: () => undefined,
   });
-  keeper.start();
+  manager.start();
 });
 
 async function pass(ms: number): Promise<void> {
@@ -107,7 +107,7 @@ describe("an orphan", () => {
     registry.adopt(here, new LeaseGroup<InstanceRecord>(15_000, "session", 0), 0);
     await pass(60_000);
     expect([asked, elsewhere.isOwn]).toEqual([0, false]);
-    expect(keeper.counts).toEqual({ orphans: 0, unowned: 0 });
+    expect(manager.counts).toEqual({ orphans: 0, unowned: 0 });
   });
 
   test("is left alone when its owner is back, and cared for again when that dies again", async () => {
@@ -230,7 +230,7 @@ test("probes that hang do not keep other instances from being probed", async () 
 test("nothing happens after a stop", async () => {
   theirRecord("a");
   ownerState = "dead";
-  keeper.stop();
+  manager.stop();
   await pass(100_000);
   expect(asked).toBe(0);
 });
@@ -249,7 +249,7 @@ test.each([
     await pass(aliveMs);
     ownerState = "dead";
     await pass(40_000);
-    expect(keeper.counts.unowned).toBe(1);
+    expect(manager.counts.unowned).toBe(1);
     expireDue(registry, new SelfPreservation(), now());
     expect(ended).toEqual(expected);
   },

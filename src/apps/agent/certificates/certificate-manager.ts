@@ -21,7 +21,7 @@ const PRESENT_POLL_MS = 100;
 /** A gateway that has certificates waits no longer than this to hear of newer ones. */
 const CONNECT_MS = 5_000;
 
-export interface KeeperDependencies extends SiteDependencies {
+export interface CertificateManagerDependencies extends SiteDependencies {
   readonly runId: string;
   readonly authority: Authority;
 }
@@ -35,8 +35,8 @@ export interface KeptGateway {
 }
 
 /** Gets and renews the certificates of a Route's hosts, together with the other gateways. README.md has the design. */
-export class Keeper {
-  readonly #deps: KeeperDependencies;
+export class CertificateManager {
+  readonly #deps: CertificateManagerDependencies;
   readonly #time: AuthorityClock;
   readonly #peers: Peers;
   /** Also those that have left the Route, until they expire: a rollback needs no new order. */
@@ -51,7 +51,7 @@ export class Keeper {
   #hasCaughtUp = false;
 
   /** Reads the saved certificates. */
-  constructor(deps: KeeperDependencies) {
+  constructor(deps: CertificateManagerDependencies) {
     this.#deps = deps;
     this.#time = new AuthorityClock(deps.authority, deps.clock, deps.log);
     this.#peers = new Peers(deps.runId, deps);

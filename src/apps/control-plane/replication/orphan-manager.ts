@@ -39,7 +39,7 @@ const FALLBACK_ADOPTION_DELAY_MS = 20_000;
 /** No probe was possible: no evidence either way. */
 const UNASKED: ProbeResult = { ok: false, detail: "it cannot be asked from here" };
 
-export interface OrphanKeeperOptions {
+export interface OrphanManagerOptions {
   readonly registry: Registry;
   readonly clock: Clock;
   readonly random: Random;
@@ -64,8 +64,8 @@ export interface OrphanKeeperOptions {
  * replica, then adopts unclaimed ones as suspect, and ends them with evidence only. Probes these, and those whose
  * silence self-preservation does not believe. The reaper expires instances that refused, or did not answer for long.
  */
-export class OrphanKeeper {
-  readonly #options: OrphanKeeperOptions;
+export class OrphanManager {
+  readonly #options: OrphanManagerOptions;
   /** When each owner that is not live was first missed, and how much longer its instances wait. */
   readonly #absent = new Map<string, { readonly sinceMs: number; readonly jitterMs: number }>();
   /** When the owner of each group last counted as alive. */
@@ -83,7 +83,7 @@ export class OrphanKeeper {
   #tickedAtMs = Number.NEGATIVE_INFINITY;
   #cancelTick: () => void = () => undefined;
 
-  constructor(options: OrphanKeeperOptions) {
+  constructor(options: OrphanManagerOptions) {
     this.#options = options;
   }
 

@@ -4,7 +4,7 @@ import { quietLog } from "../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../test/support/fake-clock.ts";
 import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
-import { BackendKeeper } from "./backend-keeper.ts";
+import { BackendReconciler } from "./backend-reconciler.ts";
 import type { HaproxyServer, PresentServer } from "./core/server.ts";
 import type { Haproxy } from "./ports/haproxy.ts";
 
@@ -49,16 +49,16 @@ class FakeHaproxy implements Haproxy {
 
 const IDLE = { isUp: true, requests: 0, sinceSeconds: 0 };
 
-async function aKeeper() {
+async function aReconciler() {
   const clock = new FakeClock();
   const haproxy = new FakeHaproxy();
   const desired = { servers: [A, B] as readonly HaproxyServer[] };
-  const keeper = new BackendKeeper({
+  const reconciler = new BackendReconciler({
     ...{ haproxy, backend: "orders", clock, log: quietLog, onPoll: () => undefined },
     wanted: async () => ({ servers: desired.servers, mayRemove: () => true }),
   });
-  void keeper.run();
-  onTestFinished(() => keeper.stop());
+  void reconciler.run();
+  onTestFinished(() => reconciler.stop());
   const pass = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += SOON_MS / 10) {
       await turn();
@@ -68,46 +68,46 @@ async function aKeeper() {
   };
   const want = (...servers: readonly HaproxyServer[]) => {
     desired.servers = servers;
-    keeper.changed();
+    reconciler.changed();
   };
   await pass(SOON_MS);
-  return { haproxy, keeper, pass, want };
+  return { haproxy, reconciler, pass, want };
 }
 
 test("a server that leaves has requests until HAProxy has deleted it", async () => {
-  const { haproxy, keeper, pass, want } = await aKeeper();
+  const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.busy(B.name, 3);
   want(A);
   await pass(SOON_MS);
-  expect([haproxy.list.get(B.name)?.state, keeper.requestsTo(B.name)]).toEqual(["drain", 3]);
+  expect([haproxy.list.get(B.name)?.state, reconciler.requestsTo(B.name)]).toEqual(["drain", 3]);
   haproxy.busy(B.name, 0);
   await pass(SOON_MS);
-  expect([haproxy.list.has(B.name), keeper.requestsTo(B.name)]).toEqual([false, 0]);
+  expect([haproxy.list.has(B.name), reconciler.requestsTo(B.name)]).toEqual([false, 0]);
 });
 
 test("the former process of a reloaded HAProxy may still send, for as long as a lost agent", async () => {
-  const { haproxy, keeper, pass, want } = await aKeeper();
+  const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.list.clear();
   await pass(SOON_MS);
   expect([...haproxy.list.keys()]).toEqual([A.name, B.name]);
   want(A);
   await pass(SOON_MS);
-  expect([haproxy.list.has(B.name), keeper.requestsTo(B.name)]).toEqual([false, 1]);
+  expect([haproxy.list.has(B.name), reconciler.requestsTo(B.name)]).toEqual([false, 1]);
   await pass(LOST_AGENT_MS);
-  expect(keeper.requestsTo(B.name)).toBe(0);
+  expect(reconciler.requestsTo(B.name)).toBe(0);
 });
 
 test("a HAProxy that does not answer holds acknowledgements up for as long as a lost agent", async () => {
-  const { haproxy, keeper, pass, want } = await aKeeper();
+  const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.isAway = true;
   want(A);
   let isApplied = false;
-  const applied = keeper.applied().then(() => {
+  const applied = reconciler.applied().then(() => {
     isApplied = true;
   });
   await pass(LOST_AGENT_MS - 2 * SOON_MS);
-  expect([isApplied, keeper.requestsTo(B.name)]).toEqual([false, 1]);
+  expect([isApplied, reconciler.requestsTo(B.name)]).toEqual([false, 1]);
   await pass(3 * SOON_MS);
   await applied;
-  expect(keeper.requestsTo(B.name)).toBe(0);
+  expect(reconciler.requestsTo(B.name)).toBe(0);
 });

@@ -19,7 +19,7 @@ test("gateways that start together order each host once, and all have the certif
   expect(fixture.orders.map(({ host }) => host).sort()).toEqual(fixture.hosts.toSorted());
   const certs = fixture.orders.map(({ cert }) => cert).sort();
   expect(all.map((one) => one.certs())).toEqual([certs, certs, certs]);
-  expect(all.flatMap(({ keeper }) => keeper.issued.challenges)).toEqual([]);
+  expect(all.flatMap(({ manager }) => manager.issued.challenges)).toEqual([]);
 });
 
 test.each([0, YEAR_MS, -YEAR_MS])(
@@ -39,8 +39,8 @@ test("a gateway that has lost its disk is not ready until it has the certificate
   const { fixture, a, b } = await twoGateways();
   b.kill();
   const again = fixture.gateway();
-  await fixture.pass(10, () => again.keeper.whyNotReady().length === 0);
-  expect([again.keeper.whyNotReady(), again.certs()]).toEqual([[], a.certs()]);
+  await fixture.pass(10, () => again.manager.whyNotReady().length === 0);
+  expect([again.manager.whyNotReady(), again.certs()]).toEqual([[], a.certs()]);
   expect([fixture.orders.length, again.disk.hosts()]).toEqual([1, [SHOP]]);
 });
 
@@ -52,7 +52,7 @@ test("a restart serves the saved certificate without authority and control plane
   const again = fixture.gateway({ disk: a.disk });
   expect(again.certs()).toEqual(a.certs());
   await fixture.pass(6);
-  expect(again.keeper.whyNotReady()).toEqual([]);
+  expect(again.manager.whyNotReady()).toEqual([]);
 });
 
 test("a gateway that is killed as its certificate is issued fetches it after the restart", async () => {
@@ -91,7 +91,7 @@ test("a host that fails validation holds up no other, and backs off across gatew
   const { a, b } = await twoGateways(fixture);
   const attempts = () => fixture.orders.filter(({ host }) => host !== SHOP).length;
   expect([attempts(), b.certs().length]).toEqual([1, 1]);
-  expect(a.keeper.states()[0]).toMatchObject({ expiresAtMs: 0, problem: "the validation failed" });
+  expect(a.manager.states()[0]).toMatchObject({ expiresAtMs: 0, problem: "the validation failed" });
   await fixture.pass(70);
   expect(attempts()).toBe(2);
   await Promise.all([a.stop(), b.stop()]);
@@ -101,7 +101,7 @@ test("a host that fails validation holds up no other, and backs off across gatew
   await fixture.pass(120);
   expect(attempts()).toBe(2);
   fixture.misdirected.clear();
-  again.keeper.hurry();
+  again.manager.hurry();
   await fixture.pass(15);
   expect([attempts(), again.certs().length]).toEqual([3, 2]);
 });
@@ -111,7 +111,7 @@ test("a rate limit holds for all gateways as long as the authority says, also af
   fixture.refusal = { kind: "limited", problem: "too many", retryAfterMs: 200_000 };
   const { a, b } = await twoGateways(fixture);
   fixture.refusal = undefined;
-  for (const { keeper } of [a, b]) keeper.hurry();
+  for (const { manager } of [a, b]) manager.hurry();
   await fixture.pass(175);
   expect(fixture.orders).toHaveLength(0);
   await fixture.pass(30);
@@ -123,7 +123,7 @@ test("while the authority is away the certificate stays, and is renewed when it 
   const first = a.certs();
   fixture.outage = { kind: "away", problem: "connection refused" };
   await fixture.pass(500);
-  expect([a.certs(), a.keeper.states()[0]?.problem]).toEqual([first, "connection refused"]);
+  expect([a.certs(), a.manager.states()[0]?.problem]).toEqual([first, "connection refused"]);
   fixture.outage = undefined;
   await fixture.pass(100);
   expect(a.certs()).toEqual([fixture.orders[1]?.cert]);
@@ -132,11 +132,11 @@ test("while the authority is away the certificate stays, and is renewed when it 
 test("without a control plane a gateway orders only what is urgent", async () => {
   const fixture = new AcmeFixture();
   fixture.isControlPlaneAway = true;
-  const { keeper } = fixture.gateway();
+  const { manager } = fixture.gateway();
   await fixture.pass(55);
-  expect([fixture.orders.length, keeper.whyNotReady().length]).toEqual([0, 1]);
+  expect([fixture.orders.length, manager.whyNotReady().length]).toEqual([0, 1]);
   await fixture.pass(495);
-  expect([fixture.issuedCount, keeper.whyNotReady().length]).toEqual([1, 0]);
+  expect([fixture.issuedCount, manager.whyNotReady().length]).toEqual([1, 0]);
   await fixture.pass(30);
   expect(fixture.issuedCount).toBe(2);
 });
@@ -145,7 +145,7 @@ test("hosts follow the Route, and one that returns before its certificate ends n
   const { fixture, a } = await twoGateways();
   fixture.hosts = ["new.example.com"];
   await fixture.pass(20);
-  expect(a.keeper.states().map(({ name }) => name)).toEqual(["acme:new.example.com"]);
+  expect(a.manager.states().map(({ name }) => name)).toEqual(["acme:new.example.com"]);
   fixture.hosts = [SHOP];
   await fixture.pass(20);
   expect(fixture.orders.map(({ host }) => host)).toEqual([SHOP, "new.example.com"]);
@@ -186,10 +186,10 @@ test("an authority whose certificates are due at once is not asked without end",
 test("hosts with a file are left alone, and those that cannot be ordered say why", async () => {
   const fixture = new AcmeFixture();
   fixture.hosts = ["*.example.com", "*.example.org", "192.0.2.1", SHOP];
-  const { keeper } = fixture.gateway({ files: ["*.example.org", SHOP] });
+  const { manager } = fixture.gateway({ files: ["*.example.org", SHOP] });
   await fixture.pass(20);
   expect(fixture.orders).toEqual([]);
-  expect(keeper.states().map(({ problem }) => problem.split(";")[0])).toEqual([
+  expect(manager.states().map(({ problem }) => problem.split(";")[0])).toEqual([
     "HTTP-01 cannot prove a wildcard",
     "it is no DNS name",
   ]);
