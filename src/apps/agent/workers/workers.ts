@@ -8,10 +8,10 @@ import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { AgentConfig } from "../config.ts";
 import type { TappedWorkers } from "../tap-answers.ts";
+import { MergedPages } from "./merged-pages.ts";
 import type { Credentials, StartWorker } from "./ports/messages.ts";
 import type { WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
-import { WholePages } from "./whole-pages.ts";
 import { WorkerPool } from "./worker-pool.ts";
 
 export interface WorkersOptions extends Omit<WorkerSettings, "config"> {
@@ -25,7 +25,7 @@ export interface WorkersOptions extends Omit<WorkerSettings, "config"> {
 export class Workers implements TappedWorkers {
   readonly #options: WorkersOptions;
   readonly #watch = new SharedWatch();
-  #pages: WholePages<WorkerSettings> | undefined;
+  #pages: MergedPages<WorkerSettings> | undefined;
   #pool: WorkerPool<WorkerSettings> | undefined;
   #settings: () => WorkerSettings = () => {
     throw new Error("the workers have not started");
@@ -38,7 +38,7 @@ export class Workers implements TappedWorkers {
   }
 
   pages(own: PlainRoutes, tap: RequestTap): AdminRoutes {
-    this.#pages = new WholePages(tap);
+    this.#pages = new MergedPages(tap);
     return this.#pages.routes(own, () => this.#pool);
   }
 

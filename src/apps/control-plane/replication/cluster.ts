@@ -24,10 +24,10 @@ import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import { ClusterContact } from "./cluster-contact.ts";
 import type { ClusterMembers, MemberEvents } from "./cluster-members.ts";
 import { ClusterViews } from "./cluster-views.ts";
-import { LaterLife } from "./later-life.ts";
 import { isAlone, MissingReplicas } from "./missing-replicas.ts";
 import { MixedReleases } from "./mixed-releases.ts";
 import { MonotonicReads } from "./monotonic-reads.ts";
+import { NewerEpoch } from "./newer-epoch.ts";
 import { OrphanManager } from "./orphan-manager.ts";
 import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
 import { PeerCopies } from "./peer-copies.ts";
@@ -114,7 +114,7 @@ export class Cluster {
   readonly #orphans: OrphanManager | undefined;
   readonly #copies: PeerCopies | undefined;
   readonly #formerPeers: readonly ReplicaAddress[] | undefined;
-  readonly #laterLife = new LaterLife(TWIN_HEARD_WITHIN_MS);
+  readonly #newerEpoch = new NewerEpoch(TWIN_HEARD_WITHIN_MS);
   readonly #ends: (() => void)[] = [];
   #duties: ClusterDuties | undefined;
   #startedAtMs = 0;
@@ -355,7 +355,7 @@ export class Cluster {
     for (const position of heartbeat.received) {
       if (!isPlausibleEpoch(position.heardEpoch, wallMs)) continue;
       if (position.replicaId === registry.replicaId)
-        this.#laterLife.heardOf(position.heardEpoch, own, clock.nowMs());
+        this.#newerEpoch.heardOf(position.heardEpoch, own, clock.nowMs());
       else this.replicator.learn(position, heartbeat.origin.replicaId);
     }
   }
@@ -363,7 +363,7 @@ export class Cluster {
   #raiseEpoch(): void {
     const { clock, log } = this.#context;
     const nowMs = clock.nowMs();
-    const epoch = this.#laterLife.epochAbove(nowMs);
+    const epoch = this.#newerEpoch.epochAbove(nowMs);
     if (epoch === undefined || this.members.membership.identity(nowMs) !== "sole") return;
     log.warn({ epoch }, "peers know a later run of this replica: was its clock set back?");
     this.members.membership.raised(epoch);

@@ -12,7 +12,7 @@ import type { WorkerPool } from "./worker-pool.ts";
 type Worker = Pick<WorkerProcess<never>, "send">;
 
 /** The admin pages that count requests, for all processes of an agent. */
-export class WholePages<Settings> {
+export class MergedPages<Settings> {
   readonly #tap: Pick<RequestTap, "record">;
   readonly #asked = new Map<
     number,

@@ -2,7 +2,7 @@
  * A later life of this replica that peers report: its clock was set back, or another process has its id
  * and is not heard yet.
  */
-export class LaterLife {
+export class NewerEpoch {
   readonly #waitMs: number;
   #epoch = 0;
   #sinceMs = 0;
