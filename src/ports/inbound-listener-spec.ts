@@ -16,7 +16,7 @@ export interface InboundListenerSpec {
 }
 
 export interface OpenListeners {
-  /** As bound, in the order of the entrances. */
+  /** As bound, in the order of the listeners. */
   readonly addresses: readonly string[];
   stop(graceMs: number): Promise<void>;
 }

@@ -170,7 +170,7 @@ function tapsOf(
   };
 }
 
-/** @param bound the addresses of all entrances, in their order */
+/** @param bound the addresses of all listeners, in their order */
 function addInstances(
   plane: DataPlane,
   inbound: readonly InboundPorts[],

@@ -38,7 +38,7 @@ export interface TapAnswersOptions {
 
 interface OpenTap {
   lookedAtMs: number;
-  /** Of the last look at the requests. */
+  /** Of the last poll of the requests. */
   sequence?: number;
 }
 

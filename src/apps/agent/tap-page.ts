@@ -12,7 +12,7 @@ interface Tapped {
 }
 
 /**
- * `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that ended since the answer with this sequence; the first look has
+ * `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that ended since the answer with this sequence; the first poll has
  * none. With `&failed`, only those that failed.
  *
  * @throws MeshError as `knownService`, and INVALID_ARGUMENT for an `after` that is no sequence.

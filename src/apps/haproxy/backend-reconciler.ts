@@ -25,7 +25,7 @@ export interface BackendReconcilerOptions {
   readonly wanted: () => Promise<WantedServers>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called after each look. */
+  /** Called after each poll. */
   readonly onPoll: () => void;
 }
 
@@ -166,7 +166,7 @@ export class BackendReconciler {
   }
 }
 
-/** From now on requests may go there, before the next look shows it. */
+/** From now on requests may go there, before the next poll shows it. */
 function asAdded(server: HaproxyServer): PresentServer {
   return { ...server, state: "ready", isUp: true, requests: 0, sinceSeconds: 0 };
 }

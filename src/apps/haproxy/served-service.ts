@@ -20,7 +20,7 @@ export interface ServedBackend {
 export interface ServedServiceOptions extends ServedBackend {
   /** Name of the port of the instances. Default: the one that fits HTTP best. */
   readonly port: string | undefined;
-  /** Called after each look at a backend. */
+  /** Called after each poll of a backend. */
   readonly onPoll: () => void;
 }
 

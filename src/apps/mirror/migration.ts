@@ -84,7 +84,7 @@ export class Migration {
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
-      // Two mirrors have done the same work since the last look, so no news were lost between them.
+      // Two mirrors have done the same work since the last poll, so no news were lost between them.
       const former = this.#mirrors.slice(0, -1);
       this.#mirrors = this.#mirrors.slice(-1);
       await Promise.all(former.map((mirror) => mirror.stop()));

@@ -10,7 +10,7 @@ export const MESH_TLS_MARK = { key: "weir-tls", value: "mesh" } as const;
 /** The ALPN protocol of mutual TLS to a TCP port. It tells the mesh's handshake from one of the program's own protocol. */
 export const MESH_TCP_PROTOCOL = "weir-tcp";
 
-/** Tells a program the SPIFFE ID of its caller. Every entrance removes it from what clients send. */
+/** Tells a program the SPIFFE ID of its caller. Every listener removes it from what clients send. */
 export const CALLER_HEADER = "x-weir-caller";
 
 export function speaksMeshTls({ metadata }: { readonly metadata: Metadata }): boolean {

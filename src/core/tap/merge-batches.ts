@@ -2,7 +2,7 @@ import { busiestRows, summed } from "./counter-sums.ts";
 import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type Tapped } from "./tap.ts";
 import type { TappedRequest } from "./tapped-requests.ts";
 
-/** The looks at several agents or replicas as one, within the limits of a look. */
+/** The batches of several agents or replicas as one, within the limits of a batch. */
 export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
   const agentIds = batches.flatMap((batch) => batch.agentIds);
   const answered = new Set(agentIds);

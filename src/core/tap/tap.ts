@@ -1,16 +1,16 @@
 import type { TappedRequest } from "./tapped-requests.ts";
 import type { ServiceCounters } from "./traffic-counters.ts";
 
-/** Clients look at least once a second; a tap without a look for this long has lost its client. */
+/** Clients look at least once a second; a tap without a poll for this long has lost its client. */
 export const TAP_ENDS_AFTER_MS = 5_000;
 
 /** How long an agent counts attempts before it answers. */
 export const COUNT_MS = 1_000;
 
-/** In one look: more than a person reads, and with `MAX_ROWS` within a message of the bus. */
+/** In one batch: more than a person reads, and with `MAX_ROWS` within a message of the bus. */
 export const MAX_REQUESTS = 200;
 
-/** Services and endpoints in one look. */
+/** Services and endpoints in one batch. */
 export const MAX_ROWS = 2_000;
 
 /** What a client wants to see; `proto/weir/v1/tap.proto` documents the fields. */
@@ -48,7 +48,7 @@ export interface TapAnswer extends Tapped {
   readonly problem: string;
 }
 
-/** Traffic that a look could not see. */
+/** Traffic that a poll could not see. */
 export interface TapGap {
   /** `""` when it is about several agents. */
   readonly agentId: string;
@@ -56,14 +56,14 @@ export interface TapGap {
   readonly message: string;
 }
 
-/** The result of one look at many agents. */
+/** The result of one poll of many agents. */
 export interface TapBatch extends Tapped {
   /** Those that answered. */
   readonly agentIds: readonly string[];
   readonly gaps: readonly TapGap[];
 }
 
-/** A look that saw nothing, and says why. */
+/** A batch that saw nothing, and says why. */
 export function missing(replicaId: string, agentId: string, message: string): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [], gaps: [{ agentId, replicaId, message }] };
 }

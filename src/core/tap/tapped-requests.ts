@@ -39,7 +39,7 @@ export interface TappedRequest extends TappedDetails {
   readonly agent?: string;
 }
 
-/** What passed since the last look. */
+/** What passed since the last poll. */
 export interface TappedRequests {
   /** Names this look for the next one. */
   readonly sequence: number;

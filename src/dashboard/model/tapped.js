@@ -2,19 +2,19 @@
  * @typedef {import("./mesh.js").Pages["tap?"]} Batch
  * @typedef {Batch["requests"][number]} Request
  *
- * @typedef {object} Tapped What the looks of a tap have brought so far.
+ * @typedef {object} Tapped What the polls of a tap have brought so far.
  * @property {readonly (Request & { readonly number: number })[]} rows the newest first
  * @property {number} leftOut in all looks
- * @property {readonly string[]} agentIds of the last look
- * @property {readonly string[]} gaps of the last look
- * @property {number} [atMs] of the last look
+ * @property {readonly string[]} agentIds of the last poll
+ * @property {readonly string[]} gaps of the last poll
+ * @property {number} [atMs] of the last poll
  * @property {number | undefined} [missedUntilMs] the end of the last time in which requests were not seen
  */
 
 /** Some screens full. */
 const MAX_ROWS = 200;
 
-/** Agents end a tap without a look for so long, as in a hidden tab. */
+/** Agents end a tap without a poll for so long, as in a hidden tab. */
 const TAP_ENDS_AFTER_MS = 5_000;
 
 /** @type {Tapped} */

@@ -54,7 +54,7 @@ export class RequestTap {
   }
 
   /**
-   * @param after `sequence` of the last look; from now on when left out
+   * @param after `sequence` of the last poll; from now on when left out
    * @throws MeshError LIMIT_REACHED
    */
   poll({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {

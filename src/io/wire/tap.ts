@@ -4,7 +4,7 @@ import type { AttemptCounters, ServiceCounters } from "../../core/tap/traffic-co
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
 import type * as wire from "../../gen/weir/v1/tap.ts";
 
-/** Keeps a look within a message of the bus, whatever an agent sends. */
+/** Keeps a batch within a message of the bus, whatever an agent sends. */
 const MAX_PATH_LENGTH = 512;
 const MAX_TEXT_LENGTH = 200;
 

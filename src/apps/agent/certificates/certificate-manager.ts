@@ -26,7 +26,7 @@ export interface CertificateManagerDependencies extends SiteDependencies {
   readonly authority: Authority;
 }
 
-/** What the keeper needs of the running gateway. */
+/** What the manager needs of the running gateway. */
 export interface KeptGateway {
   /** Those of the Route; `undefined` while it is not known. */
   hosts(): readonly string[] | undefined;

@@ -60,7 +60,7 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
   ),
 });
 
-/** A look, with the buckets of its latencies where an agent names them. */
+/** A batch, with the buckets of its latencies where an agent names them. */
 export interface Batch extends TapBatch {
   readonly latencyBoundsMs?: readonly number[] | undefined;
 }

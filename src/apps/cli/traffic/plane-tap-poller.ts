@@ -14,7 +14,7 @@ const FINAL: readonly MeshErrorCode[] = [
   "INVALID_ARGUMENT",
 ];
 
-/** Looks at agents through the control plane. After the first look, an outage is a gap and no error. */
+/** Looks at agents through the control plane. After the first poll, an outage is a gap and no error. */
 export class PlaneTapPoller {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;

@@ -17,7 +17,7 @@ export interface TapPollOptions extends ConnectionOptions {
   readonly agentId?: string;
 }
 
-/** Each call gives the next look. */
+/** Each call gives the next batch. */
 export type NextBatch = () => Promise<Batch>;
 
 /** Adds the flags that choose the agents. */

@@ -26,7 +26,7 @@ const FAILED: TappedRequest = {
   isFailed: true,
 };
 
-/** Answers the looks in this order; Ctrl-C comes with the last one. @returns what was asked */
+/** Answers the polls in this order; Ctrl-C comes with the last one. @returns what was asked */
 function answer(...pages: readonly TappedRequests[]): string[] {
   const asked: string[] = [];
   cli.agentAnswer = (path) => {

@@ -74,7 +74,7 @@ function notesOf({ gaps, leftOut }: Batch): string[] {
   return [...gaps.map(({ message }) => printable(message)), ...more];
 }
 
-/** Until Ctrl-C. Each look takes a second. @returns the exit code */
+/** Until Ctrl-C. Each poll takes a second. @returns the exit code */
 function showLive(context: CliContext, next: NextBatch): Promise<number> {
   const view = new LiveText(context.terminal);
   let seconds: (readonly ServiceCounters[])[] = [];

@@ -172,7 +172,7 @@ export class Alarms {
     for (const channel of this.channels) channel.update(alarms, found);
   }
 
-  /** The first look of a replica that begins to send: it goes on where the former one stopped. */
+  /** The first poll of a replica that begins to send: it goes on where the former one stopped. */
   #takeOver(nowMs: number): void {
     if (this.#toldBefore === undefined) return;
     for (const channel of this.channels) channel.forget();

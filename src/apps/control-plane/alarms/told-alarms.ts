@@ -106,7 +106,7 @@ export class ToldAlarms {
     if (this.#backoff.failures > 0) log.info({ channel: this.name }, "alarms can be sent again");
     const ended = byKey(resolved);
     this.#told = byKey([...this.alarms.filter((alarm) => !ended.has(alarmKey(alarm))), ...started]);
-    // The rest follows at the next look, without another wait for its group.
+    // The rest follows at the next poll, without another wait for its group.
     if (isWhole) this.#changedAtMs = undefined;
     this.#backoff.reset();
     this.sentCount++;

@@ -93,7 +93,7 @@ export interface CompatListeners {
   stop(): Promise<void>;
 }
 
-/** Opens the doors that the settings name. @throws MeshError LISTEN_FAILED */
+/** Opens the listeners that the settings name. @throws MeshError LISTEN_FAILED */
 export async function openCompatListeners(
   config: ServerConfig,
   deps: CompatDependencies,

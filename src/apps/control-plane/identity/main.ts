@@ -108,7 +108,7 @@ async function firstFiles(
   const state = verified(authority, token.pin);
   if (state === undefined)
     throw new MeshError("PROTOCOL_VIOLATION", "the CA that the replica sent is not the pinned one");
-  // A replica of an earlier release ignores the wish for a seat.
+  // A replica of an earlier release ignores the request for a NATS member.
   if (isOwn) checkNatsMember(state.authority, { replicaId, publicKey: publicKeyOf(key) }, nats);
   await saveAuthority(stateDir, state);
   return { key, state };

@@ -168,7 +168,7 @@ export class Rollouts {
     if (lacking.length === 0) rollout.deliveredRevision = stored.revision;
   }
 
-  /** A write that fails is decided anew by the next look. */
+  /** A write that fails is decided anew by the next poll. */
   async #write(
     service: ServiceKey,
     stored: Revision | undefined,

@@ -6,17 +6,17 @@ import { pause } from "../../../timing/pause.ts";
 /** With 100 agents and two looks a second each, 8,000 messages a second. */
 const MAX_TAPS = 20;
 
-/** A look that comes sooner after the start of the last one waits. */
+/** A poll that comes sooner after the start of the last one waits. */
 const POLL_EVERY_MS = 500;
 
 interface OpenTap {
-  /** Of the last look. */
+  /** Of the last poll. */
   readonly target: string;
   readonly startedAtMs: number;
   isLooking: boolean;
 }
 
-/** Bounds how many taps this replica's clients have, and how often each looks. */
+/** Bounds how many taps this replica's clients have, and how often each polls. */
 export class OpenTaps {
   readonly #clock: Clock;
   readonly #open = new Map<string, OpenTap>();
@@ -26,7 +26,7 @@ export class OpenTaps {
   }
 
   /**
-   * Runs one look when it is due.
+   * Runs one poll when it is due.
    * @param poll is told whether the tap is new, or looks at another target than before
    * @throws MeshError LIMIT_REACHED
    */

@@ -21,7 +21,7 @@ export interface OtherReplicasOptions extends TopicPeers {
   readonly members: () => readonly ClusterMember[];
 }
 
-/** Takes a look to the agents of the other replicas, and theirs to the agents of this one. */
+/** Takes a poll to the agents of the other replicas, and theirs to the agents of this one. */
 export class OtherReplicas {
   readonly #options: OtherReplicasOptions;
   #answering = 0;

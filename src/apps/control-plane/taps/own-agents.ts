@@ -14,13 +14,13 @@ import type { WatchHello } from "../../../ports/watch-service.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { Watcher } from "../watch/watcher.ts";
 
-/** Each costs two messages a look. */
+/** Each costs two messages a poll. */
 const MAX_ASKED = 100;
 
 /** Names enough of them to show the pattern. */
 const MAX_NAMED_GAPS = 10;
 
-/** Agents share a look's limit, but one busy agent among many idle ones gets this part of it. */
+/** Agents share a batch's limit, but one busy agent among many idle ones gets this part of it. */
 const LEAST_SHARE = 1 / 20;
 
 /** With the way to another replica and the pause between looks, less than the time after which a tap ends. */
@@ -33,7 +33,7 @@ export interface OwnAgentsOptions {
   readonly xds: Pick<Follower, "agentsOf"> & { readonly size: number };
 }
 
-/** One look at the agents of this replica. It names those that it cannot see. */
+/** One poll of the agents of this replica. It names those that it cannot see. */
 export async function pollOwnAgents(options: OwnAgentsOptions, query: TapQuery): Promise<TapBatch> {
   const { replicaId, watches, discovery } = options;
   const chosen = [...watches.watchers].filter(({ hello }) => isChosen(query, hello));

@@ -19,7 +19,7 @@ export interface TapAccessOptions {
   readonly replica: RegistryReplica;
 }
 
-/** Taps for callers with the right. Each look is judged, so a tap ends with its right. */
+/** Taps for callers with the right. Each poll is judged, so a tap ends with its right. */
 export function tapAccess(
   { guard, clock, log, replica }: TapAccessOptions,
   pollEverywhere: (query: TapQuery) => Promise<TapBatch>,

@@ -5,7 +5,7 @@ import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import { serviceIn } from "../page.ts";
 import type { TapService } from "./ports/tap-service.ts";
 
-/** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last look with this id. */
+/** `/tap?service=NAME&id=TAP`, optionally with `&failed` and `&agent=ID`: the requests since the last poll with this id. */
 export async function tapPage(
   taps: TapService,
   request: AdminRequest,

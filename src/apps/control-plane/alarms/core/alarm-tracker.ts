@@ -14,7 +14,7 @@ export interface RuleSettings {
   readonly except?: readonly string[];
 }
 
-/** What one look at the mesh found. */
+/** What one poll of the mesh found. */
 export interface Findings {
   readonly problems: readonly Problem[];
   /** Rules without enough facts: their alarms stay as they are. */
@@ -60,7 +60,7 @@ export class AlarmTracker<Facts> {
     return [...this.#entries.values()].flatMap(({ alarm }) => alarm ?? []);
   }
 
-  /** Those whose problem was found by the last look; the others end soon. */
+  /** Those whose problem was found by the last poll; the others end soon. */
   get found(): Alarm[] {
     const entries = [...this.#entries.values()];
     return entries.flatMap(({ alarm, seenMs }) => (seenMs < this.#lookedAtMs ? [] : (alarm ?? [])));

@@ -61,10 +61,10 @@ export interface NatsMember {
 export interface OwnNats {
   /** The cluster's name. */
   readonly cluster: string;
-  /** The seat that keeps the data until it has moved to three. */
+  /** The NATS member that keeps the data until it has moved to three. */
   readonly founder: string;
   readonly hasMoved: boolean;
-  /** The present seats, and the last ones that have ended. */
+  /** The present NATS members, and the last ones that have ended. */
   readonly names: readonly string[];
 }
 

@@ -11,7 +11,7 @@ import type { Authority, NatsMember, OwnNats, Replica } from "./authority.ts";
 /** The ports of a replica's NATS server, counted from its gRPC port. */
 const PORT_OFFSETS = { clients: 2, routes: 3 } as const;
 
-/** An ended seat leaves NATS within seconds, so few need to be remembered. */
+/** An ended NATS member leaves NATS within seconds, so few need to be remembered. */
 const MAX_ENDED_NAMES = 32;
 
 const PIN = /^[0-9a-f]{64}$/;
@@ -54,7 +54,7 @@ export function endedNames(authority: Authority): string[] {
   return (authority.nats?.names ?? []).filter((name) => !present.includes(name));
 }
 
-/** Gives the replica of that key its seat. It takes the place of an earlier replica of its id. */
+/** Gives the replica of that key its NATS member. It takes the place of an earlier replica of its id. */
 export function withNatsMember(
   authority: Authority,
   publicKey: string,

@@ -242,7 +242,7 @@ function withJoined(
   checkNatsMember(authority, replica, requested);
   const joined = withReplica(authority, replica);
   if (requested === undefined) return joined;
-  // A request that is repeated keeps its seat.
+  // A request that is repeated keeps its NATS member.
   const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
   return withNatsMember(joined, replica.publicKey, {
     ...requested,

@@ -32,7 +32,7 @@ const OWNER_FILE = "owner";
 
 export interface NatsMemberOptions {
   readonly replicaId: string;
-  /** Holds a folder for each seat. */
+  /** Holds a folder for each NATS member. */
   readonly folder: string;
   readonly program: string;
   readonly listen: string;
@@ -47,7 +47,7 @@ export interface Wanted extends Pick<ServerPlan, "peers" | "pins"> {
   readonly cluster: "public" | "private" | "off";
 }
 
-/** The processes and files of one seat. Only the founder has two servers, and only during the move. */
+/** The processes and files of one NATS member. Only the founder has two servers, and only during the move. */
 export class NatsMemberServers {
   readonly name: string;
   readonly credentials: Credentials;
@@ -94,7 +94,7 @@ export class NatsMemberServers {
     return rm(join(this.#folder, "single"), { recursive: true, force: true });
   }
 
-  /** Removes the stores of this replica's earlier seats. */
+  /** Removes the stores of this replica's earlier NATS members. */
   async clearEarlierNatsMembers(): Promise<void> {
     const { folder } = this.#options;
     for (const name of readdirSync(folder).filter((one) => one.startsWith("weir-")))

@@ -150,7 +150,7 @@ export class OwnNatsServer {
     return !this.#hasMoved && this.#servers.name === this.#nats.founder;
   }
 
-  /** Two servers of one name can lose confirmed writes, and a moved disk looks like a copy. Either needs a new seat. */
+  /** Two servers of one name can lose confirmed writes, and a moved disk looks like a copy. Either needs a new NATS member. */
   #holdsNatsMember(own = this.#own): boolean {
     const { replicaId, advertise } = this.#options;
     const isSame = own?.replicaId === replicaId && own.nats?.address === advertise;
@@ -282,7 +282,7 @@ export class OwnNatsServer {
     this.#survey = { atMs, groups: [groupOf(meta), { ...resources, current }, leader] };
   }
 
-  /** A new seat starts with an empty store, and copies that of the others. */
+  /** A new NATS member starts with an empty store, and copies that of the others. */
   #noteDamage(isDamaged: boolean, nowMs: number): void {
     this.#lacksSinceMs = isDamaged ? (this.#lacksSinceMs ?? nowMs) : undefined;
     if (nowMs - (this.#lacksSinceMs ?? nowMs) < DAMAGED_AFTER_MS) return;
