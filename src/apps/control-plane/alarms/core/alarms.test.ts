@@ -332,7 +332,7 @@ test("messages say what happened, why it matters and what to do", () => {
     ].join("\n"),
   );
   expect(shortText(notice)).toBe("orders: The service has 2 instances and none is healthy: a, b.");
-  const ended = { ...around, started: [], resolved: book.alarms };
+  const ended = { ...context, started: [], resolved: tracker.alarms };
   expect(shortText(ended)).toBe("orders: resolved.");
   expect(noticeText(ended)).toBe("RESOLVED service-without-endpoints: orders");
 });
