@@ -2,11 +2,11 @@ import { Command } from "commander";
 import { vi } from "vitest";
 import { FakeCli } from "./fake-cli.ts";
 
-/** The parser of `weir` with every command defined, as `weir completion` builds it. */
+/** The parser of `weir` with every command defined, as `weir completion --help` builds it. */
 export async function wholeProgram(): Promise<Command> {
   const parse = vi.spyOn(Command.prototype, "parseAsync").mockReturnThis();
   try {
-    await new FakeCli().run("completion bash");
+    await new FakeCli().run("completion --help");
     return parse.mock.contexts[0] as Command;
   } finally {
     parse.mockRestore();

@@ -7,10 +7,15 @@ import type { ControlPlaneAccessSettings } from "../../ports/control-plane-acces
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
 import type { CliContext } from "./context.ts";
 import { UsageError } from "./exit-code.ts";
-import { CONNECTION_OPTIONS, GENERAL_OPTIONS } from "./help/help.ts";
 
 /** The default address of `weir server` and `weir dev`. */
 export const DEFAULT_SERVER = "127.0.0.1:7400";
+
+/** The help heading of `--namespace`, `--output` and `--help`. */
+export const GENERAL_OPTIONS = "General options:";
+
+/** The help heading of the flags with which a command reaches the control plane. */
+export const CONNECTION_OPTIONS = "Connection options:";
 
 /** How a verb reaches a control plane, and as which client. */
 export interface AccessOptions {

@@ -93,6 +93,15 @@ describe("examples", () => {
     },
   );
 
+  test.each(["help drain", "drain -h", "stat -wh", "token", "token help create"])(
+    "are also shown by weir %s",
+    async (line) => {
+      const cli = new FakeCli();
+      await cli.run(line);
+      expect(cli.out + cli.said).toContain("Examples:");
+    },
+  );
+
   test.each([
     ["weir token make", /unknown command/],
     ["weir services --all", /unknown option/],

@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import type { Command, Option } from "commander";
 import { expect, test } from "vitest";
-import { CONNECTION_OPTIONS, commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
+import { CONNECTION_OPTIONS } from "../../../src/apps/cli/connection.ts";
+import { commandPath, examplesText } from "../../../src/apps/cli/help/help.ts";
 import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-groups.ts";
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";

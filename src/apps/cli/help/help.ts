@@ -1,11 +1,6 @@
 import { type Command, Help, type HelpConfiguration, type Option } from "commander";
+import { CONNECTION_OPTIONS, GENERAL_OPTIONS } from "../connection.ts";
 import { EXAMPLES } from "./examples.ts";
-
-/** The heading of `--namespace`, `--output` and `--help`. */
-export const GENERAL_OPTIONS = "General options:";
-
-/** The heading of the flags with which a command reaches the control plane. */
-export const CONNECTION_OPTIONS = "Connection options:";
 
 /** These groups follow a command's own flags. */
 const LAST_GROUPS = [GENERAL_OPTIONS, CONNECTION_OPTIONS];
@@ -16,7 +11,7 @@ const MAX_TERM_WIDTH = 30;
 const standard = Help.prototype;
 
 /** The layout of `--help`: usage, description, examples, the command's own flags, then shared flags. */
-export const HELP_LAYOUT: HelpConfiguration = {
+const HELP_LAYOUT: HelpConfiguration = {
   formatHelp(command, helper) {
     const sections = standard.formatHelp.call(helper, command, helper).split("\n\n");
     const examples = examplesText(command).replace(/^(?=.)/gm, "  ");
@@ -43,6 +38,11 @@ export const HELP_LAYOUT: HelpConfiguration = {
     return fits ? item : `  ${term}\n${item}`;
   },
 };
+
+/** Applies the help layout to a command and all its subcommands. */
+export function applyHelpLayout(command: Command): void {
+  for (const child of command.configureHelp(HELP_LAYOUT).commands) applyHelpLayout(child);
+}
 
 /** The words that select a command, for example `weir token create`. */
 export function commandPath(command: Command): string {

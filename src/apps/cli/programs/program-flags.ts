@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { z } from "zod";
 import { logShape } from "../../../config/log-fields.ts";
 import { type DeclaredSetting, settingsOf } from "../../../config/setting.ts";
-import { GENERAL_OPTIONS } from "../help/help.ts";
+import { GENERAL_OPTIONS } from "../connection.ts";
 import { COMMON, groupSettings, INTERNAL } from "../help/setting-groups.ts";
 
 /** The schemas of each program that has settings. They are loaded on demand, as the programs are. */

@@ -2,10 +2,9 @@ import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../config/without-secrets.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
-import { DEFAULT_SERVER } from "../connection.ts";
+import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, exitCodeOf } from "../exit-code.ts";
-import { GENERAL_OPTIONS, HELP_LAYOUT } from "../help/help.ts";
 import { printable } from "../table.ts";
 import { VERB_GROUPS, verbsFor } from "../verbs.ts";
 import type { Verdict } from "../verdict.ts";
@@ -35,6 +34,7 @@ export async function runCli(
       if (findsServer) command.hook("preAction", (_, action) => findServer(context, action));
     }
     addSynonyms(program);
+    if (mayPrintHelp(program, args)) (await import("../help/help.ts")).applyHelpLayout(program);
     await program.parseAsync(args, { from: "user" });
     return verdict.exitCode;
   } catch (error) {
@@ -43,6 +43,13 @@ export async function runCli(
     if (running !== undefined) await adviseServer(context, running, error);
     return exitCodeOf(error);
   }
+}
+
+/** The parser prints help on request, and when a subcommand is missing. Other runs need not load the examples. */
+function mayPrintHelp(command: Command, args: readonly string[]): boolean {
+  if (command.commands.length === 0) return args.some((arg) => /^(--help|-\w*h)$/.test(arg));
+  const child = command.commands.find((one) => one.name() === args[0]);
+  return child === undefined || mayPrintHelp(child, args.slice(1));
 }
 
 async function findServer(context: CliContext, command: Command): Promise<void> {
@@ -67,7 +74,6 @@ async function adviseServer(context: CliContext, command: Command, error: unknow
 function newProgram({ version, terminal }: CliContext): Command {
   const program = new Command("weir")
     .description("Weir is a service mesh: service discovery, load balancing and mutual TLS.")
-    .configureHelp(HELP_LAYOUT)
     .addHelpOption(
       new Option("-h, --help", "show the help for this command").helpGroup(GENERAL_OPTIONS),
     )
