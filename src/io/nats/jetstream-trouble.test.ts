@@ -25,6 +25,13 @@ test.each([
   ["it is off", apiError(10076), "no-jetstream", /jetstream \{/],
   ["it is off for the account", apiError(10039), "no-jetstream", /account/],
   ["there is no leader", apiError(10008), "no-quorum", /majority/],
+  ["the stream is offline", apiError(10118, 500), "no-quorum", /majority/],
+  [
+    "a new stream lacks a server",
+    apiError(10005, 400, "peer offline"),
+    "no-quorum",
+    /peer offline.*all three/,
+  ],
   ["no answer in time", new NatsError("t", ErrorCode.Timeout), "no-quorum", /majority/],
   ["no answer at all", new TimedOutError("slow"), "no-quorum", /majority/],
   ["the server has no storage left", apiError(10023), "storage-full", /max_file_store/],

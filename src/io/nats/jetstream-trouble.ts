@@ -15,8 +15,9 @@ export interface PolicyTrouble {
 const NOT_ENABLED_FOR_ACCOUNT = 10039;
 const NOT_ENABLED = 10076;
 const NOT_CLUSTERED = 10074;
-/** No suitable peers; system unavailable; not the leader. */
-const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10005, 10008, 10009]);
+const NO_SUITABLE_PEERS = 10005;
+/** System unavailable; not the leader; stream offline. */
+const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10008, 10009, 10118]);
 const INSUFFICIENT_RESOURCES = 10023;
 /** Limits of the account, of the server's resources, and of its file storage. */
 const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, INSUFFICIENT_RESOURCES, 10047]);
@@ -65,10 +66,21 @@ export function policyTrouble(error: unknown): PolicyTrouble {
   return { kind: "other", message };
 }
 
+/** Explains a failed request to a stream that was opened before. If nothing listens for it, the stream has no leader. */
+export function streamTrouble(error: unknown): PolicyTrouble {
+  const hasNoListener =
+    error instanceof NatsError && error.code === ErrorCode.NoResponders && !error.api_error;
+  return hasNoListener ? NO_QUORUM : policyTrouble(error);
+}
+
 function refusedBecause({ err_code: number = 0, description }: ApiError): PolicyTrouble {
   if (number === NOT_ENABLED || number === NOT_ENABLED_FOR_ACCOUNT) return NO_JETSTREAM;
   if (number === NOT_CLUSTERED) return { kind: "other", message: ONE_COPY };
   if (WITHOUT_STORAGE.has(number) || SAYS_FULL.test(description)) return storageFull(description);
+  if (number === NO_SUITABLE_PEERS) {
+    const message = `JetStream cannot create a stream (${description}): all three NATS servers that are to store it must be up and connected (\`nats server report jetstream\`)`;
+    return { kind: "no-quorum", message };
+  }
   return WITHOUT_QUORUM.has(number) ? NO_QUORUM : { kind: "other", message: description };
 }
 

@@ -8,13 +8,17 @@ import {
   type StreamConfig,
   type StreamInfo,
 } from "nats";
+import type { Clock } from "../../ports/clock.ts";
+import { pause } from "../../timing/pause.ts";
+import { TimedOutError } from "./within-time.ts";
 
 /** JetStream's error numbers. Source: nats-server, server/errors.json. */
 const STREAM_NOT_FOUND = 10059;
 const NAME_IN_USE = 10058;
 const MAX_BYTES_REQUIRED = 10113;
-/** "wrong last sequence"; since 2.11 a replicated stream answers with the second one. */
-const WRONG_LAST_SEQUENCE: readonly number[] = [10071, 10164];
+/** Since 2.11: an earlier write of the same key still waits for its quorum. */
+const WRITE_PENDING = 10164;
+const WRONG_LAST_SEQUENCE: readonly number[] = [10071, WRITE_PENDING];
 /** "sequence not found", and "no message found" as the reason of a failed deletion. */
 const NOT_REMOVED: readonly number[] = [10043, 10057];
 
@@ -98,6 +102,29 @@ export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
   } catch (error) {
     if (WRONG_LAST_SEQUENCE.includes(codeOf(error))) return undefined;
     throw error;
+  }
+}
+
+/**
+ * Repeats a write while an earlier write of its key is pending. A quorum commits within milliseconds, but a
+ * leader that has lost its quorum rejects the key with the text of a conflict until it steps down.
+ * @throws TimedOutError
+ */
+export async function afterPendingWrite<T>(
+  write: () => Promise<T>,
+  limitMs: number,
+  clock: Clock,
+): Promise<T> {
+  const deadlineMs = clock.nowMs() + limitMs;
+  for (let delayMs = 5; ; delayMs *= 2) {
+    try {
+      return await write();
+    } catch (error) {
+      if (codeOf(error) !== WRITE_PENDING) throw error;
+    }
+    const remainingMs = deadlineMs - clock.nowMs();
+    if (remainingMs <= 0) throw new TimedOutError("an earlier write was not committed");
+    await pause(clock, Math.min(delayMs, remainingMs));
   }
 }
 

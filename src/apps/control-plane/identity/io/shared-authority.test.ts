@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../../test/support/control-plane.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { newKey, publicKeyOf } from "../../../../io/identity/keys.ts";
 import { systemClock } from "../../../../io/system-clock.ts";
 import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../core/authority.ts";
@@ -93,3 +94,15 @@ test.each([MONTHS_MS, -MONTHS_MS])(
     expect(trustedRoots(authority)[0]?.untilMs).toBeGreaterThan(nowMs + DAY_MS);
   },
 );
+
+test("changes that wait behind a failing write get its error without a second wait", async () => {
+  const replica = replicaWith(FIRST);
+  const failure = new MeshError("STORAGE_FAILED", "no quorum");
+  const write = vi.fn<AuthorityStore["write"]>().mockRejectedValueOnce(failure);
+  replica.follow({ ...storeWith(""), write });
+  const revoke = () => replica.update((open) => ({ ...open, authority: LOST }));
+  const rejected = { status: "rejected", reason: failure };
+  expect(await Promise.allSettled([revoke(), revoke()])).toEqual([rejected, rejected]);
+  expect(write).toHaveBeenCalledTimes(1);
+  expect((await revoke()).authority.revoked).toEqual(LOST.revoked);
+});

@@ -177,25 +177,33 @@ export class SharedAuthority {
 
   async #writeAll(): Promise<void> {
     this.#isWriting = true;
+    let storeFailure: MeshError | undefined;
     while (this.#queue.length > 0) {
       const batch = this.#queue.splice(0);
+      const inherited = storeFailure;
+      storeFailure = undefined;
       try {
-        const failures = await this.#writeWithRetries(batch);
+        const failures = await this.#writeWithRetries(batch, inherited);
         for (const one of batch) {
           if (failures.has(one)) one.reject(failures.get(one));
           else one.resolve(this.#open);
         }
       } catch (error) {
+        if (error instanceof MeshError && error.code === "STORAGE_FAILED" && error !== inherited)
+          storeFailure = error;
         for (const { reject } of batch) reject(error);
       }
     }
     this.#isWriting = false;
   }
 
-  async #writeWithRetries(batch: readonly Waiting[]): Promise<Map<Waiting, unknown>> {
+  async #writeWithRetries(
+    batch: readonly Waiting[],
+    storeFailure?: MeshError,
+  ): Promise<Map<Waiting, unknown>> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#write(batch);
+        return await this.#write(batch, storeFailure);
       } catch (error) {
         if (!(error instanceof MeshError) || error.code !== "ETAG_MISMATCH") throw error;
         if (attempt === MAX_ATTEMPTS)
@@ -205,7 +213,11 @@ export class SharedAuthority {
     }
   }
 
-  async #write(batch: readonly Waiting[]): Promise<Map<Waiting, unknown>> {
+  /** @param storeFailure of the write that this batch waited for. The callers would time out during a second wait. */
+  async #write(
+    batch: readonly Waiting[],
+    storeFailure?: MeshError,
+  ): Promise<Map<Waiting, unknown>> {
     const store = this.#store;
     if (store === undefined) throw new MeshError("NOT_SYNCED", "this replica is starting");
     const etag = this.#read();
@@ -222,6 +234,7 @@ export class SharedAuthority {
     }
     const isSame = next.authority === former.authority;
     if (isSame && (!this.isUnshared || failures.size === batch.length)) return failures;
+    if (storeFailure !== undefined) throw storeFailure;
     const state = isSame && !knewMore ? stored : this.#signed(next, stored);
     if (stored.authority.mode !== "strict" && former.authority.mode === "strict")
       await store.signResources();

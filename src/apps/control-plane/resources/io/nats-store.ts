@@ -4,7 +4,7 @@ import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
   isStorageFull,
   type PolicyTrouble,
-  policyTrouble,
+  streamTrouble,
   withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
@@ -24,11 +24,12 @@ import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
 import { natsStreamLink, type StreamLink } from "./stream-link.ts";
 import { type RoomOptions, StreamRoom } from "./stream-room.ts";
+import { WriteDeadline } from "./write-deadline.ts";
 
 /** How often this replica's copy is compared with the stream. */
 const VERIFY_INTERVAL_MS = 15_000;
 
-/** Attempts for one write, within the five seconds that the command line waits. */
+/** Attempts for one write, as far as its deadline allows. */
 const MAX_ATTEMPTS = 3;
 
 /** Writes under way at once. More would only queue in NATS, and run into their timeout there. */
@@ -177,7 +178,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       await this.#copy.check(bucket);
       return changes.length;
     } catch (cause) {
-      const message = `the repair did not finish: ${policyTrouble(cause).message}; run it again`;
+      const message = `the repair did not finish: ${streamTrouble(cause).message}; run it again`;
       throw new MeshError("STORAGE_FAILED", message, { cause });
     }
   }
@@ -189,29 +190,42 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   async #write(change: ResourceChange): Promise<Revision> {
-    let cause: unknown;
-    const doubt: Doubt = {};
-    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
-      try {
-        const stored = await this.#attempt(change, doubt);
-        if (stored !== undefined) return stored;
-      } catch (error) {
-        if (error instanceof MeshError) throw error;
-        cause = error;
-      }
-    }
+    const deadline = new WriteDeadline(this.#options.clock, async () =>
+      this.#opened?.bucket.head(change.key),
+    );
+    const stored = await deadline.limit(this.#attemptRepeatedly(change, deadline));
+    if (stored !== undefined) return stored;
+    const { cause } = deadline;
     const why =
-      cause === undefined ? "each time, another change came first" : policyTrouble(cause).message;
+      cause === undefined ? "each time, another change came first" : streamTrouble(cause).message;
     const message = `NATS did not confirm the change: ${why}. Read the resource before you try again`;
     const failure = new MeshError("STORAGE_FAILED", message, { cause, retryAfterMs: 1_000 });
     if (cause !== undefined) this.#failure = failure;
     throw failure;
   }
 
-  /** @returns `undefined` when another write came first. */
+  async #attemptRepeatedly(
+    change: ResourceChange,
+    deadline: WriteDeadline,
+  ): Promise<Revision | undefined> {
+    const doubt: Doubt = {};
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS && !deadline.isExpired; attempt++) {
+      try {
+        const stored = await this.#attempt(change, doubt, deadline);
+        if (stored !== undefined) return stored;
+      } catch (error) {
+        if (error instanceof MeshError) throw error;
+        deadline.recordFailure(error);
+      }
+    }
+    return undefined;
+  }
+
+  /** @returns `undefined` when another write came first, or the deadline has expired. */
   async #attempt(
     { expected, ...decided }: ResourceChange,
     doubt: Doubt,
+    deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
     const { key } = decided;
     const opened = await this.#verified();
@@ -222,6 +236,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (made !== undefined) return made;
     // Writing it again could undo the change that came after it.
     if ((doubt.previous ?? previous) !== previous) return undefined;
+    if (deadline.isExpired) return undefined;
     const present = this.history.get(key);
     if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
     const changeId = this.#counted(decided.changeId, key);
@@ -233,7 +248,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       return stored;
     } catch (error) {
       if (!isStorageFull(error)) doubt.previous = previous;
-      if (this.#opened === opened) this.#refused = { change, trouble: policyTrouble(error) };
+      if (this.#opened === opened) this.#refused = { change, trouble: streamTrouble(error) };
       throw error;
     }
   }
@@ -250,7 +265,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     const isWanted = refused?.trouble.kind === "storage-full";
     await room.tend(this.#options.leaseTrouble?.() !== undefined, isWanted);
     if (refused === undefined) return;
-    const trouble = await room.rehearse(refused.change).then(() => undefined, policyTrouble);
+    const trouble = await room.rehearse(refused.change).then(() => undefined, streamTrouble);
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
@@ -291,7 +306,7 @@ export class NatsStore implements ResourceStore, SharedStore {
         .then(() => this.#tend(opened.room))
         .catch((error: unknown) => {
           // A subject that NATS forbids explains more than the answer that is missing because of it.
-          if (this.#opened === opened) this.#trouble ??= policyTrouble(error);
+          if (this.#opened === opened) this.#trouble ??= streamTrouble(error);
         })
         .finally(() => {
           if (this.#opened === opened) this.#verifyLater(opened);

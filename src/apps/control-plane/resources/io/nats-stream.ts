@@ -9,12 +9,19 @@ import {
 } from "nats";
 import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
 import { accountRoom } from "../../../../io/nats/account-room.ts";
-import { ensureBucket, ifFresh, ifPresent, streamOf } from "../../../../io/nats/kv-bucket.ts";
+import {
+  afterPendingWrite,
+  ensureBucket,
+  ifFresh,
+  ifPresent,
+  streamOf,
+} from "../../../../io/nats/kv-bucket.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
+import type { Clock } from "../../../../ports/clock.ts";
 import { MAX_REVISIONS } from "../core/revision.ts";
 import type { BucketStream, StreamFacts, StreamMessage } from "../ports/bucket-stream.ts";
 
-/** A quorum answers within milliseconds. The election of a leader takes a second or two; a retry then succeeds. */
+/** A quorum responds within milliseconds. An election after a crash takes 4 to 9 s, and requests fail meanwhile. */
 const ANSWER_WITHIN_MS = 1_500;
 
 /** Before 2.10.4. Source: nats-server, `enforceMsgPerSubjectLimit` in server/filestore.go. */
@@ -43,7 +50,7 @@ export function ensureResourceBucket(
 /** The stream of resources in JetStream. */
 export async function openNatsStream(
   connection: NatsConnection,
-  { bucket, replicas }: StreamOptions,
+  { bucket, replicas, clock }: StreamOptions & { readonly clock: Clock },
 ): Promise<BucketStream> {
   const client = connection.jetstream({ timeout: ANSWER_WITHIN_MS });
   const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS });
@@ -73,8 +80,10 @@ export async function openNatsStream(
       if (isAlone) rollUp.set(JsHeaders.RollupHdr, JsHeaders.RollupValueSubject);
       const bytes = Buffer.from(value);
       const expect = previous !== undefined && { expect: { lastSubjectSequence: previous } };
+      const send = () =>
+        client.publish(`$KV.${bucket}.${key}`, bytes, { headers: rollUp, ...expect });
       const published = withinRoom(bytes.length, () =>
-        client.publish(`$KV.${bucket}.${key}`, bytes, { headers: rollUp, ...expect }),
+        afterPendingWrite(send, ANSWER_WITHIN_MS, clock),
       );
       return (await ifFresh(published))?.seq;
     },

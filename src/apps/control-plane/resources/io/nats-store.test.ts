@@ -1,0 +1,113 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { ErrorCode, NatsError } from "nats";
+import { expect, test, vi } from "vitest";
+import { emptyStream, factsOf } from "../../../../../test/simulation/jetstream/sim-stream.ts";
+import { quietLog } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { policyChange } from "../../../../../test/support/policy-changes.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { BucketStream } from "../ports/bucket-stream.ts";
+import { NatsStore } from "./nats-store.ts";
+
+const NO_QUORUM = /did not confirm.*(majority|quorum)/;
+
+/** A store on an empty stream whose requests a test can delay or fail. */
+async function openStore() {
+  const clock = new FakeClock();
+  const stream = {
+    miscountsTrimming: false,
+    facts: vi.fn(async () => factsOf(emptyStream("Weir policies 1"), true)),
+    last: vi.fn(async () => undefined),
+    publish: vi.fn(async () => 1),
+    follow: vi.fn(async () => () => undefined),
+    update: vi.fn(),
+    remove: vi.fn(),
+    purge: vi.fn(),
+  } satisfies BucketStream;
+  const store = new NatsStore({
+    servers: [],
+    name: "test",
+    inboxPrefix: "",
+    bucket: "test",
+    replicas: 3,
+    clock,
+    random: Math.random,
+    log: quietLog,
+    lastGood: { load: () => undefined, save: async () => undefined },
+    link(events) {
+      queueMicrotask(() => void events.ready(stream));
+      return { close: async () => undefined };
+    },
+  });
+  await nextTurn();
+  const delay = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
+  const outcomes: string[] = [];
+  return {
+    stream,
+    outcomes,
+    timeOut: () => delay(1_500).then(() => Promise.reject(new NatsError("", ErrorCode.Timeout))),
+    write(name = "orders") {
+      store.write(policyChange(serviceKey("default", name), "random")).then(
+        () => outcomes.push("stored"),
+        (error: Error) => outcomes.push(error.message),
+      );
+    },
+    rereadSlowly() {
+      store.markSuspect();
+      stream.follow.mockImplementation(() => delay(8_000).then(() => () => undefined));
+    },
+    async advance(ms: number) {
+      await nextTurn();
+      for (let passedMs = 0; passedMs < ms; passedMs += 50) {
+        clock.advance(50);
+        await nextTurn();
+      }
+    },
+  };
+}
+
+test.each(["facts", "last", "publish"] as const)(
+  "when `%s` times out, running and queued writes name the cause within 3.5 s",
+  async (request) => {
+    const { stream, timeOut, write, advance, outcomes } = await openStore();
+    stream[request].mockImplementation(timeOut);
+    for (let index = 0; index < 40; index++) write(`service-${index}`);
+    await advance(3_500);
+    expect(outcomes).toEqual(Array(40).fill(expect.stringMatching(NO_QUORUM)));
+  },
+);
+
+test("a write behind a stalled read fails in time, and is not sent afterwards", async () => {
+  const { stream, timeOut, rereadSlowly, write, advance, outcomes } = await openStore();
+  rereadSlowly();
+  stream.last.mockImplementationOnce(timeOut);
+  write();
+  await advance(3_500);
+  expect(outcomes).toEqual([expect.stringMatching(NO_QUORUM)]);
+  await advance(6_000);
+  expect(stream.publish).not.toHaveBeenCalled();
+});
+
+test("a slow write succeeds while JetStream responds", async () => {
+  const { rereadSlowly, write, advance, outcomes } = await openStore();
+  rereadSlowly();
+  write();
+  await advance(8_000);
+  expect(outcomes).toEqual(["stored"]);
+});
+
+test("a write succeeds after two timeouts", async () => {
+  const { stream, timeOut, write, advance, outcomes } = await openStore();
+  stream.publish.mockImplementationOnce(timeOut).mockImplementationOnce(timeOut);
+  write();
+  await advance(3_000);
+  expect(outcomes).toEqual(["stored"]);
+});
+
+test("a stream without a leader is not reported as disabled JetStream", async () => {
+  const { stream, write, advance, outcomes } = await openStore();
+  stream.publish.mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
+  write();
+  await advance(0);
+  expect(outcomes).toEqual([expect.stringMatching(NO_QUORUM)]);
+});

@@ -1,0 +1,55 @@
+import type { Clock } from "../../../../ports/clock.ts";
+
+/** The command line waits 5 s. The remainder is for its connection and the response, also on a busy machine. */
+const DEADLINE_MS = 3_500;
+
+/** Early enough for the probe's own timeout of 1.5 s to expire before the deadline. */
+const PROBE_AFTER_MS = 1_750;
+
+/**
+ * Stops a failing write while its caller still waits for the cause. A write consists of many requests to
+ * JetStream, so their timeouts alone do not limit it. A write that is merely slow, for example because it
+ * reads or trims a large stream first, may exceed the deadline.
+ */
+export class WriteDeadline {
+  #cause: unknown;
+  #isDue = false;
+  readonly #expiry = Promise.withResolvers<undefined>();
+  readonly #timers: readonly (() => void)[];
+
+  /** @param probe a request that distinguishes a slow write from an unavailable stream */
+  constructor(clock: Clock, probe: () => Promise<unknown>) {
+    this.#timers = [
+      clock.after(PROBE_AFTER_MS, () => {
+        if (this.#cause === undefined) probe().catch((error: unknown) => this.recordFailure(error));
+      }),
+      clock.after(DEADLINE_MS, () => {
+        this.#isDue = true;
+        if (this.isExpired) this.#expiry.resolve(undefined);
+      }),
+    ];
+  }
+
+  /** The error of the last request that failed. */
+  get cause(): unknown {
+    return this.#cause;
+  }
+
+  get isExpired(): boolean {
+    return this.#isDue && this.#cause !== undefined;
+  }
+
+  recordFailure(error: unknown): void {
+    this.#cause = error;
+    if (this.isExpired) this.#expiry.resolve(undefined);
+  }
+
+  /** Settles with `write`, or resolves with `undefined` when the deadline expires first. */
+  async limit<T>(write: Promise<T>): Promise<T | undefined> {
+    try {
+      return await Promise.race([write, this.#expiry.promise]);
+    } finally {
+      for (const cancel of this.#timers) cancel();
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { connect } from "nats";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { natsCluster } from "../../support/nats-cluster.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
+import { policyChange } from "../../support/policy-changes.ts";
+import { policyKv } from "../../support/resource-stores.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+/** Allows for elections, and for NATS to retry the removal of a consumer after up to 60 s and then 120 s. */
+const LIMIT_MS = 240_000;
+const BUCKET = "quorum";
+const STREAM = `KV_${BUCKET}`;
+
+async function clientOf(servers: readonly NatsServerProcess[]) {
+  const connection = await connect({ servers: servers.map(({ url }) => url) });
+  onTestFinished(() => connection.close());
+  return { connection, manager: await connection.jetstreamManager({ checkAPI: false }) };
+}
+
+async function storeAt(server: NatsServerProcess) {
+  const path = join(scratchFolder(), "copy");
+  const store = policyKv({ server, path }, { bucket: BUCKET, replicas: 3 });
+  await waitUntil("the store is writable", LIMIT_MS, () => store.state.isWritable);
+  return store;
+}
+
+/** `natsCluster` names its servers n0, n1 and n2. */
+function split(servers: readonly NatsServerProcess[], name: string | undefined) {
+  const survivor = servers.find((_, index) => name === `n${index}`);
+  if (survivor === undefined) throw new Error(`no server is named ${name}`);
+  return { survivor, others: servers.filter((server) => server !== survivor) };
+}
+
+describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its quorum", () => {
+  test("repeated writes at the remaining stream leader report the quorum, not a conflict", async () => {
+    const servers = await natsCluster();
+    await storeAt(split(servers, "n0").survivor);
+    const { cluster } = await (await clientOf(servers)).manager.streams.info(STREAM);
+    const { survivor, others } = split(servers, cluster?.leader);
+    const store = await storeAt(survivor);
+    for (const server of others) await server.kill();
+    for (const balancing of ["random", "peak_ewma"]) {
+      const written = store.write(policyChange(serviceKey("default", "orders"), balancing));
+      await expect(written).rejects.toThrow(/did not confirm.*(majority|quorum)/);
+    }
+  });
+
+  // NATS 2.10 deletes only its local consumer here. The assignment stays, and fails /healthz with "consumer not found".
+  test("an abandoned watch is removed, although its creation was repeated after the outage", async () => {
+    const servers = await natsCluster();
+    const store = await storeAt(split(servers, "n0").survivor);
+    const consumers = await (await clientOf(servers)).manager.consumers.list(STREAM).next();
+    const watch = consumers.find(({ push_bound }) => push_bound);
+    if (watch === undefined) throw new Error("the store has no watch");
+    const { survivor, others } = split(servers, watch.cluster?.leader);
+    const { connection } = await clientOf([survivor]);
+    const interest = connection.subscribe(watch.config.deliver_subject ?? "");
+    await connection.flush();
+    await store.close();
+    for (const server of others) await server.kill();
+    // The survivor steps down within 20 s, so its request to remove the consumer, 5 s after the last interest, is lost.
+    await delay(22_000);
+    interest.unsubscribe();
+    await delay(8_000);
+    for (const server of others) await server.start();
+    const request = async (action: string, body: object) => {
+      const response = await connection.request(
+        `$JS.API.CONSUMER.${action}.${STREAM}`,
+        JSON.stringify(body),
+      );
+      return response.json<{ error?: object; consumers?: string[] }>();
+    };
+    await waitUntil("the creation is repeated", LIMIT_MS, async () => {
+      const config = { ...watch.config, name: watch.name };
+      return (await request("CREATE", { stream_name: STREAM, config })).error === undefined;
+    });
+    await waitUntil("the assignment is removed", LIMIT_MS, async () => {
+      const { error, consumers: names } = await request("NAMES", {});
+      return error === undefined && !names?.includes(watch.name);
+    });
+  });
+});
