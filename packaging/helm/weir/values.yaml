@@ -68,9 +68,11 @@ nats:
   files: {}
   # For the chart's own: a Secret with password, tls.crt, tls.key and ca.crt for *.NAME-nats.NAMESPACE.svc. Empty: a Job makes one.
   existingSecret: ""
-  image: nats:2.10-alpine
+  # The image must contain a shell, as the alpine variants do.
+  image: nats:2.15.3-alpine
   # Confirmed resources are on disk; by default, NATS flushes only every two minutes. Empty for a NATS before 2.10.
   syncInterval: always
+  # 1, 3 or 5. To change it later, see "Change the number of NATS servers" in docs/tasks/nats.md.
   replicas: 3
   storage: { size: 1Gi, className: "" }
   resources:

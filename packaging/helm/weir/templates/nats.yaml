@@ -3,13 +3,17 @@
 {{- $nats := list . "nats" }}
 {{- $secret := include "weir.secretName" $nats }}
 {{- $config := include "weir.natsConfig" . }}
+{{- $script := .Files.Get "files/start-nats.sh" }}
+{{- include "weir.checkNatsReplicas" . }}
 {{ include "weir.formerSecret" $nats }}
 ---
 apiVersion: v1
 kind: ConfigMap
-metadata: {{- include "weir.metadata" $nats | nindent 2 }}
+{{- /* Pods of chart 0.2 mount NAME-nats. They lack the script, and would run these settings without a password. */}}
+metadata: {{- include "weir.metadata" (list . "nats-config") | nindent 2 }}
 data:
   nats.conf: | {{- $config | nindent 4 }}
+  start-nats.sh: | {{- $script | trim | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service
@@ -52,17 +56,18 @@ spec:
     metadata:
       labels: {{- include "weir.selector" $nats | nindent 8 }}
       annotations:
-        checksum/config: {{ sha256sum $config }}
+        checksum/config: {{ print $config $script | sha256sum }}
     spec:
       automountServiceAccountToken: false
       {{- include "weir.podSettings" $nats | nindent 6 }}
       containers:
         - name: nats
           image: {{ quote .Values.nats.image }}
+          command: [sh, /etc/nats/start-nats.sh]
           args: [--config, /etc/nats/nats.conf, --name, $(POD_NAME)]
           env:
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: PASSWORD, valueFrom: { secretKeyRef: { name: {{ $secret }}, key: password } } }
+          terminationMessagePolicy: FallbackToLogsOnError
           ports:
             - { name: client, containerPort: 4222 }
             - { name: cluster, containerPort: 6222 }
@@ -87,8 +92,10 @@ spec:
             - { name: state, mountPath: /data }
             - { name: config, mountPath: /etc/nats, readOnly: true }
             - { name: secret, mountPath: /var/run/secrets/nats, readOnly: true }
+            - { name: run, mountPath: /var/run/nats }
       volumes:
-        - { name: config, configMap: { name: {{ $name }} } }
+        - { name: run, emptyDir: { medium: Memory, sizeLimit: 1Mi } }
+        - { name: config, configMap: { name: {{ $name }}-config } }
         - { name: secret, secret: { secretName: {{ $secret }}, defaultMode: 288 } }
   volumeClaimTemplates:
     - {{- include "weir.claim" .Values.nats.storage | nindent 6 }}

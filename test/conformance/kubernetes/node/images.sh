@@ -8,7 +8,7 @@ mkdir -p "$root"/{bin,etc,usr/bin,usr/local/bin,var/lib/weir} "$home" "$folder/a
 mkdir -m 1777 "$root/tmp"
 chown 1000:1000 "$root/var/lib/weir"
 cp "$runtime/bin/busybox" "$root/bin"
-for tool in sh sleep test touch rm cat; do ln -s busybox "$root/bin/$tool"; done
+for tool in sh sleep test touch rm cat grep mv od sed; do ln -s busybox "$root/bin/$tool"; done
 ln -s /bin/busybox "$root/usr/bin/env"
 for program in "$node" "$(command -v nats-server)"; do
   cp "$program" "$root/usr/local/bin"
@@ -34,7 +34,7 @@ image() {
 }
 {
   image weir:test node --disable-sigusr1 $main
-  image nats:2.10-alpine nats-server
+  image nats:2.15.3-alpine nats-server
   image pause:test sleep 99999999
   image idle:test sh -c 'trap exit TERM; sleep 99999999 & wait'
   image shop:test node /opt/weir/shop.ts

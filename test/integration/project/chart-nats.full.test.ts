@@ -1,0 +1,168 @@
+/** Runs the NATS container of the rendered Helm chart as a process, with directories in place of its volumes. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { connect } from "nats";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { parseAllDocuments } from "yaml";
+import { authenticatorFor } from "../../../src/io/nats/nats-authenticator.ts";
+import { parseServers } from "../../../src/io/nats/nats-settings.ts";
+import { TestCa } from "../../support/certificates.ts";
+import { freePort } from "../../support/free-port.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { RunningProcess } from "../../support/running-process.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+
+const hasHelm = spawnSync("helm", ["version"]).status === 0;
+const READY = /Server is ready/;
+const RELOADED = /Reloaded server configuration/;
+
+class NatsPod {
+  readonly #root = scratchFolder();
+  readonly #secret = join(this.#root, "secret");
+  #port = 0;
+
+  constructor(password: string | Buffer = "plain") {
+    for (const name of ["etc", "run"]) mkdirSync(join(this.#root, name));
+    this.replaceSecret(password);
+  }
+
+  /** Also issues a certificate from a new CA. All files change at once, as they do in a pod. */
+  replaceSecret(password: string | Buffer): void {
+    const directory = scratchFolder();
+    const ca = new TestCa(directory, "ca");
+    const { cert, key } = ca.issue();
+    copyFileSync(cert, join(directory, "tls.crt"));
+    copyFileSync(key, join(directory, "tls.key"));
+    writeFileSync(join(directory, "password"), password);
+    symlinkSync(directory, `${this.#secret}.new`);
+    renameSync(`${this.#secret}.new`, this.#secret);
+  }
+
+  async start(replicas = 1): Promise<RunningProcess> {
+    this.#port = await freePort();
+    const chart = repositoryFile("packaging/helm/weir");
+    const flags = [`--set=image=weir,nats.replicas=${replicas}`, "--show-only=templates/nats.yaml"];
+    const text = execFileSync("helm", ["template", "weir", chart, ...flags], { encoding: "utf8" })
+      .replaceAll("/data", join(this.#root, "data"))
+      .replaceAll("/etc/nats", join(this.#root, "etc"))
+      .replaceAll("/var/run/nats", join(this.#root, "run"))
+      .replaceAll("/var/run/secrets/nats", this.#secret)
+      .replaceAll("0.0.0.0:4222", `127.0.0.1:${this.#port}`)
+      .replaceAll("0.0.0.0:8222", `127.0.0.1:${await freePort()}`)
+      .replaceAll(/[\w.-]+:6222/g, `127.0.0.1:${await freePort()}`)
+      .replaceAll("$(POD_NAME)", "weir-nats-0");
+    const objects = parseAllDocuments(text).map((document) => document.toJS());
+    const ofKind = (kind: string) => objects.find((object) => object?.kind === kind);
+    for (const [name, content] of Object.entries<string>(ofKind("ConfigMap").data))
+      writeFileSync(join(this.#root, "etc", name), content);
+    const [{ command, args }] = ofKind("StatefulSet").spec.template.spec.containers;
+    const env = { PATH: `${dirname(findNatsServer() ?? "")}:/usr/bin:/bin` };
+    const server = new RunningProcess(command[0], [...command.slice(1), ...args], {
+      env,
+      detached: true,
+    });
+    onTestFinished(async () => void (await server.end("SIGKILL")));
+    return server;
+  }
+
+  /** Without `password`, reads the Secret as a replica does. */
+  async connect(password?: string) {
+    const servers = [`tls://localhost:${this.#port}`];
+    const settings = { servers, user: "weir", passwordFile: join(this.#secret, "password") };
+    const fromSecret = () =>
+      parseServers(settings).flatMap((server) => authenticatorFor(settings, server) ?? []);
+    const connection = await connect({
+      servers,
+      reconnect: false,
+      tls: { caFile: join(this.#secret, "ca.crt") },
+      ...(password === undefined
+        ? { authenticator: fromSecret() }
+        : { user: "weir", pass: password }),
+    });
+    onTestFinished(() => connection.close());
+    return connection;
+  }
+}
+
+describe.skipIf(!hasHelm || findNatsServer() === undefined)(
+  "the chart's NATS (needs helm and nats-server)",
+  () => {
+    test.each([
+      ["only digits", "83920174655"],
+      ["the form of a number with a unit", "4Kq9+ZtUw1c="],
+      ["quotes and backslashes", "a\"b'c\\n\\x41\\"],
+      ["URL and shell characters", "$HOME `id` $(id) * %s@:/?#&;,{}"],
+      ["a trailing newline", "secret\n"],
+      ["other white space at both ends", "\uFEFF \tsecret\u00A0\r\n"],
+      ["several lines of Unicode", "pässwört\n密码🔑à"],
+      ["the maximum length", "\u0001".repeat(4096)],
+    ])("accepts a password with %s, and no other password", async (_, password) => {
+      const pod = new NatsPod(password);
+      await (await pod.start()).line(READY);
+      await pod.connect();
+      await expect(pod.connect("wrong")).rejects.toThrow(/Authorization/);
+    });
+
+    test.each([
+      ["is empty", " \n"],
+      ["is longer than 4096 bytes", "a".repeat(4097)],
+      ["is not UTF-8 text", Buffer.from([0x61, 0xff])],
+      ["is a bcrypt hash", `$2a$11$${"a".repeat(53)}`],
+    ])("does not start with a password that %s", async (reason, password) => {
+      const server = await new NatsPod(password).start();
+      expect(await server.exited).toBe(1);
+      expect(server.stderr).toContain(reason);
+    });
+
+    test.each([1, 3])(
+      "reloads certificate and password with nats.replicas=%i",
+      async (replicas) => {
+        const pod = new NatsPod();
+        const server = await pod.start(replicas);
+        await server.line(READY);
+        pod.replaceSecret("12345");
+        await server.line(RELOADED);
+        await pod.connect();
+        await expect(pod.connect("plain")).rejects.toThrow(/Authorization/);
+      },
+    );
+
+    test("keeps the password and its clients when a renewed Secret has an invalid password", async () => {
+      const pod = new NatsPod();
+      const server = await pod.start();
+      await server.line(READY);
+      const client = await pod.connect();
+      pod.replaceSecret("");
+      await server.line(RELOADED);
+      await client.flush();
+      await pod.connect("plain");
+    });
+
+    test("refuses to cluster the volume of a single server, and keeps its data", async () => {
+      const pod = new NatsPod();
+      const bucket = async () => (await pod.connect()).jetstream().views.kv("resources");
+      const single = await pod.start(1);
+      await single.line(READY);
+      await (await bucket()).put("key", "value");
+      await single.end();
+      const clustered = await pod.start(3);
+      expect(await clustered.exited).toBe(1);
+      expect(clustered.stderr).toContain("belongs to a single NATS server");
+      await (await pod.start(1)).line(READY);
+      expect((await (await bucket()).get("key"))?.string()).toBe("value");
+    });
+
+    test("refuses to run alone on the volume of a cluster", async () => {
+      const pod = new NatsPod();
+      const clustered = await pod.start(3);
+      await clustered.line(READY);
+      await clustered.end();
+      const single = await pod.start(1);
+      expect(await single.exited).toBe(1);
+      expect(single.stderr).toContain("belongs to a NATS cluster");
+      await (await pod.start(3)).line(READY);
+    });
+  },
+);
