@@ -36,12 +36,15 @@ x-nats: &nats
   build:
     context: packaging/compose/nats
     args:
-      NATS_IMAGE: ${NATS_IMAGE:-nats:2.10-alpine}
+      NATS_IMAGE: ${NATS_IMAGE:-nats:2.15.3-alpine}
   healthcheck:
-    # Also checks that JetStream has a leader; without one, no policy can be changed.
-    test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8222/healthz"]
+    # Passes while the server follows a JetStream leader. The unqualified /healthz also fails for a
+    # leftover consumer that no client uses: docs/tasks/nats.md.
+    test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8222/healthz?js-meta-only=true"]
     interval: 2s
-    start_period: 10s
+    # Outlasts several elections of 4 to 9 s, because `up` aborts as soon as a dependency is unhealthy.
+    retries: 15
+    start_period: 60s
 
 x-weir: &weir
   <<: *hardened
@@ -52,6 +55,8 @@ x-weir: &weir
       NODE_IMAGE: ${NODE_IMAGE:-node:24-alpine}
   # Up to 20 s for drains, and 20 s for requests in flight. An agent stops before the services of its host.
   stop_grace_period: 60s
+  # All containers start at once, which can take longer than the image's 15 s on a busy machine.
+  healthcheck: { start_period: 60s }
 
 x-server-environment: &server-environment
   WEIR_LISTEN: 0.0.0.0:7400
@@ -69,7 +74,7 @@ x-nginx: &nginx
   healthcheck:
     test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8080/"]
     interval: 2s
-    start_period: 2s
+    start_period: 60s
 
 x-python: &python
   <<: *hardened
@@ -83,7 +88,7 @@ x-python: &python
   healthcheck:
     test: ["CMD", "python3", "-c", "import urllib.request as u; u.urlopen('http://127.0.0.1:8080/')"]
     interval: 2s
-    start_period: 2s
+    start_period: 60s
 
 x-node: &node
   <<: *hardened
@@ -94,7 +99,7 @@ x-node: &node
   healthcheck:
     test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:8080/').catch(() => process.exit(1))"]
     interval: 2s
-    start_period: 2s
+    start_period: 60s
 
 x-secure: &secure
   <<: *weir

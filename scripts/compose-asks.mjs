@@ -50,6 +50,16 @@ export const REQUEST = `
     console.log(JSON.stringify({ status: answer.statusCode, body }));
   }).on("error", (error) => console.log(JSON.stringify({ status: 0, body: error.message })));`;
 
+/** Prints the health problems of the given NATS servers. Consumers are left out, because replicas replace a broken consumer. */
+export const NATS_PROBLEMS = `
+  const of = async (server) => {
+    const signal = AbortSignal.timeout(10000);
+    const response = await fetch("http://" + server + ":8222/healthz?details=true", { signal });
+    const { errors = [] } = await response.json();
+    return errors.filter(({ type }) => type !== "CONSUMER").map(({ error }) => server + ": " + error);
+  };
+  Promise.all(process.argv.slice(1).map(of)).then((lists) => console.log(lists.flat().join("; ")));`;
+
 /** Prints the privileges of process 1 in this container. */
 export const RIGHTS = `
   const { readFileSync, writeFileSync } = require("node:fs");

@@ -110,8 +110,18 @@ export async function runFaults(project, report) {
     const counts = `${total.requests} GETs, ${total.failed} failed${why}, slowest ${total.slowestMs} ms`;
     report(total.requests > 50 && total.failed === 0, `${what} (${victim}): no GET fails`, counts);
     report(after === "", `${what}: all agree after it`, after || `${convergeMs} ms after the heal`);
+    if (NATS.includes(victim)) await natsRecovers(project, report, what);
   }
   return figures;
+}
+
+/** Replicas agree without JetStream, so the next fault could otherwise hit a cluster that is still degraded. */
+async function natsRecovers(project, report, what) {
+  const problems = await retried(async () => {
+    const found = await project.natsProblems();
+    if (found !== "") throw new Error(found);
+  }).catch((error) => error.message);
+  report(!problems, `${what}: JetStream recovers on every server`, problems ?? "healthy");
 }
 
 /**
@@ -205,7 +215,10 @@ export async function runPolicies(project, report) {
   await pauseFor(KILLED_MS);
   const refused = await apply("server-2", "random").then(
     () => "it was accepted",
-    (error) => (/did not confirm|cannot be changed/.test(error.message) ? "" : error.message),
+    (error) =>
+      /did not confirm.*(majority|quorum)|cannot be changed/.test(error.message)
+        ? ""
+        : error.message,
   );
   report(
     refused === "",
@@ -225,16 +238,18 @@ export async function runPolicies(project, report) {
   const counts = `${total.requests} GETs, ${total.failed} failed ${total.firstFailure}`;
   report(total.failed === 0, "with all NATS servers down no GET fails", counts);
   report(after === "", "all agree after it", after || "yes");
+  await natsRecovers(project, report, "all NATS servers are killed");
+  // If nats-3 still led the stream, its log holds the unconfirmed change, which the new quorum may commit.
   report(
-    await isInEffect(project, "peak_ewma"),
+    await isInEffect(project, "peak_ewma", "random"),
     "policies survive the restart of all NATS servers",
-    "peak_ewma",
+    "the last confirmed change, or the unconfirmed change after it",
   );
   await retried(() => apply("server-2", "least_request"));
   report(await isInEffect(project, "least_request"), "and can be changed again", "least_request");
 }
 
-/** Retries, because an election takes a second or two. */
+/** Retries, because an election after a crash takes 4 to 9 s. */
 async function retried(act) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
@@ -247,17 +262,18 @@ async function retried(act) {
   }
 }
 
-/** Whether all replicas report the policy, and all agents use it, within the time limit. */
-async function isInEffect(project, balancing) {
+/** Whether all replicas report the same policy out of `allowed`, and all agents use it, within the time limit. */
+async function isInEffect(project, ...allowed) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   const holds = async () => {
     const told = await Promise.all(
       REPLICAS.map((one) => project.weir(one, ["policy", "get", "hello", "-o", "json"])),
     );
     const followed = await Promise.all(AGENTS.map((agent) => project.viewOf(agent)));
-    return (
-      told.every((text) => text.includes(`"${balancing}"`)) &&
-      followed.every(({ policies }) => policies["default/hello"] === balancing)
+    return allowed.some(
+      (balancing) =>
+        told.every((text) => text.includes(`"${balancing}"`)) &&
+        followed.every(({ policies }) => policies["default/hello"] === balancing),
     );
   };
   while (performance.now() < endAtMs) {

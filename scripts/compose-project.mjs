@@ -1,6 +1,6 @@
 /** Runs docker-compose.yml under its own project name, causes faults in it, and queries its containers. */
 import { spawn, spawnSync } from "node:child_process";
-import { LOAD, PICKS, RECORDS, REQUEST, RIGHTS } from "./compose-asks.mjs";
+import { LOAD, NATS_PROBLEMS, PICKS, RECORDS, REQUEST, RIGHTS } from "./compose-asks.mjs";
 import { root } from "./run-step.mjs";
 
 /** Includes pulling four images and installing packages. */
@@ -136,6 +136,11 @@ export class ComposeProject {
         return JSON.parse((await ended).trim().split("\n").at(-1));
       },
     };
+  }
+
+  /** @returns `""` when every NATS server has a leader and up-to-date streams. */
+  async natsProblems() {
+    return (await this.#node(REPLICAS[0], NATS_PROBLEMS, ...NATS)).trim();
   }
 
   async rightsOf(service) {
