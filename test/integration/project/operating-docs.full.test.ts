@@ -218,7 +218,6 @@ class ClusteredNats {
 
   constructor(index: number, ports: readonly number[], route: number) {
     this.#port = ports[index] ?? 0;
-    const all = ports.slice(3).map((port) => `"nats://127.0.0.1:${port}"`);
     const users = withPermissions(documented("nats", "password"));
     this.#config = documented("nats", "server")
       .replace('include "weir-users.conf"', users)
@@ -226,8 +225,8 @@ class ClusteredNats {
       .replace(/^listen: .*$/m, "")
       .replace(/^http: .*$/m, "")
       .replace("/var/lib/nats", scratchFolder())
-      .replace("0.0.0.0:6222", `127.0.0.1:${route}`)
-      .replace(/routes: \[.*\]/, `routes: [${all.join(", ")}]`);
+      .replace("10.0.0.1:6222", `127.0.0.1:${route}`)
+      .replaceAll(/10\.0\.0\.(\d):6222/g, (_, host) => `127.0.0.1:${ports[2 + Number(host)]}`);
   }
 
   async start(): Promise<NatsServerProcess> {
