@@ -38,6 +38,7 @@ test
       async (stage) => {
         const { nats, addresses } = await startCluster(stage, {
           natsServers: 3,
+          args: ["--policy-copies", "3"],
           natsProgram: OLD_NATS_SERVER,
           settleAfter: "1s",
         });
