@@ -15,6 +15,7 @@ import { freePort } from "../../support/free-port.ts";
 import { ask, echo } from "../../support/http-client.ts";
 import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/joined-mesh.ts";
 import { aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 
 const HOST = "shop.example.com";
@@ -110,24 +111,27 @@ test("a reload adds and removes certificates, and changes nothing when a new one
   expect(await metrics()).not.toContain(first.cert);
 });
 
-test("all workers serve saved certificates while the authority is away, and those of a reload [full]", async () => {
-  const [issue, stateDir] = [anIssuer(), scratchFolder()];
-  const directory = `http://127.0.0.1:${await freePort()}/directory`;
-  const files = issue("saved", HOST);
-  const [cert, key] = [readFileSync(files.cert, "utf8"), readFileSync(files.key, "utf8")];
-  await new AcmeFolder(stateDir, console).write({
-    host: HOST,
-    certificate: { directory, cert, key },
-  });
-  const { shown, reload, metrics } = await aGateway({ acme: directory, workers: 2 }, stateDir);
-  const shownOften = async (name: string) => [
-    ...new Set(await Promise.all(Array.from({ length: 20 }, () => shown(name)))),
-  ];
-  expect(await shownOften(HOST)).toEqual(["saved"]);
-  await expect.poll(metrics, PATIENT).toContain(`{id="acme:${HOST}"} 1`);
-  await reload({ certificates: [issue("added", "example.org")] });
-  await expect.poll(() => shownOften("example.org"), PATIENT).toEqual(["added"]);
-});
+test.runIf(IS_LINUX)(
+  "all workers serve saved certificates while the authority is away, and those of a reload [full]",
+  async () => {
+    const [issue, stateDir] = [anIssuer(), scratchFolder()];
+    const directory = `http://127.0.0.1:${await freePort()}/directory`;
+    const files = issue("saved", HOST);
+    const [cert, key] = [readFileSync(files.cert, "utf8"), readFileSync(files.key, "utf8")];
+    await new AcmeFolder(stateDir, console).write({
+      host: HOST,
+      certificate: { directory, cert, key },
+    });
+    const { shown, reload, metrics } = await aGateway({ acme: directory, workers: 2 }, stateDir);
+    const shownOften = async (name: string) => [
+      ...new Set(await Promise.all(Array.from({ length: 20 }, () => shown(name)))),
+    ];
+    expect(await shownOften(HOST)).toEqual(["saved"]);
+    await expect.poll(metrics, PATIENT).toContain(`{id="acme:${HOST}"} 1`);
+    await reload({ certificates: [issue("added", "example.org")] });
+    await expect.poll(() => shownOften("example.org"), PATIENT).toEqual(["added"]);
+  },
+);
 
 test("the client's address comes from a PROXY header, but only from a listed balancer", async () => {
   const certificates = [anIssuer()("shop", HOST)];

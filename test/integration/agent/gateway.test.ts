@@ -13,6 +13,7 @@ import { freePort } from "../../support/free-port.ts";
 import { type Asked, ask, echo } from "../../support/http-client.ts";
 import { aJoinedMesh, clientSocket, closed, idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { testAuthority } from "../../support/test-identity.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -161,14 +162,17 @@ test("slow and idle clients are disconnected", async () => {
   expect(answer).toContain("408");
 });
 
-test("with two workers, every connection gets the routes and none a proxy", async () => {
-  const { plain } = await aGateway({ workers: 2, redirect: false });
-  for (let i = 0; i < 20; i++) {
-    const status = async (host: string) =>
-      (await plain({ path: "/api", headers: { host } })).status;
-    expect([await status(HOST), await status("orders.weir")]).toEqual([200, 404]);
-  }
-});
+test.runIf(IS_LINUX)(
+  "with two workers, every connection gets the routes and none a proxy",
+  async () => {
+    const { plain } = await aGateway({ workers: 2, redirect: false });
+    for (let i = 0; i < 20; i++) {
+      const status = async (host: string) =>
+        (await plain({ path: "/api", headers: { host } })).status;
+      expect([await status(HOST), await status("orders.weir")]).toEqual([200, 404]);
+    }
+  },
+);
 
 test("the command starts, and names what is missing", async () => {
   const terminal = aTerminal();

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
 import { ask } from "../../support/http-client.ts";
 import { aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { secureCluster } from "../../support/secure-cluster.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
@@ -101,60 +102,63 @@ test("each program calls with its own identity, rules and figures, also after a 
   expect(await call(orders, "orders.weir")).toBe("403");
 });
 
-test("programs come, change and go by a reload, and no request of another one fails [full]", async () => {
-  const [web, orders, cart] = [
-    await anEntry("web"),
-    await anEntry("orders"),
-    await anEntry("cart"),
-  ];
-  const machine = await aMachine([web, orders]);
-  await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
-  const seen = new Set<string>();
-  let isOver = false;
-  const load = (async () => {
-    const port = Number(web.listen.split(":")[1]);
-    const headers = { host: "orders.weir" };
-    while (!isOver)
-      seen.add(await ask({ port }, { headers }).then(({ body }) => `${body}`, String));
-  })();
+test.runIf(IS_LINUX)(
+  "programs come, change and go by a reload, and no request of another one fails [full]",
+  async () => {
+    const [web, orders, cart] = [
+      await anEntry("web"),
+      await anEntry("orders"),
+      await anEntry("cart"),
+    ];
+    const machine = await aMachine([web, orders]);
+    await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
+    const seen = new Set<string>();
+    let isOver = false;
+    const load = (async () => {
+      const port = Number(web.listen.split(":")[1]);
+      const headers = { host: "orders.weir" };
+      while (!isOver)
+        seen.add(await ask({ port }, { headers }).then(({ body }) => `${body}`, String));
+    })();
 
-  let said = await machine.reload({ programs: [web, orders, cart] });
-  await expect.poll(said).toContain("not applied: default/cart: there is no certificate for");
-  expect(await machine.page("/ready")).toMatch(/^503 default\/cart: there is no certificate/);
-  expect(await machine.page("/ready?program=default/web")).toBe("200 ready\n");
-  expect(await machine.page("/metrics")).toContain('program_up{program="default/cart"} 0');
+    let said = await machine.reload({ programs: [web, orders, cart] });
+    await expect.poll(said).toContain("not applied: default/cart: there is no certificate for");
+    expect(await machine.page("/ready")).toMatch(/^503 default\/cart: there is no certificate/);
+    expect(await machine.page("/ready?program=default/web")).toBe("200 ready\n");
+    expect(await machine.page("/metrics")).toContain('program_up{program="default/cart"} 0');
 
-  const joined = { ...cart, join: await machine.cluster.token("service", ["default/cart"]) };
-  said = await machine.reload({ programs: [web, orders, joined] });
-  expect(said()).toContain("SIGHUP: reloaded; applied: default/cart\n");
-  await expect.poll(() => call(cart, "web.weir")).toBe("web for cart");
-  await expect.poll(() => call(web, "cart.weir")).toBe("cart for web");
+    const joined = { ...cart, join: await machine.cluster.token("service", ["default/cart"]) };
+    said = await machine.reload({ programs: [web, orders, joined] });
+    expect(said()).toContain("SIGHUP: reloaded; applied: default/cart\n");
+    await expect.poll(() => call(cart, "web.weir")).toBe("web for cart");
+    await expect.poll(() => call(web, "cart.weir")).toBe("cart for web");
 
-  const local = { listen: at(await freePort()) };
-  const changed = [
-    { ...web, upstream: [`cart=${local.listen}`] },
-    { ...orders, port: (await anEntry("orders")).port },
-  ];
-  await machine.reload({ programs: [...changed, joined] });
-  expect(await call(local, "localhost")).toBe("cart for web");
-  expect(machine.output()).not.toContain("another process registered");
+    const local = { listen: at(await freePort()) };
+    const changed = [
+      { ...web, upstream: [`cart=${local.listen}`] },
+      { ...orders, port: (await anEntry("orders")).port },
+    ];
+    await machine.reload({ programs: [...changed, joined] });
+    expect(await call(local, "localhost")).toBe("cart for web");
+    expect(machine.output()).not.toContain("another process registered");
 
-  const taken = at((await aServer(() => undefined)).port);
-  said = await machine.reload({ programs: [...changed, { ...joined, listen: taken }] });
-  await expect.poll(said).toMatch(/not applied: default\/cart: .* is in use/);
-  expect(await call(cart, "web.weir")).toBe("web for cart");
-  expect(await machine.page("/programs")).toMatch(/"notApplied": ?"cannot listen on/);
+    const taken = at((await aServer(() => undefined)).port);
+    said = await machine.reload({ programs: [...changed, { ...joined, listen: taken }] });
+    await expect.poll(said).toMatch(/not applied: default\/cart: .* is in use/);
+    expect(await call(cart, "web.weir")).toBe("web for cart");
+    expect(await machine.page("/programs")).toMatch(/"notApplied": ?"cannot listen on/);
 
-  expect((await machine.reload({}))()).toContain("needs a restart");
-  said = await machine.reload({ programs: changed, stateDir: "elsewhere" });
-  expect(said()).toContain("not applied until a restart: stateDir, programs");
-  await machine.reload({ programs: changed });
-  expect(await call(cart, "web.weir")).toBe("refused");
-  await expect.poll(() => call(web, "cart.weir")).toBe("503");
-  isOver = true;
-  await load;
-  expect([...seen]).toEqual(["orders for web"]);
-});
+    expect((await machine.reload({}))()).toContain("needs a restart");
+    said = await machine.reload({ programs: changed, stateDir: "elsewhere" });
+    expect(said()).toContain("not applied until a restart: stateDir, programs");
+    await machine.reload({ programs: changed });
+    expect(await call(cart, "web.weir")).toBe("refused");
+    await expect.poll(() => call(web, "cart.weir")).toBe("503");
+    isOver = true;
+    await load;
+    expect([...seen]).toEqual(["orders for web"]);
+  },
+);
 
 test("a program whose port is in use starts when that is free, and keeps no other from starting [full]", async () => {
   const holder = await aServer(() => undefined);

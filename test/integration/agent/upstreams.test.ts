@@ -8,6 +8,7 @@ import { ownHosts } from "../../../src/io/hosts-file.ts";
 import { anAgent } from "../../support/agent.ts";
 import { freePort } from "../../support/free-port.ts";
 import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { allOf, tcpService } from "../../support/tcp-service.ts";
 import { MAIN, WeirProcess } from "../../support/weir-process.ts";
@@ -103,20 +104,23 @@ test.each([
   expect(answer).toMatch(/^502 .*is a port of this agent itself/);
 });
 
-test("an agent without a command writes a hosts file, and two agents have different addresses", async () => {
-  const [controlPlane, port] = [await meshWithOrders(), await freePort()];
-  const addresses = [];
-  for (const id of ["a", "b"]) {
-    const stateDir = scratchFolder();
-    await anAgent(controlPlane, "", { id, stateDir, upstream: [`orders:${port}`] });
-    addresses.push(
-      /^(\S+) .* orders$/m.exec(readFileSync(join(stateDir, "hosts"), "utf8"))?.[1] ?? "",
-    );
-  }
-  expect(addresses[0]).not.toBe(addresses[1]);
-  for (const one of addresses)
-    expect(await ask(one, port, undefined, { host: "shop.example.com" })).toMatch(/^200/);
-});
+test.runIf(IS_LINUX)(
+  "an agent without a command writes a hosts file, and two agents have different addresses",
+  async () => {
+    const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+    const addresses = [];
+    for (const id of ["a", "b"]) {
+      const stateDir = scratchFolder();
+      await anAgent(controlPlane, "", { id, stateDir, upstream: [`orders:${port}`] });
+      addresses.push(
+        /^(\S+) .* orders$/m.exec(readFileSync(join(stateDir, "hosts"), "utf8"))?.[1] ?? "",
+      );
+    }
+    expect(addresses[0]).not.toBe(addresses[1]);
+    for (const one of addresses)
+      expect(await ask(one, port, undefined, { host: "shop.example.com" })).toMatch(/^200/);
+  },
+);
 
 test.skipIf(!hasOwnHosts)(
   "a command calls its old addresses with any client, and keeps its variables",
@@ -154,21 +158,29 @@ test.skipIf(!hasOwnHosts)(
   },
 );
 
-test("where the program cannot get a hosts file, the agent prints the lines for it", async () => {
-  const flags = ["--upstream", `orders:${await freePort()}`];
-  const { output } = await run(await meshWithOrders(), flags, "console.log('ran')", {
-    PATH: "/none",
-  });
-  expect(output).toMatch(/extra_hosts in Compose: 127\.[\d.]+ orders/);
-  expect(output).toContain("ran");
-});
+test.runIf(IS_LINUX)(
+  "where the program cannot get a hosts file, the agent prints the lines for it",
+  async () => {
+    const flags = ["--upstream", `orders:${await freePort()}`];
+    const { output } = await run(await meshWithOrders(), flags, "console.log('ran')", {
+      PATH: "/none",
+    });
+    expect(output).toMatch(/extra_hosts in Compose: 127\.[\d.]+ orders/);
+    expect(output).toContain("ran");
+  },
+);
 
-test("an agent says when another one's upstream holds the port of its program", async () => {
-  const [controlPlane, port] = [await meshWithOrders(), await freePort()];
-  await anAgent(controlPlane, "", { upstream: [`orders:${port}`] });
-  const { output } = await run(controlPlane, ["--service", "orders", "--port", `${port}`], "");
-  expect(output).toMatch(new RegExp(`another agent listens on 127[.\\d]+:${port} for an upstream`));
-});
+test.runIf(IS_LINUX)(
+  "an agent says when another one's upstream holds the port of its program",
+  async () => {
+    const [controlPlane, port] = [await meshWithOrders(), await freePort()];
+    await anAgent(controlPlane, "", { upstream: [`orders:${port}`] });
+    const { output } = await run(controlPlane, ["--service", "orders", "--port", `${port}`], "");
+    expect(output).toMatch(
+      new RegExp(`another agent listens on 127[.\\d]+:${port} for an upstream`),
+    );
+  },
+);
 
 /** A network of its own, and a user other than root who keeps the capability for its low ports. */
 const AS_USER = ["--map-user=1000", "--map-group=1000", "--keep-caps", "--net"];

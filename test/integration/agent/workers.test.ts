@@ -1,14 +1,17 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { test as anyTest, expect, onTestFinished } from "vitest";
 import { freePort } from "../../support/free-port.ts";
 import { aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { aRoutedMesh, askHttp1, tally } from "../../support/routed-mesh.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { secureCluster } from "../../support/secure-cluster.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
+
+const test = anyTest.runIf(IS_LINUX);
 
 const PATIENCE_MS = 60_000;
 

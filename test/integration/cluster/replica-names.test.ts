@@ -15,6 +15,7 @@ import { quietLog } from "../../support/control-plane.ts";
 import { FakeClock } from "../../support/fake-clock.ts";
 import { FakeLog } from "../../support/fake-streams.ts";
 import { aControlPlaneServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { aSecureServer } from "../../support/secure-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
@@ -66,28 +67,34 @@ async function aFrozenServer(host: string, port: string): Promise<Socket[]> {
   return sockets;
 }
 
-test("behind a name with a frozen and a live address, the live one is reached after 5 s", async () => {
-  const { address } = await aControlPlaneServer();
-  const port = portOf(address);
-  const sockets = await aFrozenServer("127.0.0.2", port);
-  const resolver = { addresses: async () => ["127.0.0.2", "127.0.0.1"] };
-  const watch = watching(`weir.internal:${port}`, resolver);
-  await waitUntil("the frozen connection", WITHIN_MS, () => sockets.length === 1);
-  clock.advance(CONNECT_WATCHDOG_MS);
-  clock.advance(1);
-  await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
-  expect(watch.state.address).toBe(`weir.internal:${port}`);
-});
+test.runIf(IS_LINUX)(
+  "behind a name with a frozen and a live address, the live one is reached after 5 s",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const port = portOf(address);
+    const sockets = await aFrozenServer("127.0.0.2", port);
+    const resolver = { addresses: async () => ["127.0.0.2", "127.0.0.1"] };
+    const watch = watching(`weir.internal:${port}`, resolver);
+    await waitUntil("the frozen connection", WITHIN_MS, () => sockets.length === 1);
+    clock.advance(CONNECT_WATCHDOG_MS);
+    clock.advance(1);
+    await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+    expect(watch.state.address).toBe(`weir.internal:${port}`);
+  },
+);
 
-test("behind a name with a dead and a live address, the live one is reached at once", async () => {
-  const { address } = await aControlPlaneServer();
-  const port = portOf(address);
-  const resolver = { addresses: async () => ["127.0.0.3", "127.0.0.1"] };
-  const watch = watching(`weir.internal:${port}`, resolver);
-  await waitUntil("the failure", WITHIN_MS, () => watch.state.problem.includes("ECONNREFUSED"));
-  clock.advance(1);
-  await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
-});
+test.runIf(IS_LINUX)(
+  "behind a name with a dead and a live address, the live one is reached at once",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const port = portOf(address);
+    const resolver = { addresses: async () => ["127.0.0.3", "127.0.0.1"] };
+    const watch = watching(`weir.internal:${port}`, resolver);
+    await waitUntil("the failure", WITHIN_MS, () => watch.state.problem.includes("ECONNREFUSED"));
+    clock.advance(1);
+    await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+  },
+);
 
 test("a resolver that is down at the start is asked again", async () => {
   const { address } = await aControlPlaneServer();

@@ -121,10 +121,11 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
 test("a running member renews by itself, follows the mode, and has a way back after expiry", async () => {
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
-  const sleeper = await cluster.member("service", ...ORDERS);
+  // On a busy machine, the operator's first certificate expires before its renewal completes.
+  const sleeper = await waitUntil("a join", 30_000, () => cluster.member("service", ...ORDERS));
   const source = {
     folder: join(cluster.folder, "agent"),
-    join: await cluster.token("service", ORDERS),
+    join: await waitUntil("a token", 30_000, () => cluster.token("service", ORDERS)),
   };
   const { identity, stop } = await openIdentity({ ...cluster.deps, ...source });
   const [first] = identity.svids();

@@ -14,6 +14,7 @@ import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-pr
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
 import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
 import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 import { textServer } from "../../support/text-server.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
@@ -148,7 +149,7 @@ test("a call without a deadline may take longer than a request", async () => {
   expect(await clientOf(proxy).clientStream(["hello"])).toBe("done");
 });
 
-test("an agent that hands its port over fails no call", async () => {
+test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async () => {
   const [a] = await echoServers("a");
   const listen = { takeOver: true };
   const old = await proxyToGrpc([a], listen);

@@ -3,6 +3,7 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
 
 /** Long against the requests of these tests: nothing should wait for it. */
 const GRACE_MS = 20_000;
@@ -47,36 +48,39 @@ function ask(port: number, agent: Agent): Promise<string> {
   });
 }
 
-test("a successor takes the port over and no keep-alive request is lost", async () => {
-  const endpoint = await server();
-  const former = await proxyTo(endpoint);
-  const count = { former: 0, total: 0 };
-  let isRunning = true;
-  const client = async (): Promise<void> => {
-    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
-    while (isRunning) {
-      await ask(former.port, agent);
-      count.total += 1;
-    }
-    agent.destroy();
-  };
-  const clients = Array.from({ length: CLIENT_COUNT }, client);
-  const reach = (total: number) =>
-    expect.poll(() => count.total, { timeout: PATIENCE_MS }).toBeGreaterThan(total);
-  await reach(200);
-  const successor = await proxyTo(endpoint, former.address, true);
-  cleanups.push(() => successor.listener.stop(0));
-  await reach(count.total + 200);
-  const stopped = former.listener.stop(GRACE_MS);
-  await stopped;
-  const served = former.accessLines.length;
-  await reach(count.total + 200);
-  isRunning = false;
-  // A request that was cut would have rejected its client.
-  await Promise.all(clients);
-  expect(former.accessLines.length).toBe(served);
-  expect(successor.accessLines.length).toBeGreaterThan(100);
-});
+test.runIf(IS_LINUX)(
+  "a successor takes the port over and no keep-alive request is lost",
+  async () => {
+    const endpoint = await server();
+    const former = await proxyTo(endpoint);
+    const count = { former: 0, total: 0 };
+    let isRunning = true;
+    const client = async (): Promise<void> => {
+      const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+      while (isRunning) {
+        await ask(former.port, agent);
+        count.total += 1;
+      }
+      agent.destroy();
+    };
+    const clients = Array.from({ length: CLIENT_COUNT }, client);
+    const reach = (total: number) =>
+      expect.poll(() => count.total, { timeout: PATIENCE_MS }).toBeGreaterThan(total);
+    await reach(200);
+    const successor = await proxyTo(endpoint, former.address, true);
+    cleanups.push(() => successor.listener.stop(0));
+    await reach(count.total + 200);
+    const stopped = former.listener.stop(GRACE_MS);
+    await stopped;
+    const served = former.accessLines.length;
+    await reach(count.total + 200);
+    isRunning = false;
+    // A request that was cut would have rejected its client.
+    await Promise.all(clients);
+    expect(former.accessLines.length).toBe(served);
+    expect(successor.accessLines.length).toBeGreaterThan(100);
+  },
+);
 
 test("a stopping listener finishes what is in flight and asks to close", async () => {
   const waiting: (() => void)[] = [];
@@ -121,7 +125,7 @@ test("without a successor idle connections are closed after their own grace", as
   agent.destroy();
 });
 
-test("a port in use is an error that names it and the way out", async () => {
+test.runIf(IS_LINUX)("a port in use is an error that names it and the way out", async () => {
   const endpoint = await server();
   const first = await proxyTo(endpoint);
   cleanups.push(() => first.listener.stop(0));
