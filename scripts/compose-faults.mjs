@@ -133,8 +133,10 @@ async function natsRecovers(project, report, what) {
 export async function agreement(project) {
   const endAtMs = performance.now() + AGREED_WITHIN_MS;
   for (;;) {
+    // One comparison can take most of the limit on a busy machine, so the last must start after the limit.
+    const isLast = performance.now() > endAtMs;
     const difference = await differenceNow(project).catch((error) => error.message);
-    if (difference === "" || performance.now() > endAtMs) return difference;
+    if (difference === "" || isLast) return difference;
     await pauseFor(200);
   }
 }
