@@ -1,7 +1,7 @@
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { findNatsServer } from "../../support/nats-server.ts";
 import { MAIN } from "../../support/weir-process.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -18,6 +18,13 @@ export interface Image {
   readonly files: Readonly<Record<string, string>>;
   /** Default: root. */
   readonly user?: number;
+}
+
+/** The path of the NATS server that the chart ships. */
+export function natsProgram(): string {
+  const path = findNatsServer();
+  if (path === undefined) throw new Error("install nats-server: node scripts/setup.mjs --test");
+  return path;
 }
 
 /** An image of one executable. */
@@ -37,9 +44,8 @@ export function builtInImages(folder: string): Record<string, Image> {
   const main = "/opt/weir/dist/apps/cli/main.js";
   const command = join(folder, "weir-command");
   writeFileSync(command, `#!/bin/sh\nexec node ${main} "$@"\n`, { mode: 0o755 });
-  const nats = execFileSync("sh", ["-c", "command -v nats-server"], { encoding: "utf8" }).trim();
   return {
-    nats: programImage(nats),
+    nats: programImage(natsProgram()),
     weir: {
       entrypoint: ["node", "--disable-sigusr1", main],
       cmd: ["server"],

@@ -58,7 +58,6 @@ export async function installWeir(cluster: Cluster, ...values: string[]): Promis
     "gatewayApi.enabled=true",
     "server.replicas=1",
     "nats.replicas=1",
-    "nats.syncInterval=",
     ...values,
   ];
   const release = ["weir", CHART, "--namespace=weir", "--create-namespace"];

@@ -13,8 +13,7 @@ export const STEP_MS = 240_000;
 
 const IMAGE = "weir:test";
 
-/** Debian's NATS is older than `sync_interval`. */
-const VALUES = `--set=image=${IMAGE},webhook.enabled=true,nats.syncInterval=`;
+const VALUES = `--set=image=${IMAGE},webhook.enabled=true`;
 
 /** They replace every pod of the chart. */
 const NEXT_VALUES = `${VALUES},${["server", "nats", "controller"].map((one) => `${one}.resources.requests.cpu=60m`)}`;

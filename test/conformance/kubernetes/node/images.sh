@@ -1,8 +1,8 @@
 #!/bin/bash
-# images.sh FOLDER RUNTIME REPOSITORY DIST NODE: packs the node's images into FOLDER/images.tar. They share one layer, which has
+# images.sh FOLDER RUNTIME REPOSITORY DIST NODE NATS: packs the node's images into FOLDER/images.tar. They share one layer, which has
 # the Dockerfile's layout on busybox and this machine's glibc.
 set -euo pipefail
-folder=$1 runtime=$2 repository=$3 dist=$4 node=$5
+folder=$1 runtime=$2 repository=$3 dist=$4 node=$5 nats=$6
 root=$folder/root home=$folder/root/opt/weir
 mkdir -p "$root"/{bin,etc,usr/bin,usr/local/bin,var/lib/weir} "$home" "$folder/archive"
 mkdir -m 1777 "$root/tmp"
@@ -10,7 +10,7 @@ chown 1000:1000 "$root/var/lib/weir"
 cp "$runtime/bin/busybox" "$root/bin"
 for tool in sh sleep test touch rm cat grep mv od sed; do ln -s busybox "$root/bin/$tool"; done
 ln -s /bin/busybox "$root/usr/bin/env"
-for program in "$node" "$(command -v nats-server)"; do
+for program in "$node" "$nats"; do
   cp "$program" "$root/usr/local/bin"
   for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp -L --parents "$library" "$root"; done
 done

@@ -14,6 +14,7 @@ import { promisify } from "node:util";
 import type { Program, Stage } from "../../../e2e/harness/stage.ts";
 import { waitUntil } from "../../../support/wait-until.ts";
 import { MAIN } from "../../../support/weir-process.ts";
+import { natsProgram } from "../images.ts";
 import { NODE_IP } from "../network.ts";
 import { RUNTIME } from "../programs.ts";
 
@@ -59,7 +60,12 @@ export class RealNode {
 
   async packImages(): Promise<void> {
     const sources = [RUNTIME, join(HERE, "../../../.."), join(MAIN, "../../.."), process.execPath];
-    await promisify(execFile)("bash", [join(HERE, "images.sh"), this.#folder, ...sources]);
+    await promisify(execFile)("bash", [
+      join(HERE, "images.sh"),
+      this.#folder,
+      ...sources,
+      natsProgram(),
+    ]);
   }
 
   /** Folders of its disk, as the default storage class. */
