@@ -85,7 +85,9 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     });
     const server = await aReplica("one", nats.url.replace("//", "//a:b@"));
     const run = await checkUntil(server, "nats-permission", "--nats-monitor", monitor);
-    expect(run.of("nats-permission")).toMatch(/may not subscribe .*allow: \["weir\.weir\.>"\]/);
+    expect(run.of("nats-permission")).toMatch(
+      /lacks the subscribe permission .*allow: \["weir\.weir\.>"\]/,
+    );
     expect(run.of("nats-max-payload")).toMatch(/32768 bytes/);
     expect(run.of("policies-forbidden")).toMatch(/\$JS\.API/);
     expect(run.of("nats-sync-interval")).toMatch(/sync_interval: always/);
