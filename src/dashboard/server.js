@@ -45,7 +45,7 @@ async function answerTo(path, init) {
   if (token !== null) headers.set("authorization", `Bearer ${token}`);
   const response = await fetch(path, { ...init, headers }).catch((/** @type {unknown} */ error) => {
     if (init.signal?.aborted === true) throw error;
-    throw new Refusal(0, "the server does not answer");
+    throw new Refusal(0, "the server is not responding");
   });
   if (response.ok) return response.json();
   throw new Refusal(response.status, (await response.text()).trim());

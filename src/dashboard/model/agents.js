@@ -17,13 +17,17 @@ export function agentState({ state, lagMs, versionsBehind, lastRejection }) {
   const isOnItsWay = state === "stale" && lagMs < LATE_MS;
   if (state === "synced" || isOnItsWay) return { urgency: "fine", word: "Up to date", why: "" };
   if (state === "nacked") {
-    return { urgency: "error", word: "Refuses", why: lastRejection || "it refused an update" };
+    return {
+      urgency: "error",
+      word: "Update rejected",
+      why: lastRejection || "the agent rejected an update",
+    };
   }
   if (state === "disconnected") {
-    return { urgency: "warning", word: "Disconnected", why: "it goes by what it last knew" };
+    return { urgency: "warning", word: "Disconnected", why: "using its last known endpoints" };
   }
   if (state === "held") {
-    const why = "it keeps endpoints until its list is known to be complete";
+    const why = "keeping old endpoints until the control plane has a complete list";
     return { urgency: "notice", word: "Holding", why };
   }
   const why = `${versionsBehind} versions behind, for ${seconds(lagMs)}`;

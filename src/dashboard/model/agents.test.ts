@@ -15,8 +15,8 @@ test("agents with trouble come first, and say why", () => {
   expect(said).toEqual([
     "5 unknown policy",
     "6 2 versions behind, for 3 s",
-    "8 it goes by what it last knew",
-    "7 it keeps endpoints until its list is known to be complete",
+    "8 using its last known endpoints",
+    "7 keeping old endpoints until the control plane has a complete list",
     "4 ",
     "9 ",
   ]);

@@ -9,34 +9,38 @@ import { seconds } from "./format-stats.js";
 
 /** @type {Readonly<Record<string, EventText>>} */
 const TEXTS = {
-  healthy: { urgency: "fine", word: "Healthy", cause: "its health check succeeds again" },
-  unhealthy: { urgency: "error", word: "Unhealthy", cause: "its health check fails" },
+  healthy: { urgency: "fine", word: "Healthy", cause: "the health check passes again" },
+  unhealthy: { urgency: "error", word: "Unhealthy", cause: "the health check failed" },
   draining: {
     urgency: "notice",
     word: "Draining",
-    cause: "it is leaving, or an operator drained it",
+    cause: "the instance is shutting down, or an operator drained it",
   },
-  undrained: { urgency: "fine", word: "Undrained", cause: "the drain was taken back" },
-  deregistered: { urgency: "notice", word: "Left", cause: "it deregistered" },
-  superseded: { urgency: "notice", word: "Replaced", cause: "a newer process took its name" },
-  evicted: { urgency: "warning", word: "Evicted", cause: "an operator removed it" },
-  thawed: { urgency: "fine", word: "Thawed", cause: "silent instances expire again" },
+  undrained: { urgency: "fine", word: "Undrained", cause: "the drain was cancelled" },
+  deregistered: { urgency: "notice", word: "Deregistered", cause: "the instance deregistered" },
+  superseded: {
+    urgency: "notice",
+    word: "Replaced",
+    cause: "a newer process registered with the same instance id",
+  },
+  evicted: { urgency: "warning", word: "Evicted", cause: "an operator removed the instance" },
+  thawed: { urgency: "fine", word: "Expiry resumed", cause: "lease expiry has resumed" },
 };
 
 /** What an event was, and why it happened. @param {import("./mesh.js").MeshEvent} event @returns {EventText} */
 export function eventText({ kind, address, leaseMs, reason }) {
   if (kind === "joined") {
-    return { urgency: "fine", word: "Joined", cause: `it registered ${address}` };
+    return { urgency: "fine", word: "Registered", cause: `the instance registered at ${address}` };
   }
   if (kind === "expired") {
-    const cause = `no renewal within its lease of ${seconds(leaseMs)}, or its port is closed`;
+    const cause = `the lease was not renewed within ${seconds(leaseMs)}, or the instance's port is closed`;
     return { urgency: "error", word: "Expired", cause };
   }
   if (kind === "silent") {
-    const cause = `no renewal for ${seconds(leaseMs)}; it is kept, because expiry is frozen`;
-    return { urgency: "warning", word: "Silent", cause };
+    const cause = `no heartbeat for ${seconds(leaseMs)}, but the instance stays listed because lease expiry is frozen`;
+    return { urgency: "warning", word: "Suspect", cause };
   }
-  if (kind === "frozen") return { urgency: "warning", word: "Frozen", cause: reason };
+  if (kind === "frozen") return { urgency: "warning", word: "Expiry frozen", cause: reason };
   // A newer server may know more than this page.
   return TEXTS[kind] ?? { urgency: "notice", word: kind, cause: reason };
 }

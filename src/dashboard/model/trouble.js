@@ -35,7 +35,7 @@ export function groupTrouble(services) {
   const all = counted(services.length, "service");
   return worst === undefined
     ? { urgency: "fine", text: all }
-    : { urgency: worst.urgency, text: `${troubles.length} of ${all} in trouble` };
+    : { urgency: worst.urgency, text: `${troubles.length} of ${all} degraded` };
 }
 
 /** @param {import("./mesh.js").Service} service @returns {Trouble[]} */
@@ -57,11 +57,11 @@ function instanceTroubles({ instances, healthy, unhealthy, suspect, draining, pe
   if (instances === 0) {
     return [{ urgency: perSecond > 0 ? "error" : "notice", text: "no instances" }];
   }
-  if (healthy + suspect === 0) return [{ urgency: "error", text: "no instance can serve" }];
+  if (healthy + suspect === 0) return [{ urgency: "error", text: "no usable instance" }];
   /** @type {Trouble[]} */
   const found = [];
   if (unhealthy > 0) found.push({ urgency: "warning", text: `${unhealthy} unhealthy` });
-  if (suspect > 0) found.push({ urgency: "warning", text: `${suspect} silent` });
+  if (suspect > 0) found.push({ urgency: "warning", text: `${suspect} without heartbeat` });
   if (draining > 0) found.push({ urgency: "notice", text: `${draining} draining` });
   return found;
 }
@@ -97,19 +97,19 @@ function byUrgency(a, b) {
 export function instanceState({ state, weight, leaseMs }, { ejectedBy = 0 }) {
   const leftOut = Math.round(ejectedBy);
   if (state === "draining") {
-    return { urgency: "notice", word: "Draining", why: "takes no new requests" };
+    return { urgency: "notice", word: "Draining", why: "no new requests" };
   }
   if (state === "unhealthy") {
-    return { urgency: "error", word: "Unhealthy", why: "its health check fails" };
+    return { urgency: "error", word: "Unhealthy", why: "the health check is failing" };
   }
   if (state === "suspect") {
-    const why = `no renewal for ${leaseMs / 1_000} s, kept while expiry is frozen`;
-    return { urgency: "warning", word: "Silent", why };
+    const why = `no heartbeat for ${leaseMs / 1_000} s, kept while lease expiry is frozen`;
+    return { urgency: "warning", word: "Suspect", why };
   }
   if (leftOut > 0) {
-    const why = `${counted(leftOut, "agent")} left it out after failures`;
+    const why = `ejected by ${counted(leftOut, "agent")} after failures`;
     return { urgency: "warning", word: "Failing", why };
   }
-  const why = weight === 0 ? "weight 0: takes no new requests" : "";
+  const why = weight === 0 ? "weight 0: no new requests" : "";
   return { urgency: weight === 0 ? "notice" : "fine", word: "Healthy", why };
 }

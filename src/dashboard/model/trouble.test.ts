@@ -18,8 +18,8 @@ test.each([
   [{}, "fine", ""],
   [{ healthy: 2, draining: 1 }, "notice", "1 draining"],
   [{ healthy: 2, unhealthy: 1 }, "warning", "1 unhealthy"],
-  [{ healthy: 0, unhealthy: 2, draining: 1 }, "error", "no instance can serve"],
-  [{ healthy: 0, suspect: 3 }, "warning", "3 silent"],
+  [{ healthy: 0, unhealthy: 2, draining: 1 }, "error", "no usable instance"],
+  [{ healthy: 0, suspect: 3 }, "warning", "3 without heartbeat"],
   [{ healthy: 0, instances: 0 }, "notice", "no instances"],
   [{ healthy: 0, instances: 0, perSecond: 2 }, "error", "no instances"],
   [{ failedShare: 0.009 }, "fine", ""],
@@ -48,9 +48,9 @@ test("the state of an instance says why", () => {
     return `${word}: ${why}`;
   };
   expect(said({})).toBe("Healthy: ");
-  expect(said({ weight: 0 })).toBe("Healthy: weight 0: takes no new requests");
-  expect(said({}, 1)).toBe("Failing: 1 agent left it out after failures");
-  expect(said({ state: "suspect" })).toMatch(/^Silent: no renewal for 15 s/);
+  expect(said({ weight: 0 })).toBe("Healthy: weight 0: no new requests");
+  expect(said({}, 1)).toBe("Failing: ejected by 1 agent after failures");
+  expect(said({ state: "suspect" })).toMatch(/^Suspect: no heartbeat for 15 s/);
 });
 
 test("a service with an alarm is in trouble, whatever its figures are", () => {

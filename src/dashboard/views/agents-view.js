@@ -22,8 +22,8 @@ const REPLICA_TITLES = /** @type {const} */ ([
   ["State"],
   ["Instances", true],
   ["Changes behind", true],
-  ["Clock", true],
-  ["Last heard", true],
+  ["Clock offset", true],
+  ["Last heartbeat", true],
   ["Address"],
   ["Version"],
 ]);
@@ -38,12 +38,12 @@ export function AgentsView() {
       h("h1", {}, "Agents"),
       agents &&
         h("p", { class: "summary" }, [
-          h("span", {}, `${counted(agents.length, "agent")} of this replica`),
+          h("span", {}, `${counted(agents.length, "agent")} on this replica`),
           h("span", {}, late === 0 ? "all up to date" : `${late} not up to date`),
         ]),
     ]),
     problem?.status === 403 &&
-      h("p", { class: "quiet" }, `Agents need more rights: ${problem.message}`),
+      h("p", { class: "quiet" }, `You do not have permission to list agents: ${problem.message}`),
     members !== undefined && members.length > 0 && h(Replicas, { members }),
     agents?.length === 0 && h(NoAgents, {}),
     agents !== undefined &&
@@ -66,7 +66,7 @@ function AgentRow({ agent }) {
   return h("tr", {}, [
     h("th", { scope: "row" }, [
       id,
-      !isDataPlane && [" ", h("span", { class: "address" }, "sends no requests")],
+      !isDataPlane && [" ", h("span", { class: "address" }, "observer only")],
     ]),
     h("td", { class: "state" }, [
       h(Mark, { urgency }),
@@ -83,7 +83,7 @@ function AgentRow({ agent }) {
 /** @param {{ members: readonly import("../model/agents.js").Member[] }} props */
 function Replicas({ members }) {
   return h("section", { class: "replicas" }, [
-    h("h2", {}, "Replicas of the control plane"),
+    h("h2", {}, "Control plane replicas"),
     h(
       Table,
       { label: "Replicas", titles: REPLICA_TITLES, kind: "members" },
@@ -99,12 +99,15 @@ function ReplicaRow({ member }) {
   /** @param {string} text */
   const ofOthers = (text) => (isSelf ? NONE : text);
   return h("tr", {}, [
-    h("th", { scope: "row" }, [id, isSelf && [" ", h("span", { class: "address" }, "this one")]]),
+    h("th", { scope: "row" }, [
+      id,
+      isSelf && [" ", h("span", { class: "address" }, "this replica")],
+    ]),
     h("td", { class: "state" }, [h(Mark, { urgency: isWell ? "fine" : "warning" }), state]),
     h(NumericCell, { label: "Instances" }, String(instanceCount)),
     h(NumericCell, { label: "Behind" }, ofOthers(String(lag))),
-    h(NumericCell, { label: "Clock" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
-    h(NumericCell, { label: "Last heard" }, ofOthers(`${seconds(silentMs)} ago`)),
+    h(NumericCell, { label: "Clock offset" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
+    h(NumericCell, { label: "Last heartbeat" }, ofOthers(`${seconds(silentMs)} ago`)),
     h("td", {}, member.address || NONE),
     h("td", {}, member.softwareVersion),
   ]);
@@ -113,7 +116,7 @@ function ReplicaRow({ member }) {
 function NoAgents() {
   return h("section", { class: "empty" }, [
     h("h2", {}, "No agent is connected"),
-    h("p", {}, "An agent beside each program takes its requests and balances them:"),
+    h("p", {}, "Run an agent next to each application to load-balance its requests:"),
     h("pre", {}, "weir agent --service orders --port 8080 -- COMMAND"),
   ]);
 }

@@ -9,13 +9,13 @@ import { FindingItem } from "./check-view.js";
 export function AlarmsView({ report }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
   if (report === undefined)
-    return [title, h("p", { class: "quiet" }, "The server has not listed its alarms.")];
+    return [title, h("p", { class: "quiet" }, "The list of alarms is not available.")];
   const alarms = report.alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
   const items = alarms.map(({ rule: id, startedAtMs, what, ...alarm }) => {
     const finding = {
       ...alarm,
       id,
-      what: `${what} Since ${new Date(startedAtMs).toLocaleString()}.`,
+      what: `${what} The problem began on ${new Date(startedAtMs).toLocaleString()}.`,
     };
     return h(FindingItem, { key: `${id} ${alarm.subject}`, finding });
   });
@@ -36,8 +36,10 @@ export function AlarmsView({ report }) {
 /** @param {Report} report */
 function channelLines({ channels, isSending }) {
   if (channels.length === 0)
-    return ["None are sent: name a channel in the file of weir server --alarms."];
-  if (!isSending) return ["Another replica sends them."];
+    return [
+      "No notification channel is configured. Add a channel to the file that you pass to weir server --alarms.",
+    ];
+  if (!isSending) return ["Another replica sends the notifications."];
   return channels.map(({ name, sentCount, failedCount, problem }) => {
     const last = problem === "" ? "" : `; the last attempt failed: ${problem}`;
     return `${name}: ${sentCount} sent, ${failedCount} failed${last}`;

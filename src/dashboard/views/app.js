@@ -52,14 +52,14 @@ function Page({ tokenGiven }) {
     [listed, report],
   );
   return h(Fragment, {}, [
-    h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to the content"),
+    h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to content"),
     h(Header, { view, status }),
     h("main", { id: "content", tabIndex: -1 }, [
       h(Problem, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
       status && h(Notices, { status }),
       report && view !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
       services && h(View, { address, services, report, server: grpcAddress(status) }),
-      !services && !traffic.problem && h("p", { class: "quiet" }, "Asking the server…"),
+      !services && !traffic.problem && h("p", { class: "quiet" }, "Loading…"),
     ]),
   ]);
 }

@@ -7,12 +7,12 @@ const REFRESH_MS = 5_000;
 /** The policies, and when to use each. Source: docs/concepts/balancing.md. */
 const POLICIES = /** @type {const} */ ([
   ["adaptive", "learns how busy instances are"],
-  ["least_request", "the idler of two"],
-  ["least_request_full_scan", "the idlest of all"],
-  ["peak_ewma", "the faster of two"],
-  ["round_robin", "in turn"],
-  ["weighted_round_robin", "in turn, by weight"],
-  ["random", "by chance, by weight"],
+  ["least_request", "the less busy of two instances"],
+  ["least_request_full_scan", "the least busy instance"],
+  ["peak_ewma", "the faster of two instances"],
+  ["round_robin", "each instance in turn"],
+  ["weighted_round_robin", "each instance in turn, by weight"],
+  ["random", "a random instance, by weight"],
   ["source_hash", "the same client to the same instance"],
 ]);
 
@@ -59,13 +59,13 @@ export function Balancing({ service, query, ask }) {
             setWanted(currentTarget.value),
         },
         [
-          h("option", { value: "" }, "what its instances ask for"),
+          h("option", { value: "" }, "Use the service's default"),
           ...POLICIES.map(([value, when]) =>
             h("option", { key: value, value }, `${value}: ${when}`),
           ),
         ],
       ),
-      h("label", { for: "parameters" }, "Parameters, if any"),
+      h("label", { for: "parameters" }, "Parameters (optional)"),
       h("input", {
         id: "parameters",
         value: given,
@@ -83,7 +83,8 @@ export function Balancing({ service, query, ask }) {
 
 /** @param {string} policy of the operators @param {string} registered */
 function describe(policy, registered) {
-  if (policy !== "") return ["Operators chose ", h("code", {}, policy), "."];
-  if (registered !== "") return ["Its instances ask for ", h("code", {}, registered), "."];
-  return "Each agent decides: adaptive, unless it is configured otherwise.";
+  if (policy !== "") return ["An operator set the policy ", h("code", {}, policy), "."];
+  if (registered !== "")
+    return ["The instances registered the default policy ", h("code", {}, registered), "."];
+  return "No policy is set. Each agent uses its own default, which is adaptive unless configured otherwise.";
 }

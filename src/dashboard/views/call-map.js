@@ -45,7 +45,7 @@ export function CallMap({ services, graph, places, gateways, focus }) {
   return h("div", { class: "map" }, [
     h(
       "div",
-      { class: "scroll", ref: window, tabIndex: 0, role: "region", "aria-label": "Map of calls" },
+      { class: "scroll", ref: window, tabIndex: 0, role: "region", "aria-label": "Service map" },
       h("svg", { viewBox: `0 0 ${width} ${height}`, ...size }, [
         ...graph.edges.map((edge) =>
           h(Line, { key: edgeKey(edge), edge, points: places.lines.get(edgeKey(edge)) }),
@@ -75,14 +75,18 @@ export function CallMap({ services, graph, places, gateways, focus }) {
       ]),
     ),
     h("div", { class: "legend" }, [
-      h("span", {}, "Lines lead from callers to what they call: the wider, the more requests."),
+      h(
+        "span",
+        {},
+        "Lines run from callers to the services they call. Wider lines carry more requests.",
+      ),
       h("span", { class: "key" }, [
         h(
           "svg",
           { viewBox: "0 0 24 6", class: "failing", "aria-hidden": "true" },
           h("path", { d: "M0 3h24" }),
         ),
-        "1 % or more fail",
+        "1 % or more of requests fail",
       ]),
       graph.edges.some(({ isEncrypted }) => isEncrypted) &&
         h("span", { class: "key" }, [
@@ -96,7 +100,7 @@ export function CallMap({ services, graph, places, gateways, focus }) {
       h(
         "button",
         { type: "button", "aria-pressed": isWhole, onClick: () => setIsWhole(!isWhole) },
-        "Fit to the width",
+        "Fit to width",
       ),
     ]),
   ]);
@@ -219,8 +223,8 @@ function Node({ name, service, members, place, isGateway, isFocus }) {
  * @param {import("../model/trouble.js").Trouble | undefined} trouble
  */
 function detailOf(name, service, trouble) {
-  if (name === OTHERS) return "outside, or shared";
+  if (name === OTHERS) return "unidentified callers";
   if (service === undefined) return "has no instances";
   if (trouble?.urgency === "error" || trouble?.urgency === "warning") return trouble.text;
-  return service.perSecond === undefined ? "not called" : `${rate(service.perSecond)}/s`;
+  return service.perSecond === undefined ? "no inbound requests" : `${rate(service.perSecond)}/s`;
 }

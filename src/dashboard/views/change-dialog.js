@@ -11,19 +11,19 @@ const TITLES = {
   drain: "Drain",
   undrain: "Undrain",
   evict: "Evict",
-  policy: "Balance",
-  weight: "Weigh",
+  policy: "Change the balancing policy of",
+  weight: "Change the weight of",
 };
 
 const MEANINGS = {
   drain:
-    "It takes no new requests from now on. This waits up to 30 seconds until no agent uses it any more; then its process can be stopped without a failed request.",
-  undrain: "It takes requests again.",
+    "Agents stop sending new requests to the instance. Weir waits up to 30 seconds until no agent uses the instance. You can then stop the process without failing any request.",
+  undrain: "The instance receives requests again.",
   evict:
-    "It is removed at once, and requests under way may fail. Its process cannot return under this registration. To stop an instance that works, drain it.",
-  policy: "All agents change to this within a moment. No request fails.",
+    "The instance is removed immediately, and requests in flight may fail. The evicted registration cannot be renewed. To stop a healthy instance, drain it instead.",
+  policy: "All agents switch to the new balancing policy without failing any request.",
   weight:
-    "Its share of requests, in place of the registered weight; 0 takes it out. This stays when it restarts.",
+    "The weight sets the instance's share of requests, and 0 stops new requests. The new value overrides the registered weight, even after the instance restarts.",
 };
 
 /**
@@ -44,7 +44,7 @@ export function ChangeDialog({ change: asked, server, close }) {
   const { verb } = change;
   const subject = change.verb === "policy" ? change.service : change.instance;
   const run = async () => {
-    setState({ kind: "running", text: verb === "drain" ? "Draining…" : "Asking the server…" });
+    setState({ kind: "running", text: verb === "drain" ? "Draining…" : "Applying…" });
     try {
       setState({ kind: "done", text: outcomeOf(change, await apply(change)) });
     } catch (error) {
@@ -57,7 +57,7 @@ export function ChangeDialog({ change: asked, server, close }) {
     h("p", {}, MEANINGS[verb]),
     change.verb === "weight" && h(WeightField, { why: change.why, isOver, setWeight }),
     h("div", { class: "command" }, [
-      h("p", { class: "quiet" }, "The same on a command line:"),
+      h("p", { class: "quiet" }, "Equivalent command:"),
       h(CopiedText, { text: commandFor(change, server) }),
     ]),
     h("p", { class: `outcome ${state.kind}`, role: "status" }, state.text),
@@ -87,13 +87,14 @@ function WeightField({ why, isOver, setWeight }) {
   const onInput = (/** @type {{ currentTarget: HTMLInputElement }} */ { currentTarget }) =>
     setWeight(currentTarget.value === "" ? null : currentTarget.valueAsNumber);
   return h("p", { class: "weight-field" }, [
-    h("label", { for: "weight" }, `Now: ${why}. New weight, or empty to reset it:`),
+    h("label", { for: "weight" }, `Current weight: ${why}. New weight (leave empty to reset):`),
     h("input", { id: "weight", type: "number", min: 0, max: 10_000, disabled: isOver, onInput }),
   ]);
 }
 
 /** @param {Change} change */
 function actionOf(change) {
+  if (change.verb === "policy") return "Apply";
   if (change.verb !== "weight") return TITLES[change.verb];
   return change.weight === null ? "Reset" : "Set weight";
 }
@@ -105,17 +106,17 @@ function outcomeOf(change, answer) {
     const done = change.weight === null ? "The weight is reset." : "The weight is set.";
     return [done, ...warnings.map((warning) => `Note: ${warning}.`)].join(" ");
   }
-  if (change.verb === "undrain") return "It takes requests again.";
-  if (change.verb === "evict") return "It is gone.";
-  if (change.verb === "policy") return "Agents balance like this now.";
+  if (change.verb === "undrain") return "The instance receives requests again.";
+  if (change.verb === "evict") return "The instance was evicted.";
+  if (change.verb === "policy") return "The balancing policy was changed.";
   const { outcome, agentCount, pending } =
     /** @type {{ outcome: string, agentCount: number, pending: { agentId: string, detail: string }[] }} */ (
       answer
     );
   if (outcome === "safe") {
-    return `Safe to stop: ${counted(agentCount, "agent")} let go of it.`;
+    return `Safe to stop: ${counted(agentCount, "agent")} stopped using the instance.`;
   }
   const [first] = pending;
   const why = first === undefined ? "" : ` ${first.agentId}: ${first.detail}.`;
-  return `Still in use after 30 seconds.${why} It goes on draining.`;
+  return `The instance is still in use after 30 seconds.${why} The drain continues.`;
 }

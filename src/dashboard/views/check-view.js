@@ -30,7 +30,7 @@ export function CheckView() {
     ]),
     problem !== undefined && h("p", { class: "quiet" }, problem.message),
     answer === undefined && problem === undefined && h("p", { class: "quiet" }, "Checking…"),
-    answer?.length === 0 && h("p", {}, "Nothing is wrong."),
+    answer?.length === 0 && h("p", {}, "No problems found."),
     answer !== undefined &&
       answer.length > 0 &&
       h(

@@ -31,11 +31,7 @@ export function EventsView({ query }) {
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Events"),
-      h(
-        "p",
-        { class: "summary" },
-        h("span", {}, "what happened to instances since this server started"),
-      ),
+      h("p", { class: "summary" }, h("span", {}, "instance changes since this server started")),
       h("div", { class: "filters" }, [
         h("label", { class: "check" }, [
           h("input", {
@@ -46,7 +42,7 @@ export function EventsView({ query }) {
                 addressOf(["events"], { q: search, only: only === TROUBLE ? "" : TROUBLE }),
               ),
           }),
-          "Only trouble",
+          "Only problems",
         ]),
         h(Search, {
           id: "search",
@@ -57,14 +53,14 @@ export function EventsView({ query }) {
       ]),
     ]),
     problem?.status === 403 &&
-      h("p", { class: "quiet" }, `Events need more rights: ${problem.message}`),
+      h("p", { class: "quiet" }, `You do not have permission to list events: ${problem.message}`),
     shown?.length === 0 &&
       h(
         "p",
         { class: "quiet" },
         answer?.length === 0
-          ? "Nothing has happened yet."
-          : "No such event among the last thousand.",
+          ? "No events yet."
+          : "None of the last 1,000 events matches the filter.",
       ),
     shown !== undefined &&
       shown.length > 0 &&

@@ -36,12 +36,12 @@ const COLUMNS = [
  * }} props
  */
 export function InstancesTable({ instances, endpoints, isLoading, ask }) {
-  if (isLoading) return h("p", { class: "quiet" }, "Asking the server…");
+  if (isLoading) return h("p", { class: "quiet" }, "Loading…");
   if (instances.length === 0) {
     return h(
       "p",
       { class: "quiet" },
-      "No instance is registered: requests fail with 503 until one is.",
+      "The service has no instances. Requests fail with 503 until an instance registers.",
     );
   }
   const stats = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));

@@ -10,14 +10,14 @@ export function Notices({ status }) {
   return h("div", { class: "notices" }, [
     !isSettled &&
       h(Notice, {
-        title: "The server started a moment ago",
-        text: "Instances may be missing until all of them have reported.",
+        title: "The server is still synchronizing after its start",
+        text: "The lists may be incomplete until all instances have reconnected.",
       }),
     ...frozen.map(({ scope, reason }) =>
       h(Notice, {
         key: scope,
-        title: `Silent instances of ${scope === "fleet" ? "all services" : shortName(scope)} are kept`,
-        text: `Expiry is frozen: ${reason}. Evict instances that are really gone.`,
+        title: `Lease expiry is frozen for ${scope === "fleet" ? "all services" : shortName(scope)}`,
+        text: `Instances without heartbeats stay registered: ${reason}. Evict the instances that have really stopped.`,
       }),
     ),
     ...degraded.map((text) => h(Notice, { key: text, title: "The server is degraded", text })),

@@ -10,12 +10,13 @@ export function Problem({ problem, hasAnswer, tokenGiven }) {
   if (problem.status === 401) return h(TokenForm, { refusal: problem.message, tokenGiven });
   if (problem.status === 403) {
     return h("section", { class: "banner error", role: "alert" }, [
-      h("h2", {}, "You may not see this"),
-      h("p", {}, `The server says: ${problem.message}`),
+      h("h2", {}, "Permission denied"),
+      h("p", {}, `The server responded: ${problem.message}`),
       h("button", { type: "button", onClick: () => tokenGiven("") }, "Use another token"),
     ]);
   }
-  const title = problem.status === 0 ? "The server does not answer" : "The server has a problem";
+  const title =
+    problem.status === 0 ? "The server is not responding" : "The server returned an error";
   return h("section", { class: "banner error", role: "alert" }, [
     h("h2", {}, title),
     problem.status !== 0 && h("p", {}, problem.message),
@@ -23,8 +24,8 @@ export function Problem({ problem, hasAnswer, tokenGiven }) {
       "p",
       {},
       hasAnswer
-        ? "What you see is from before. This page goes on asking, and continues by itself."
-        : "Is `weir server` running? This page goes on asking, and continues by itself.",
+        ? "The data below may be stale. The dashboard retries automatically."
+        : "Check that weir server is running. The dashboard retries automatically.",
     ),
   ]);
 }
@@ -41,14 +42,13 @@ function TokenForm({ refusal, tokenGiven }) {
     if (token.trim() !== "") tokenGiven(token.trim());
   };
   return h("form", { class: "token", onSubmit: submit }, [
-    h("h1", {}, "This server asks for a token"),
+    h("h1", {}, "This server requires a token"),
     h(
       "p",
       {},
-      "Enter one of `weir token create --role reader --name NAME --bearer`, or from the server's --token-file. The browser keeps it until you close this tab.",
+      "Enter a token from the server's --token-file, or create a token with `weir token create --role reader --name NAME --bearer`. The browser keeps the token until you close this tab.",
     ),
-    wasWrong &&
-      h("p", { class: "refusal", role: "alert" }, "The server does not accept this token."),
+    wasWrong && h("p", { class: "refusal", role: "alert" }, "The server rejected this token."),
     h("label", { for: "token" }, "Token"),
     h("input", {
       id: "token",

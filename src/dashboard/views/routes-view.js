@@ -51,7 +51,8 @@ export function Routes({ query }) {
             ]),
           ),
         ),
-        moreCount > 0 && h("p", { class: "quiet" }, `${moreCount} more with fewer requests.`),
+        moreCount > 0 &&
+          h("p", { class: "quiet" }, `Rows with less traffic that are not shown: ${moreCount}.`),
       ]),
   ];
 }
@@ -69,10 +70,10 @@ function Rollout({ rollout }) {
       `: ${detail}.`,
     ]),
     h("p", {}, [
-      h("progress", { max: 100, value: percent, "aria-label": "Share of the new version" }),
-      ` ${percent} %, ${isOver ? "ended in" : "at"} step ${step + 1} of ${steps.join(", ")} %`,
+      h("progress", { max: 100, value: percent, "aria-label": "Traffic share of the new version" }),
+      ` ${percent} %, ${isOver ? "finished at" : "at"} step ${step + 1} of ${steps.join(", ")} %`,
     ]),
-    waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waits for ${line}.`)),
+    waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waiting for ${line}.`)),
     versions.some(([, stats]) => stats?.requests) &&
       h(
         Table,

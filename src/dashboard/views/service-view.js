@@ -100,7 +100,7 @@ function KnownService({ service, period, services, server }) {
       }),
       h(Neighbours, {
         title: "Calls",
-        none: "It calls no service of this mesh now.",
+        none: "This service is not calling any other service.",
         calls: calleesOf(service, services),
       }),
       h(Balancing, { service, query, ask: setChange }),
@@ -128,7 +128,7 @@ function Periods({ service, period }) {
     const href = `${serviceAddress(service)}${query}`;
     return h("a", { key: name, href, "aria-current": isShown ? "true" : undefined }, title);
   });
-  return h("nav", { class: "choice", "aria-label": "Period of the charts" }, links);
+  return h("nav", { class: "choice", "aria-label": "Time range of the charts" }, links);
 }
 
 /** @param {{ traffic: import("../model/mesh.js").ServiceTraffic | undefined, period: keyof typeof PERIODS }} props */
@@ -219,7 +219,7 @@ function Neighbours({ title, none, calls }) {
 function UnknownService({ namespace, name }) {
   return h("section", { class: "empty" }, [
     h("h1", {}, `There is no service ${shortName(`${namespace}/${name}`)}`),
-    h("p", {}, "Its last instance left some time ago, or it never registered."),
+    h("p", {}, "The service was never registered, or was removed after its last instance left."),
     h("p", {}, h("a", { href: addressOf(["services"]) }, "All services")),
   ]);
 }

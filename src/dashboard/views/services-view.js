@@ -23,7 +23,7 @@ const COLUMNS = [
   ["p50 ms", true, ({ service }) => service.p50Ms],
   ["p99 ms", true, ({ service }) => service.p99Ms],
   ["Healthy", true, ({ service }) => service.healthy],
-  ["Trouble"],
+  ["Problems"],
 ];
 
 /**
@@ -75,7 +75,7 @@ function Summary({ all }) {
     h("span", {}, counted(all.length, "service")),
     h("span", {}, counted(instances, "instance")),
     h("span", {}, `${rate(perSecond)} requests/s`),
-    h("span", {}, troubled.length === 0 ? "no trouble" : `${troubled.length} with trouble`),
+    h("span", {}, troubled.length === 0 ? "no problems" : `${troubled.length} with problems`),
   ]);
 }
 
@@ -107,8 +107,12 @@ function ServiceRow({ service, trouble, minutes }) {
 function NoServices() {
   return h("section", { class: "empty" }, [
     h("h2", {}, "No service has registered yet"),
-    h("p", {}, "Register one that listens on this machine:"),
+    h("p", {}, "Register a service that listens on this machine:"),
     h("pre", {}, "weir register orders 127.0.0.1:8080"),
-    h("p", {}, "It appears here at once, and its figures with the first request through an agent."),
+    h(
+      "p",
+      {},
+      "The service appears here immediately. Metrics appear after the first request through an agent.",
+    ),
   ]);
 }

@@ -21,7 +21,7 @@ const SOME_FAIL = 0.01;
 export function SparkLine({ minutes = [] }) {
   const shown = minutes.slice(-MINUTES);
   const most = Math.max(0, ...shown.map(([perSecond]) => perSecond));
-  const label = most === 0 ? "no requests" : `up to ${rate(most)} requests a second`;
+  const label = most === 0 ? "no requests" : `up to ${rate(most)} requests per second`;
   /** @param {number} i */
   const x = (i) => (MINUTES - shown.length + i) * STEP;
   const bars = shown.map(([perSecond], i) => {

@@ -118,7 +118,7 @@ function AgentChoice({ agent, ids, choose }) {
 
 /** Whose requests are shown, and whose are not. @param {{ tapped: Tapped, problem: string | undefined, isPaused: boolean }} props */
 function Coverage({ tapped, problem, isPaused }) {
-  const warnings = problem === undefined ? tapped.gaps : [`Nothing can be seen: ${problem}`];
+  const warnings = problem === undefined ? tapped.gaps : [`Cannot show live requests: ${problem}`];
   return h("div", { class: "coverage" }, [
     problem === undefined && h("p", { class: "quiet" }, summaryOf(tapped, isPaused)),
     h(
@@ -132,13 +132,13 @@ function Coverage({ tapped, problem, isPaused }) {
 /** @param {Tapped} tapped @param {boolean} isPaused */
 function summaryOf({ agentIds, rows, leftOut, atMs, missedUntilMs }, isPaused) {
   if (isPaused) return "Paused: requests are not recorded.";
-  if (atMs === undefined) return "Asking the agents…";
+  if (atMs === undefined) return "Connecting to the agents…";
   return [
     agentIds.length === 0
-      ? "No agent is seen to call or serve this service."
+      ? "No reachable agent calls or serves this service."
       : `Tapping ${counted(agentIds.length, "agent")}.`,
-    rows.length === 0 && "No request yet.",
-    leftOut > 0 && `${counted(leftOut, "more request")} came too fast to be shown.`,
+    rows.length === 0 && "No requests yet.",
+    leftOut > 0 && `${counted(leftOut, "more request")} arrived too quickly to be shown.`,
     missedUntilMs !== undefined && `Requests before ${timeOf(missedUntilMs)} may be missing.`,
   ]
     .filter(Boolean)

@@ -95,23 +95,23 @@ function Scope({ calls, namespace, isGrouped }) {
   const link = (group, text) => h("a", { href: addressOf(["topology"], { group }) }, text);
   if (namespace !== "")
     return [
-      h("span", {}, ["the calls of namespace ", h("strong", {}, namespace)]),
+      h("span", {}, ["calls to and from namespace ", h("strong", {}, namespace)]),
       link("namespace", "all namespaces"),
     ];
   return [
     h("span", {}, counted(calls.keys.filter((key) => key !== OTHERS).length, "service")),
     h("span", {}, counted(calls.edges.length, "connection")),
     isGrouped
-      ? link("service", "every service")
-      : namespacesOf(calls.keys).length > 1 && link("namespace", "by namespace"),
+      ? link("service", "show all services")
+      : namespacesOf(calls.keys).length > 1 && link("namespace", "group by namespace"),
   ];
 }
 
 /** @param {{ focus: string }} props */
 function Focus({ focus }) {
   return [
-    h("span", {}, ["what calls ", h("strong", {}, shortName(focus)), ", and what it calls"]),
-    h("a", { href: addressOf(["services", ...focus.split("/")]) }, "its figures"),
+    h("span", {}, ["callers and dependencies of ", h("strong", {}, shortName(focus))]),
+    h("a", { href: addressOf(["services", ...focus.split("/")]) }, "service details"),
     h("a", { href: addressOf(["topology"]) }, "all services"),
   ];
 }
@@ -119,11 +119,11 @@ function Focus({ focus }) {
 /** @param {{ focus: string }} props */
 function NoCalls({ focus }) {
   return h("section", { class: "empty" }, [
-    h("h2", {}, focus === "" ? "No calls yet" : `${shortName(focus)} has no calls now`),
+    h("h2", {}, focus === "" ? "No calls yet" : `${shortName(focus)} has no recent calls`),
     h(
       "p",
       {},
-      "Calls appear here within seconds after the first request through an agent or the library. Clients that speak xDS report none.",
+      "Calls appear here within seconds of the first request through an agent or the library. xDS clients do not report their calls.",
     ),
   ]);
 }
@@ -132,7 +132,7 @@ function NoCalls({ focus }) {
 function Calls({ graph, isOpen }) {
   const rows = [...graph.edges].sort((a, b) => (edgeKey(a) < edgeKey(b) ? -1 : 1));
   return h("details", { open: isOpen }, [
-    h("summary", {}, "The same as a table"),
+    h("summary", {}, "Show as a table"),
     sortableTable({
       label: "Calls",
       columns: COLUMNS,
@@ -153,7 +153,7 @@ function Calls({ graph, isOpen }) {
 /** @param {{ silent: readonly string[] }} props */
 function Silent({ silent }) {
   return h("details", {}, [
-    h("summary", {}, `${counted(silent.length, "service")} without calls now`),
+    h("summary", {}, `${counted(silent.length, "service")} without recent calls`),
     h(
       "ul",
       { class: "names" },

@@ -52,7 +52,7 @@ export class ShownDashboard {
     await this.#page.goto(`${this.#origin}/${view}`);
     await this.#page.locator("main h1").waitFor();
     const content = this.#page.locator("main tbody tr, main svg a, main li");
-    await content.or(this.#page.getByText("Nothing is wrong.")).first().waitFor();
+    await content.or(this.#page.getByText("No problems found.")).first().waitFor();
   }
 
   async look(how: "light" | "dark" | "narrow"): Promise<void> {

@@ -101,7 +101,7 @@ async function changeInstances(
   await page.open(`#/services/default/${SERVICE}`);
   await page.weigh(`${SERVICE}-1`, 250);
   const drained = await page.change("Drain", `${SERVICE}-1`, "Safe to stop");
-  await page.change("Evict", `${SERVICE}-2`, "It is gone");
+  await page.change("Evict", `${SERVICE}-2`, "The instance was evicted");
   await kill(killed);
   stage.note(`${SERVICE}-1 is drained, ${SERVICE}-2 evicted, and another one killed`);
   await waitUntil("the killed instance is gone", EXPIRY_MS, async () => {
@@ -119,7 +119,7 @@ async function changeInstances(
   const events = await page.events(3);
   const expected = [`killed Expired`, `${SERVICE}-2 Evicted`, `${SERVICE}-1 Draining`];
   return [
-    ...(drained.includes("let go of it") ? [] : [`the drain ended with: ${drained}`]),
+    ...(drained.includes("stopped using the instance") ? [] : [`the drain ended with: ${drained}`]),
     ...(JSON.stringify(states) === JSON.stringify(shown)
       ? []
       : [`instances are ${JSON.stringify(states)}, but ${JSON.stringify(shown)} is shown`]),

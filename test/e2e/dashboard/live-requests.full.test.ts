@@ -23,7 +23,7 @@ test.skipIf(executablePath === "")("a service's page leads to its live requests"
 
   await page.goto(`http://${mesh.adminAddress}/#/services/default/orders`);
   await page.getByRole("link", { name: "Live requests" }).click();
-  await page.getByText("Tapping 2 agents. No request yet.").waitFor();
+  await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
   await askHttp1(web.listenAddress, "/<b>well</b>?token=secret");
   await expect.poll(requests).toEqual(["GET /<b>well</b>"]);
   mesh.statuses.push(500);
@@ -35,9 +35,9 @@ test.skipIf(executablePath === "")("a service's page leads to its live requests"
   expect((await new AxeBuilder({ page }).analyze()).violations).toEqual([]);
 
   await page.getByLabel("Only failed").check();
-  await page.getByText("Tapping 2 agents. No request yet.").waitFor();
+  await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
   await page.getByLabel("Agent", { exact: true }).selectOption("web");
-  await page.getByText("Tapping 1 agent. No request yet.").waitFor();
+  await page.getByText("Tapping 1 agent. No requests yet.").waitFor();
   await askHttp1(web.listenAddress, "/well");
   mesh.statuses.push(500, 500);
   await askHttp1(batch.listenAddress, "/other");
@@ -45,6 +45,6 @@ test.skipIf(executablePath === "")("a service's page leads to its live requests"
   await expect.poll(requests).toEqual(["GET /wanted"]);
 
   await mesh.stop();
-  await page.getByText("Nothing can be seen").waitFor();
+  await page.getByText("Cannot show live requests").waitFor();
   expect(errors).toEqual([]);
 });

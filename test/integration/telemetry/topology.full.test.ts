@@ -64,7 +64,7 @@ test.skipIf(findChromium() === undefined)(
       "job has no instances",
     );
     expect(await page.locator(".node title").allTextContents()).toEqual([
-      `${WIDE}: 100 % fail, 10 unhealthy, 10 silent`,
+      `${WIDE}: 100 % fail, 10 unhealthy, 10 without heartbeat`,
     ]);
 
     const parts = await page.evaluate<{ text: string; own: Box; frame?: Box }[]>(MEASURE);
