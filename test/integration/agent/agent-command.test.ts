@@ -107,7 +107,7 @@ test("a second agent takes free ports and says so, unless somebody chose its por
   const second = start(...command);
   expect(await second.exited).toBe(0);
   const [, address = ""] = await second.line(/requests to services +(\S+) +\(another program uses/);
-  expect(second.stdout.split("\n")).toContain(address);
+  expect(second.stdout, "only the command writes to standard output").toBe(`${address}\n`);
   const chosen = start("--listen", env.WEIR_LISTEN, ...command);
   expect(await chosen.exited).toBe(2);
   expect(chosen.stderr).toContain("another process holds it");

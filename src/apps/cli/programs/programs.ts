@@ -30,6 +30,8 @@ export interface Configured {
   readonly settings: readonly Setting[];
   /** About settings that have no effect. */
   readonly warnings?: readonly string[];
+  /** Whether standard output belongs to a wrapped command, whose output may be data such as a backup. */
+  readonly hasCommand?: boolean;
   /** Default: `STOP_SIGNALS`. */
   readonly stopSignals?: readonly StopSignal[];
   /** @param stopped resolves at a stop signal, for a start that waits. */
@@ -143,7 +145,9 @@ export async function runProgram(
     if (program !== undefined) reloading = reloading.then(() => reload(context, program));
   });
   running = await configured.start(stopped);
-  context.terminal.out(asInstalled(`${running.lines.join("\n")}\n`, context));
+  const banner = asInstalled(running.lines.join("\n"), context);
+  if (configured.hasCommand) context.terminal.say(banner);
+  else context.terminal.out(`${banner}\n`);
   const end = await Promise.race([stopped, running.ended ?? stopped]);
   const [signal, exitCode] = typeof end === "number" ? [undefined, end] : [end, EXIT.ok];
   verdict.exitCode = (await running.stop(signal)) ?? exitCode;

@@ -70,7 +70,7 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
       },
     };
   };
-  return { stopSignals, start };
+  return { stopSignals, start, hasCommand: true };
 }
 
 async function environmentOf(
