@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { errorText } from "./error-text.ts";
@@ -43,6 +43,12 @@ export function hostsText(entries: ReadonlyMap<string, readonly string[]>): stri
   return [...entries, ...rooted, ...others].map((words) => `${words.flat().join(" ")}\n`).join("");
 }
 
+/** Writes a hosts file that every user can read under any umask, because the application may run as another user. */
+export function writeHosts(path: string, entries: ReadonlyMap<string, readonly string[]>): void {
+  writeFileSync(path, hostsText(entries));
+  chmodSync(path, 0o644);
+}
+
 function systemText(): string {
   try {
     return readFileSync(HOSTS, "utf8");
@@ -73,7 +79,7 @@ export function ownHosts(
     checkPorts(ownPorts);
     folder = mkdtempSync(join(tmpdir(), "weir-hosts-"));
     const file = join(folder, "hosts");
-    writeFileSync(file, hostsText(entries));
+    writeHosts(file, entries);
     const wrapper = wrapperFor(file);
     checkLookup(wrapper, entries);
     return { prefix: (env) => [...wrapper, ...keptVariables(env)], remove };

@@ -1,4 +1,3 @@
-import { writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
@@ -11,7 +10,7 @@ import {
 } from "../../../core/routing/upstream-places.ts";
 import { errorParts } from "../../../io/error-text.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
-import { hostsText, type OwnHosts, ownHosts, systemHosts } from "../../../io/hosts-file.ts";
+import { type OwnHosts, ownHosts, systemHosts, writeHosts } from "../../../io/hosts-file.ts";
 import { listen } from "../../../io/listener/listen.ts";
 import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
 import type { Log } from "../../../ports/log.ts";
@@ -152,7 +151,7 @@ function savedHosts({ stateDir }: AgentConfig, placed: readonly PlacedUpstream[]
   const path = resolve(join(stateDir, "hosts"));
   if (hostsOf(placed).size === 0) return "";
   makeFolder(stateDir);
-  writeFileSync(path, hostsText(hostsOf(placed)));
+  writeHosts(path, hostsOf(placed));
   return `it does not start the program; with systemd, give that BindReadOnlyPaths=${path}:/etc/hosts`;
 }
 

@@ -100,6 +100,8 @@ function writeFiles(folder: string, identity: WorkloadIdentity): void {
     for (const [path, text] of files) {
       rmSync(path + suffix, { force: true });
       writeFileSync(path + suffix, text, { flag: "wx", mode: 0o640 });
+      // The umask of the systemd unit would remove the group's access.
+      chmodSync(path + suffix, 0o640);
     }
     for (const [path] of files) renameSync(path + suffix, path);
   } catch (error) {
