@@ -251,3 +251,13 @@ test.skipIf(!hasNftables)("agents have a table each, and name one that is left o
   const { stdout } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
   expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
 });
+
+test("outside Linux, the advice for an upstream without a listener is a local port", async () => {
+  const port = await freePort();
+  const darwin = "Object.defineProperty(process,'platform',{value:'darwin'})";
+  const env = { PATH: "/none", NODE_OPTIONS: `--import=data:text/javascript,${darwin}` };
+  const flags = ["--service=web", `--port=${port}`, `--upstream=orders:${port}`];
+  const { output } = await run(await meshWithOrders(), flags, "0", env);
+  expect(output).toContain("--upstream SERVICE=127.0.0.1:PORT");
+  expect(output).not.toMatch(/--capture|\/etc\/hosts/);
+});

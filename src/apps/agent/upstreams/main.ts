@@ -29,6 +29,11 @@ export interface OpenUpstreams {
   stop(): void;
 }
 
+/** Other systems have no `--capture`, and by default no loopback address except 127.0.0.1. */
+const IS_LINUX = process.platform === "linux";
+
+const USE_LOCAL_PORT = "Give the upstream a local port: --upstream SERVICE=127.0.0.1:PORT";
+
 const OWN_NAME =
   "an upstream has this machine's name, which leads the program to its agent now: let it listen on 0.0.0.0 or an IP address, not on that name";
 
@@ -162,8 +167,9 @@ function reportUnresolved(
   why: string,
   log: Log,
 ): void {
-  const lines = [...hostsOf(unresolved.map((one) => ({ ...one, names: [one.host] })))].map(
-    (entry) => entry.flat().join(" "),
+  const fixable = unresolved.filter(({ listen }) => IS_LINUX || listen !== undefined);
+  const lines = [...hostsOf(fixable.map((one) => ({ ...one, names: [one.host] })))].map((entry) =>
+    entry.flat().join(" "),
   );
   const fix = `Add to the program's /etc/hosts, or to extra_hosts in Compose: ${lines.join("; ")}`;
   const looping = unresolved.find(
@@ -172,7 +178,7 @@ function reportUnresolved(
   if (looping !== undefined)
     throw new MeshError(
       "INVALID_ARGUMENT",
-      `/etc/hosts gives ${looping.host} an address of this machine, and ${looping.problem}, so calls would go there. ${fix}`,
+      `/etc/hosts gives ${looping.host} an address of this machine, and ${looping.problem}, so calls would go there. ${IS_LINUX ? fix : USE_LOCAL_PORT}`,
     );
   if (lines.length > 0)
     log.warn(
@@ -182,6 +188,8 @@ function reportUnresolved(
 }
 
 function proxyOnly(upstream: string, problem: string): string {
+  if (!IS_LINUX)
+    return `only clients that follow proxy settings can call ${upstream} (${problem}). Other clients bypass the mesh. ${USE_LOCAL_PORT}`;
   return (
     `only clients that follow proxy settings can call ${upstream}, because ${problem}. Most HTTP and gRPC clients do, and need nothing else. Others get ` +
     '"network is unreachable"; for those, add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT'

@@ -88,6 +88,6 @@ const HIDES_ALL_PROXY =
 function unreachable({ host, port, problem }: PlacedUpstream): string {
   return (
     `the program cannot call ${host}:${port}: ${problem}, and the agent cannot be its proxy, since another one is set, or since ` +
-    "--listen has TLS, a token or no loopback address. Add --capture, or use another port: --upstream SERVICE=127.0.0.1:PORT"
+    "--listen has TLS, a token or no loopback address. Add --capture (Linux only), or use another port: --upstream SERVICE=127.0.0.1:PORT"
   );
 }
