@@ -30,6 +30,7 @@ export async function joinedIdentity(
   settings: IdentitySettings,
   log: Log,
   patienceMs: number,
+  signal?: AbortSignal,
 ): Promise<JoinedIdentity | undefined> {
   const { identity, stateDir, controlPlane, isControlPlaneDefault } = settings;
   const join = settings.join ?? settings.joinTokenFile ?? settings.joinPin;
@@ -48,6 +49,14 @@ export async function joinedIdentity(
   const addresses = [
     ...new Set([...saved, ...(isOfToken || saved.length === 0 ? controlPlane : [])]),
   ];
-  const opened = await openIdentity({ ...settings, folder, addresses, clock, log, patienceMs });
+  const opened = await openIdentity({
+    ...settings,
+    folder,
+    addresses,
+    clock,
+    log,
+    patienceMs,
+    signal,
+  });
   return { ...opened, controlPlane: addresses };
 }

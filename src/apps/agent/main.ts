@@ -35,6 +35,8 @@ export const JOIN_PATIENCE_MS = 60_000;
 
 /** Options that depend on how the agent was started. */
 export interface StartedFor {
+  /** Interrupts a start that waits to join. */
+  readonly signal?: AbortSignal;
   /** Ports that the agent may replace by a free one when they are in use. None when left out. */
   readonly movable?: ReadonlySet<"listen" | "admin">;
   /** Whether it starts a program and serves as its `http_proxy`: then it also forwards requests of this machine to hosts outside the mesh. */
@@ -93,7 +95,7 @@ export async function runAgent(
   softwareVersion = "unknown",
   startedFor: StartedFor = {},
 ): Promise<RunningAgent> {
-  const { program } = startedFor;
+  const { program, signal } = startedFor;
   const log = program?.log ?? agentLog(config);
   const security = openListenerSecurity(config, systemClock, log);
   let joined = program?.joined;
@@ -104,7 +106,7 @@ export async function runAgent(
     if (startedFor.hasCommand)
       for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
     upstreams = await upstreamsOf(config, startedFor, log);
-    const kept = program ? undefined : await joinedIdentity(config, log, JOIN_PATIENCE_MS);
+    const kept = program ? undefined : await joinedIdentity(config, log, JOIN_PATIENCE_MS, signal);
     joined ??= kept;
     const identity = joined?.identity ?? startedFor.identity;
     const remembered = config.isControlPlaneDefault && joined?.controlPlane;

@@ -82,6 +82,7 @@ export interface RunningServer {
 export async function runServer(
   given: ServerConfig,
   softwareVersion: string,
+  signal?: AbortSignal,
 ): Promise<RunningServer> {
   const log = programLog({ env: process.env, name: "server", format: given.logFormat });
   reserveOpenFiles(log);
@@ -99,7 +100,7 @@ export async function runServer(
   };
   let nats: OwnNatsServer | undefined;
   try {
-    ca = await openClusterCa(config, process.env, log);
+    ca = await openClusterCa(config, process.env, log, signal);
     nats = ca && plan && (await openOwnNats(config, plan, ca, log));
     const secured = { ...security, mesh: ca?.callers, ca, nats, stop };
     const found = nats && { ...plan?.settings, cluster: nats.cluster };

@@ -30,6 +30,7 @@ export async function runController(
   config: ControllerConfig,
   softwareVersion: string,
   whyUnusable: Injection["whyUnusable"],
+  signal?: AbortSignal,
 ): Promise<RunningController> {
   const { env } = process;
   const log = programLog({ env, name: "kubernetes", format: config.logFormat });
@@ -42,7 +43,7 @@ export async function runController(
     stops.push(() => kubernetes.close());
     const security = openListenerSecurity(config, clock, log);
     stops.push(() => security.stop());
-    const joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS);
+    const joined = await joinedIdentity(config, log, JOIN_PATIENCE_MS, signal);
     stops.push(() => joined?.stop());
     const { controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
     const credentials = {

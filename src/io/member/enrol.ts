@@ -27,6 +27,8 @@ export interface Enrolling {
   readonly log: Log;
   /** How long a join is retried while no replica can answer. Default: it is not. */
   readonly patienceMs?: number | undefined;
+  /** Stops the retries. A call in progress completes, because it may have used up the token. */
+  readonly signal?: AbortSignal | undefined;
   /** Default: gRPC. */
   readonly transport?: IdentityTransport | undefined;
 }
@@ -62,7 +64,7 @@ interface Joiner {
 export async function redeem(
   token: JoinCredential,
   { key, replicaId, presentId = "", nats }: Joiner,
-  { addresses, clock, log, patienceMs = 0, transport = GRPC_TRANSPORT }: Enrolling,
+  { addresses, clock, log, patienceMs = 0, signal, transport = GRPC_TRANSPORT }: Enrolling,
 ): Promise<JoinResponse> {
   const { callWith, pinnedRoots } = transport;
   const publicKey = publicKeyOf(key);
@@ -75,16 +77,17 @@ export async function redeem(
     };
     const join = (api: IdentityApi) => api.join(request, ISSUE_TIMEOUT_MS);
     try {
-      return await atAny(addresses, async (address) =>
-        callWith(address, await pinnedRoots(address, token.pin), join),
-      );
+      return await atAny(addresses, async (address) => {
+        signal?.throwIfAborted();
+        return callWith(address, await pinnedRoots(address, token.pin), join);
+      });
     } catch (error) {
       const mayPass =
         error instanceof MeshError && (error.code === "STORAGE_FAILED" || isTransient(error));
       if (!mayPass || clock.nowMs() >= untilMs) throw error;
       if (backoff.failures === 0)
         log.warn({}, `cannot join yet, and keeps trying: ${error.message}`);
-      await pause(clock, backoff.nextMs());
+      await pause(clock, backoff.nextMs(), signal);
     }
   }
 }

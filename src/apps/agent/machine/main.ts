@@ -50,6 +50,7 @@ export async function runMachine(
   first: AgentConfig,
   version: string,
   movable: ReadonlySet<string> = new Set(),
+  signal?: AbortSignal,
 ): Promise<RunningMachine> {
   const log = agentLog(first);
   const unused = settingsForCommand(first);
@@ -68,7 +69,7 @@ export async function runMachine(
     for (const close of closers.splice(0).reverse()) await close();
   };
   try {
-    const shared = await joinedIdentity(first, log, JOIN_PATIENCE_MS);
+    const shared = await joinedIdentity(first, log, JOIN_PATIENCE_MS, signal);
     if (shared) closers.push(shared.stop);
     const newProgram = programMaker({ version, log, shared, all, stopping });
     for (const one of first.programs ?? []) programs.set(one.program, newProgram(one));

@@ -65,9 +65,9 @@ export function loadablePrograms(options: ProgramOptions): Programs {
       const read = () =>
         serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised, ownNatsMemberIn);
       const { settings, sources } = read();
-      return configured(sources, context.env, async () => {
+      return configured(sources, context.env, async (signal) => {
         const { runServer } = await import("../../control-plane/main.ts");
-        const server = await runServer(settings, context.version);
+        const server = await runServer(settings, context.version, signal);
         return {
           lines: serverLines(server),
           stop: () => server.stop(),
@@ -136,13 +136,13 @@ function loadableAgent(
   const config = read();
   const hasCommand = command.length > 0;
   if (config.programs !== undefined) return loadableMachine(config, read, hasCommand, context);
-  const startAgent = async () => {
+  const startAgent = async (signal: AbortSignal) => {
     const { runAgent } = await import("../../agent/main.ts");
     const { settingsForCommand } = await import("../../agent/config.ts");
     const isProxy = hasCommand || config.sidecar !== undefined;
     // The other containers of a pod know the default ports only.
     const movable = movablePorts(config.sidecar ? [] : config.sources, hasCommand);
-    const agent = await runAgent(config, context.version, { movable, hasCommand: isProxy });
+    const agent = await runAgent(config, context.version, { movable, signal, hasCommand: isProxy });
     const unused = hasCommand ? [] : settingsForCommand(config);
     if (unused.length > 0)
       agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
@@ -153,7 +153,11 @@ function loadableAgent(
     };
     return { agent, running };
   };
-  const alone = configured(config.sources, context.env, async () => (await startAgent()).running);
+  const alone = configured(
+    config.sources,
+    context.env,
+    async (signal) => (await startAgent(signal)).running,
+  );
   if (!hasCommand) return alone;
   return { ...alone, ...withCommand({ context, own, config, command, startAgent }) };
 }
@@ -166,9 +170,9 @@ function loadableMachine(
 ): Configured {
   if (hasCommand)
     throw new MeshError("INVALID_ARGUMENT", "an agent with programs starts no command");
-  return configured(config.sources, env, async () => {
+  return configured(config.sources, env, async (signal) => {
     const { runMachine } = await import("../../agent/machine/main.ts");
-    const machine = await runMachine(config, version, movablePorts(config.sources, false));
+    const machine = await runMachine(config, version, movablePorts(config.sources, false), signal);
     return {
       lines: machineLines(machine),
       stop: () => machine.stop(),
@@ -184,10 +188,10 @@ async function loadableGateway(inputOf: () => Input, context: CliContext): Promi
     return gatewayConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
   };
   const config = read();
-  return configured(config.sources, context.env, async () => {
+  return configured(config.sources, context.env, async (signal) => {
     const { runAgent } = await import("../../agent/main.ts");
     const movable = movablePorts(config.sources, false);
-    const gateway = await runAgent(config, context.version, { movable });
+    const gateway = await runAgent(config, context.version, { movable, signal });
     return {
       lines: gatewayLines(gateway),
       stop: () => gateway.stop(),
@@ -199,10 +203,10 @@ async function loadableGateway(inputOf: () => Input, context: CliContext): Promi
 async function loadableController(input: Input, context: CliContext): Promise<Configured> {
   const { controllerConfigFrom } = await import("../../kubernetes/config.ts");
   const config = controllerConfigFrom(input);
-  return configured(config.sources, context.env, async () => {
+  return configured(config.sources, context.env, async (signal) => {
     const { runController } = await import("../../kubernetes/main.ts");
     const { whyUnusable } = await import("../inject/agent-settings.ts");
-    const controller = await runController(config, context.version, whyUnusable);
+    const controller = await runController(config, context.version, whyUnusable, signal);
     return { lines: controllerLines(controller), stop: () => controller.stop() };
   });
 }

@@ -34,8 +34,8 @@ export interface Configured {
   readonly hasCommand?: boolean;
   /** Default: `STOP_SIGNALS`. */
   readonly stopSignals?: readonly StopSignal[];
-  /** @param stopped resolves at a stop signal, for a start that waits. */
-  start(stopped: Promise<StopSignal>): Promise<RunningProgram>;
+  /** @param signal aborts at a stop signal. A start that gives up cleans up, and rejects with its reason. */
+  start(signal: AbortSignal): Promise<RunningProgram>;
 }
 
 export interface RunningProgram {
@@ -144,7 +144,15 @@ export async function runProgram(
     const program = running;
     if (program !== undefined) reloading = reloading.then(() => reload(context, program));
   });
-  running = await configured.start(stopped);
+  const starting = new AbortController();
+  void stopped.then(() => starting.abort());
+  try {
+    running = await configured.start(starting.signal);
+  } catch (error) {
+    if (!starting.signal.aborted || error !== starting.signal.reason) throw error;
+    context.terminal.say("weir: stopped during start-up");
+    return;
+  }
   const banner = asInstalled(running.lines.join("\n"), context);
   if (configured.hasCommand) context.terminal.say(banner);
   else context.terminal.out(`${banner}\n`);

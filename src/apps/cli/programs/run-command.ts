@@ -1,4 +1,3 @@
-import type { StopSignal } from "../../../core/model/signals.ts";
 import { pause } from "../../../timing/pause.ts";
 import type { AgentConfig } from "../../agent/config.ts";
 import type { RunningAgent } from "../../agent/main.ts";
@@ -28,7 +27,7 @@ export interface RunCommandOptions {
   readonly own: OwnProcess;
   readonly config: AgentConfig;
   readonly command: readonly string[];
-  startAgent(): Promise<{
+  startAgent(signal: AbortSignal): Promise<{
     readonly agent: RunningAgent;
     readonly running: RunningProgram & Required<Pick<RunningProgram, "reload">>;
   }>;
@@ -43,10 +42,10 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
   const { context, own, config, command } = options;
   const terminal = terminalUse(config, own);
   const stopSignals = stopSignalsOf(config.stopSignals, terminal);
-  const start = async (stopped: Promise<StopSignal>): Promise<RunningProgram> => {
+  const start = async (stopped: AbortSignal): Promise<RunningProgram> => {
     const isReaped = own.ensureReaper();
     const signals = new CommandSignals(stopSignals, terminal);
-    const { agent, running } = await options.startAgent();
+    const { agent, running } = await options.startAgent(stopped);
     const { log } = agent;
     if (!isReaped) log.warn({}, NO_REAPER);
     const env = await environmentOf(options, agent, running);
@@ -100,13 +99,13 @@ function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess)
 async function untilReady(
   { clock, terminal }: CliContext,
   agent: RunningAgent,
-  stopped: Promise<unknown>,
+  stopped: AbortSignal,
 ): Promise<boolean> {
   const startedAtMs = clock.nowMs();
   let hasSaid = false;
   for (let pauseMs = 0; ; pauseMs = READY_POLL_MS) {
-    const paused = pause(clock, pauseMs);
-    if (await Promise.race([stopped, paused])) return false;
+    await pause(clock, pauseMs);
+    if (stopped.aborted) return false;
     const { isReady, text } = agent.readiness();
     if (isReady) return true;
     if (!hasSaid && clock.nowMs() - startedAtMs > SAY_WAITING_AFTER_MS) {

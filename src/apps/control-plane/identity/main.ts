@@ -38,6 +38,7 @@ export async function openClusterCa(
   config: ServerConfig,
   env: Readonly<Record<string, string | undefined>>,
   log: Log,
+  signal?: AbortSignal,
 ): Promise<ClusterCa | undefined> {
   const { stateDir } = config;
   if (stateDir === undefined) return undefined;
@@ -47,7 +48,7 @@ export async function openClusterCa(
   let ca: ClusterCa | undefined;
   try {
     const files =
-      readReplicaFiles(stateDir) ?? (await firstFiles(stateDir, config, kubernetes, log));
+      readReplicaFiles(stateDir) ?? (await firstFiles(stateDir, config, kubernetes, log, signal));
     if (files === undefined) return undefined;
     ca = newCa(stateDir, config, { files, log, accounts: kubernetes?.accounts });
     ca.onStop(keepRecalled(ca.shared, stateDir, log));
@@ -91,16 +92,19 @@ async function firstFiles(
   config: ServerConfig,
   kubernetes: ReplicaKubernetes | undefined,
   log: Log,
+  signal: AbortSignal | undefined,
 ): Promise<ReplicaFiles | undefined> {
   const { join, joinTokenFile, replicaId, kubernetesFounder, kubernetesPeers = [] } = config;
   const joinPin =
-    join === undefined ? await kubernetes?.awaitPin(kubernetesFounder === replicaId) : undefined;
+    join === undefined
+      ? await kubernetes?.awaitPin(kubernetesFounder === replicaId, signal)
+      : undefined;
   if (kubernetesFounder !== undefined && joinPin === undefined) return found(stateDir, log);
   const token = credentialOf({ join, joinTokenFile, joinPin });
   if (token === undefined) return undefined;
   const addresses = join === undefined ? kubernetesPeers : readJoinToken(join).addresses;
   const key = await newReplicaKey(stateDir);
-  const enrolling = { addresses, clock, log, patienceMs: JOIN_PATIENCE_MS };
+  const enrolling = { addresses, clock, log, signal, patienceMs: JOIN_PATIENCE_MS };
   const { advertise: address = "" } = config;
   const isOwn = join !== undefined && config.nats === undefined;
   const nats = isOwn ? { address, pin: natsPinOf(key) } : undefined;

@@ -19,7 +19,7 @@ const PIN_RETRY_MS = 500;
 export interface ReplicaKubernetes {
   readonly accounts: Accounts;
   /** For a replica without a CA. @returns the pin to join by; `undefined` when it is to make the CA. @throws MeshError */
-  awaitPin(isFounder: boolean): Promise<string | undefined>;
+  awaitPin(isFounder: boolean, signal?: AbortSignal): Promise<string | undefined>;
   publishPin(authority: () => Authority): void;
   stop(): void;
 }
@@ -37,7 +37,7 @@ export function openReplicaKubernetes(
   let stopPublishing: (() => void) | undefined;
   return {
     accounts: clusterAccounts(api, kubernetesRoles, pods),
-    async awaitPin(isFounder) {
+    async awaitPin(isFounder, signal) {
       const untilMs = clock.nowMs() + PIN_PATIENCE_MS;
       let said = "";
       while (clock.nowMs() < untilMs) {
@@ -46,7 +46,7 @@ export function openReplicaKubernetes(
         const why = read?.message ?? `${settings.kubernetesFounder} has not published its pin yet`;
         if (why !== said) log.info({ configMap: map?.key }, `waiting for the CA: ${why}`);
         said = why;
-        await pause(clock, PIN_RETRY_MS);
+        await pause(clock, PIN_RETRY_MS, signal);
       }
       throw new MeshError("TIMEOUT", `this replica got no CA: ${said}`);
     },
