@@ -15,7 +15,7 @@ import { toServiceError } from "../status.ts";
 import { identityOf, onRevoked } from "./authenticate.ts";
 import { shareLargeMessages } from "./base-call.ts";
 import type { CountEnd } from "./finished-calls.ts";
-import { type PeerEnd, peerEndOf } from "./peer-end.ts";
+import { afterQueuedFrames, type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
 
 /**
@@ -160,6 +160,8 @@ export interface StreamListener<Request> {
   message(request: Request): void | Promise<void>;
   /** The peer will send nothing more. Without this, the stream then ends with OK. */
   halfClosed?(): void;
+  /** Delays `halfClosed` by two round trips, so that a cancellation is not mistaken for a half-close. */
+  readonly confirmsHalfClose?: boolean;
   /**
    * The stream takes writes again. A listener without this answers its messages: no more are read while the peer does not
    * read the answers.
@@ -272,7 +274,10 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
   }
 
   halfClosed(): void {
-    this.#whileOpen((listener) => (listener.halfClosed ? listener.halfClosed() : this.end()));
+    const notify = (): void =>
+      this.#whileOpen((listener) => (listener.halfClosed ? listener.halfClosed() : this.end()));
+    if (this.#isOpen && this.#listener?.confirmsHalfClose) afterQueuedFrames(this.#call, notify);
+    else notify();
   }
 
   write(message: Response): boolean {

@@ -30,3 +30,13 @@ export function peerEndOf(call: object): PeerEnd {
     },
   };
 }
+
+/**
+ * Calls `task` once everything that the peer has queued has arrived. Node cancels a call by half-closing its stream and
+ * resetting it a moment later. The reply to one PING can overtake that reset, but the reply to a second PING cannot.
+ */
+export function afterQueuedFrames(call: object, task: () => void, pings = 2): void {
+  const session = http2StreamOf(call)?.session;
+  if (pings === 0 || session === undefined || session.destroyed) setImmediate(task);
+  else session.ping(() => afterQueuedFrames(call, task, pings - 1));
+}

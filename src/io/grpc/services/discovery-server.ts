@@ -129,6 +129,8 @@ const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
+  /** Set for a data plane, because drains stop waiting for an agent that half-closes. */
+  confirmsHalfClose = false;
   readonly #caller: Principal;
   #session: WatchSession | undefined;
   #isGoodbye = false;
@@ -180,12 +182,14 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     if (this.#session !== undefined) {
       throw new MeshError("PROTOCOL_VIOLATION", "`hello` came twice on one Watch stream");
     }
+    const isDataPlane = hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE;
+    this.confirmsHalfClose = isDataPlane;
     this.#session = this.watches.open(
       this.#caller,
       {
         agentId: hello.agentId,
         runId: hello.runId,
-        isDataPlane: hello.role === WatcherRole.WATCHER_ROLE_DATA_PLANE,
+        isDataPlane,
         locality: localityFromWire(hello.locality),
         softwareVersion: hello.softwareVersion.slice(0, 64),
         capabilities: announced(hello.capabilities),
