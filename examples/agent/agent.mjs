@@ -63,7 +63,10 @@ function applyEndpoints({ kind, settled, version, digest, positions }) {
   }
   routed = new Map(settled ? listed : [...routed, ...listed]);
   resume = { epoch, version, digest };
-  hello.seen = positions;
+  // Keeps the newest position of each replica, because a lagging replica reports older positions.
+  const seen = [...(hello.seen ?? []), ...positions];
+  seen.sort((a, b) => a.epoch - b.epoch || a.sequence - b.sequence);
+  hello.seen = [...new Map(seen.map((one) => [one.replicaId, one])).values()];
   process.stdout.write(`${kind} ${[...routed.keys()].sort()}\n`);
 }
 
@@ -71,7 +74,7 @@ function isServing({ state }) {
   return state === "ENDPOINT_STATE_HEALTHY" || state === "ENDPOINT_STATE_SUSPECT";
 }
 
-// Reports the number of requests in flight to an endpoint that no longer receives new requests.
+// Reports the number of requests in flight to an endpoint that is draining or removed.
 function report({ id, registrationId }) {
   const current = routed.get(id);
   if (current?.registrationId === registrationId && isServing(current)) return;
@@ -81,11 +84,12 @@ function report({ id, registrationId }) {
   stream.write({ inFlight: { endpoints: [{ service, instanceId: id, registrationId, count }] } });
 }
 
-// Picks a random endpoint of the best priority, in proportion to its weight.
+// Picks at random, in proportion to weight. A draining endpoint is the last resort.
 function pick() {
-  const usable = [...routed.values()].filter((one) => isServing(one) && one.weight > 0);
+  const rank = (one) => (isServing(one) ? one.priority : 128);
+  const usable = [...routed.values()].filter((one) => one.weight && !/UNHEALTHY/.test(one.state));
   const drawn = usable.map((one) => ({ ...one, key: Math.random() ** (1 / one.weight) }));
-  return drawn.sort((a, b) => a.priority - b.priority || b.key - a.key)[0];
+  return drawn.sort((a, b) => rank(a) - rank(b) || b.key - a.key)[0];
 }
 
 const proxy = http.createServer((request, response) => {
@@ -96,6 +100,7 @@ const proxy = http.createServer((request, response) => {
   const { method, url: path, headers } = request;
   const upstream = http.request({ ...target, socketPath: address.unixPath, method, path, headers });
   requests.add(entry);
+  report(entry.endpoint);
   upstream.on("response", (r) =>
     pipeline(r, response.writeHead(r.statusCode, r.headers), () => {}),
   );

@@ -51,6 +51,9 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
   );
   onTestFinished(async () => void (await agent.end("SIGKILL")));
   await agent.line(/SNAPSHOT a\n/);
+  expect(await weir("drain", "orders", "a", "--deadline=0s")).toContain("no other instance");
+  await agent.line(/DELTA a\n/);
+  expect(await get()).toBe("a");
   const pending = get("/slow");
   const response = await slow.promise;
   await register("b");

@@ -1,4 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { hash64 } from "../../../core/model/hash.ts";
+import { withoutPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { WatchEndpointsRequest } from "../../../gen/weir/v1/discovery.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
@@ -25,8 +27,11 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
   message(request: WatchEndpointsRequest): void {
     const name = serviceNameFromWire(request);
     if (request.metadata.size > 0) this.#filter = new UpdateFilter(request.metadata);
+    // A stable id lets a partitioned replica recognise a client that has nowhere else to go, and keep it longer.
+    const client = `${withoutPort(this.#caller.peer)} ${name.namespace}/${name.service}`;
     const hello = {
-      agentId: `watch-endpoints-${randomBytes(4).toString("hex")}`,
+      agentId: `watch-endpoints-${hash64(client).toString(36)}`,
+      runId: randomBytes(8).toString("hex"),
       isDataPlane: false,
       locality: localityFromWire(undefined),
       softwareVersion: "",
