@@ -53,6 +53,7 @@ x-weir: &weir
     context: .
     args:
       NODE_IMAGE: ${NODE_IMAGE:-node:24-alpine}
+      WEIR_COMMIT: ${WEIR_COMMIT:-}
   # Up to 20 s for drains, and 20 s for requests in flight. An agent stops before the services of its host.
   stop_grace_period: 60s
   # All containers start at once, which can take longer than the image's 15 s on a busy machine.

@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isNodeRecentEnough, NODE_NEEDED } from "./node-version.mjs";
-import { isProgramFresh, root } from "./program.mjs";
+import { isProgramFresh, PROGRAM, root } from "./program.mjs";
 import { installTools, missingTools } from "./test-tools.mjs";
 
 const lockFile = join(root, "package-lock.json");
@@ -105,9 +105,16 @@ function linkCommand() {
   }
 }
 
+/** A commit that changes no source still changes the output of `weir version`. */
+function isBuildOfThisCommit() {
+  const stored = join(root, "dist", PROGRAM, "../COMMIT");
+  const { stdout } = spawnSync(process.execPath, [join(root, "scripts/commit.mjs")]);
+  return existsSync(stored) && readFileSync(stored).equals(stdout);
+}
+
 /** Builds the command, which then starts a second faster than from its sources. */
 function buildProgram() {
-  if (isProgramFresh()) return;
+  if (isProgramFresh() && isBuildOfThisCommit()) return;
   say("building weir, as npm run build does");
   if (!runScript("build-program.mjs")) {
     say("the build failed, see above; continuing with the sources");
