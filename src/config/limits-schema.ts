@@ -30,13 +30,10 @@ const rate = z
         description:
           "The request attribute by which requests are counted. Each distinct value has its own rate limit.",
       }),
-    shared: z
-      .boolean()
-      .optional()
-      .meta({
-        description:
-          "If true, the rate limit applies to all agents combined instead of to each agent separately.",
-      }),
+    shared: z.boolean().optional().meta({
+      description:
+        "If true, the rate limit applies to all agents combined instead of to each agent separately.",
+    }),
     at: z.enum(["callers", "instances"]).optional(),
   })
   .refine((one) => one.at !== "instances" || claimOf(one) === undefined, {

@@ -247,12 +247,10 @@ export const routeSchema: z.ZodType<RouteSpec> = z
         "Response header changes that apply to all routing rules, and to error responses that the calling proxy generates.",
     }),
     ...commonFilterShape,
-    mergeSlashes: z
-      .boolean()
-      .meta({
-        description:
-          "If true, a gateway merges repeated slashes in the path before forwarding a request.",
-      }),
+    mergeSlashes: z.boolean().meta({
+      description:
+        "If true, a gateway merges repeated slashes in the path before forwarding a request.",
+    }),
     managedBy: text
       .max(253)
       .meta({ description: "The name of the tool or controller that manages this resource." }),

@@ -85,7 +85,7 @@ export const SERVER_RULES: readonly Rule[] = [
           what: `Degraded: ${what}.`,
           fix:
             /set aside/.test(what) || what === server.policyStore?.problem
-              ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/operating.md). Then restart the replica to clear this finding"
+              ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/backup.md). Then restart the replica to clear this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),
     ),

@@ -3,14 +3,14 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# For a cluster whose pods have IPv6 addresses first.
+# Enable this if the primary address of pods is IPv6.
 ipv6: false
 
-# For all pods of the chart.
+# These settings apply to all pods of the chart.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# Also their group. 0 leaves both to the cluster, as OpenShift demands.
+# The user and group id of the pods. With 0, the cluster assigns both, as OpenShift requires.
 user: 1000
 
 server:
@@ -20,7 +20,7 @@ server:
   resources:
     requests: { cpu: 100m, memory: 192Mi }
     limits: { memory: 1Gi }
-  # Service accounts that are no services, such as `ci/deployer: operator` or `monitoring/viewer: reader`.
+  # Roles for service accounts that are not mesh services, such as `ci/deployer: operator` or `monitoring/viewer: reader`.
   roles: {}
   # Further flags of `weir server`.
   args: []
@@ -39,22 +39,22 @@ controller:
 # Adds the agent to new pods with the label weir.mesh/agent: "true". Without it, use `weir inject`.
 webhook:
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt for NAME-webhook.NAMESPACE.svc. Empty: a Job makes one.
+  # A Secret with tls.crt, tls.key and ca.crt for NAME-webhook.NAMESPACE.svc. If empty, a Job creates it.
   existingSecret: ""
-  # Of the MutatingWebhookConfiguration, such as cert-manager.io/inject-ca-from.
+  # Annotations for the MutatingWebhookConfiguration, such as cert-manager.io/inject-ca-from.
   annotations: {}
 
 # The agents that the webhook adds.
 agent:
-  # Empty: by those of the pod.
+  # If empty, the agent's resources are derived from the pod's.
   resources: {}
   # `none` adds no emptyDir, for which `kubectl drain` needs a flag; a restarted agent then needs the control plane.
   volume: disk
 
-# Serves the Gateway API. The controller may then read every Secret, and make Deployments in every namespace.
+# Serves the Gateway API. The controller may then read every Secret, and create Deployments in every namespace.
 gatewayApi:
   enabled: false
-  # The GatewayClass to make, if the cluster has the CRDs. Empty: you make one.
+  # The GatewayClass to create if the cluster has the CRDs. If empty, create a class yourself.
   className: weir
   controllerName: weir.mesh/gateway
   # The pods of a new Gateway.
@@ -63,14 +63,14 @@ gatewayApi:
 nats:
   # The URLs of your own NATS, with JetStream. With none, the chart runs its own servers.
   urls: []
-  # For your own: a Secret, and the flags of `weir server` that get its keys as files, such as `nats-creds: user.creds`.
+  # For your own NATS: a Secret, and the flags of `weir server` that get its keys as files, such as `nats-creds: user.creds`.
   secret: ""
   files: {}
-  # For the chart's own: a Secret with password, tls.crt, tls.key and ca.crt for *.NAME-nats.NAMESPACE.svc. Empty: a Job makes one.
+  # For the chart's NATS: a Secret with password, tls.crt, tls.key and ca.crt for *.NAME-nats.NAMESPACE.svc. If empty, a Job creates it.
   existingSecret: ""
   # The image must contain a shell, as the alpine variants do.
   image: nats:2.15.3-alpine
-  # Confirmed resources are on disk; by default, NATS flushes only every two minutes. Empty for a NATS before 2.10.
+  # Syncs each write to disk; by default, NATS syncs only every two minutes. Leave empty for NATS before 2.10.
   syncInterval: always
   # 1, 3 or 5. To change it later, see "Change the number of NATS servers" in docs/tasks/nats.md.
   replicas: 3

@@ -158,8 +158,8 @@ test("docs/reference/commands.md lists every command with its examples and flags
 
 const METRICS_HEAD = `# Metrics
 
-Each program serves \`/metrics\` on its admin port, in the text format of Prometheus. [operating.md](../tasks/operating.md#monitoring) shows how to scrape
-them, and has alerts and dashboards. A metric of a feature that is not in use may be absent: a single server has none of the cluster and the bus.
+Each program serves \`/metrics\` on its admin port, in the text format of Prometheus. The [monitoring guide](../tasks/monitoring.md) covers
+scraping, alerts and dashboards. Metrics of an unused feature may be absent. For example, a standalone server has no cluster or NATS metrics.
 
 <!-- Generated from the sources: npx vitest run reference.test -u -->
 `;

@@ -69,20 +69,14 @@ const schema = z.strictObject({
     }),
     "Quotas that replace the default quotas for each listed identity.",
   ),
-  ports: z
-    .strictObject({ dns: portIdentity, nacos: portIdentity })
-    .optional()
-    .meta({
-      description:
-        "The identities assigned to unauthenticated clients of the DNS and Nacos listeners.",
-    }),
-  discovery: z
-    .enum(["mesh", "namespace"])
-    .optional()
-    .meta({
-      description:
-        "Whether identities with the role `service` may watch the whole mesh or only their own namespace. Default: mesh.",
-    }),
+  ports: z.strictObject({ dns: portIdentity, nacos: portIdentity }).optional().meta({
+    description:
+      "The identities assigned to unauthenticated clients of the DNS and Nacos listeners.",
+  }),
+  discovery: z.enum(["mesh", "namespace"]).optional().meta({
+    description:
+      "Whether identities with the role `service` may watch the whole mesh or only their own namespace. Default: mesh.",
+  }),
 });
 
 export const RIGHTS: ResourceKind<RightsSpec> = {
