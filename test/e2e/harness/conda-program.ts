@@ -9,9 +9,9 @@ import { promisify } from "node:util";
  * @returns its path
  * @throws Error that says how to get it
  */
-export async function condaProgram(name: string, version: string): Promise<string> {
+export async function condaProgram(name: string, version: string, command = name): Promise<string> {
   const folder = join(tmpdir(), `weir-${name}-${version}-${userInfo().uid}`);
-  const program = join(folder, "bin", name);
+  const program = join(folder, "bin", command);
   if (existsSync(program)) return program;
   const create = ["create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge"];
   await promisify(execFile)("micromamba", [...create, `${name}=${version}`]).catch(

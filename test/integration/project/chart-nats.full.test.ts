@@ -1,20 +1,25 @@
 /** Runs the NATS container of the rendered Helm chart as a process, with directories in place of its volumes. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { authenticatorFor } from "../../../src/io/nats/nats-authenticator.ts";
 import { parseServers } from "../../../src/io/nats/nats-settings.ts";
+import { condaProgram } from "../../e2e/harness/conda-program.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { freePort } from "../../support/free-port.ts";
 import { findNatsServer } from "../../support/nats-server.ts";
+import { hasTool } from "../../support/requirements.ts";
 import { RunningProcess } from "../../support/running-process.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { repositoryFile } from "../../support/text-fences.ts";
 
-const hasHelm = spawnSync("helm", ["version"]).status === 0;
+const helm = hasTool("helm")
+  ? "helm"
+  : await condaProgram("kubernetes-helm", "4.2", "helm").catch(() => "");
 const READY = /Server is ready/;
 const RELOADED = /Reloaded server configuration/;
 
@@ -40,11 +45,11 @@ class NatsPod {
     renameSync(`${this.#secret}.new`, this.#secret);
   }
 
-  async start(replicas = 1): Promise<RunningProcess> {
+  async start(replicas = 1, program = findNatsServer()): Promise<RunningProcess> {
     this.#port = await freePort();
     const chart = repositoryFile("packaging/helm/weir");
     const flags = [`--set=image=weir,nats.replicas=${replicas}`, "--show-only=templates/nats.yaml"];
-    const text = execFileSync("helm", ["template", "weir", chart, ...flags], { encoding: "utf8" })
+    const text = execFileSync(helm, ["template", "weir", chart, ...flags], { encoding: "utf8" })
       .replaceAll("/data", join(this.#root, "data"))
       .replaceAll("/etc/nats", join(this.#root, "etc"))
       .replaceAll("/var/run/nats", join(this.#root, "run"))
@@ -58,7 +63,7 @@ class NatsPod {
     for (const [name, content] of Object.entries<string>(ofKind("ConfigMap").data))
       writeFileSync(join(this.#root, "etc", name), content);
     const [{ command, args }] = ofKind("StatefulSet").spec.template.spec.containers;
-    const env = { PATH: `${dirname(findNatsServer() ?? "")}:/usr/bin:/bin` };
+    const env = { PATH: `${dirname(program ?? "")}:/usr/bin:/bin` };
     const server = new RunningProcess(command[0], [...command.slice(1), ...args], {
       env,
       detached: true,
@@ -86,7 +91,7 @@ class NatsPod {
   }
 }
 
-describe.skipIf(!hasHelm || findNatsServer() === undefined)(
+describe.skipIf(!helm || findNatsServer() === undefined)(
   "the chart's NATS (needs helm and nats-server)",
   () => {
     test.each([
@@ -153,6 +158,15 @@ describe.skipIf(!hasHelm || findNatsServer() === undefined)(
       await (await pod.start(1)).line(READY);
       expect((await (await bucket()).get("key"))?.string()).toBe("value");
     });
+
+    test.skipIf(!findProgram(OLD_NATS_SERVER))(
+      "refuses to add an empty NATS 2.10 server",
+      async () => {
+        const server = await new NatsPod().start(3, findProgram(OLD_NATS_SERVER));
+        expect(await server.exited).toBe(1);
+        expect(server.stderr).toContain("before NATS 2.12");
+      },
+    );
 
     test("refuses to run alone on the volume of a cluster", async () => {
       const pod = new NatsPod();

@@ -22,6 +22,10 @@ check_volume() {
     if [ -e "$1" ] && [ ! -d "$metadata" ]; then
       fail "nats.replicas is greater than 1, but this volume belongs to a single NATS server. $advice"
     fi
+    # Before 2.12, empty servers can outvote the server that has the data.
+    if [ ! -d "$metadata" ] && nats-server -v | grep -Eq ' v2\.([0-9]|1[01])\.'; then
+      fail "this volume is empty, and adding an empty server to a cluster can lose data before NATS 2.12. Use the chart's default nats.image."
+    fi
   elif [ -d "$metadata" ]; then
     fail "nats.replicas is 1, but this volume belongs to a NATS cluster. $advice"
   fi
