@@ -190,3 +190,21 @@ test.each([1, 2, 3])("a filtered stream has valid versions and digests (seed %i)
     ).toEqual(wanted.sort());
   }
 });
+
+test("changes that exceed the gRPC message limit arrive as a snapshot in chunks", async () => {
+  const { plane, clock, register } = aReplica();
+  register("first");
+  const messages = collect((await clientOf(plane)).watchEndpoints(ORDERS));
+  const latest = () => messages.at(-1)?.value as ResourceUpdate | undefined;
+  await expect.poll(() => latest()?.digest?.count).toBe(1);
+  const metadata = new Map([["note", "x".repeat(3_900)]]);
+  for (let i = 0; i < 1_500; i++) plane.replica.register(anInput({ id: `i${i}`, metadata }));
+  clock.advance(10);
+  await expect
+    .poll(() => {
+      clock.advance(1);
+      return latest()?.lastChunk && latest()?.digest?.count;
+    })
+    .toBe(1_501);
+  expect(latest()?.chunk).toBeGreaterThan(10);
+});

@@ -57,8 +57,8 @@ export class FanOut {
         subscription.serviceSentVersion === view.serviceVersion &&
         subscription.lastSent === (isSettled ? "settled" : "unsettled") &&
         !watcher.isDirty(subscription);
-      if (isEven && watcher.mayReceive) {
-        const frame = service.deltaFrame(before, isSettled);
+      const frame = isEven && watcher.mayReceive && service.deltaFrame(before, isSettled);
+      if (frame) {
         update ??= endpointsUpdate(view.version, 0, frame);
         subscription.sentVersion = view.version;
         write(subscription, frame, update, nowMs);
@@ -296,6 +296,7 @@ function sendChanges(step: Step): true {
   const { view } = service;
   if (!view.canDeltaFrom(subscription.sentVersion)) return beginSnapshot(step);
   const frame = service.deltaFrame(subscription.sentVersion, isSettled);
+  if (frame === undefined) return beginSnapshot(step);
   subscription.sentVersion = view.version;
   subscription.lastSent = isSettled ? "settled" : "unsettled";
   write(subscription, frame, endpointsUpdate(view.version, 0, frame), nowMs);

@@ -9,6 +9,9 @@ const MAX_CACHED_DELTAS = 16;
 /** After a reconnect storm, agents of another replica hold one of its last few versions. */
 const MAX_CACHED_FORMERS = 16;
 
+/** A delta is one message, and gRPC clients reject messages over 4 MiB by default. */
+const MAX_DELTA_BYTES = 4 * 1024 * 1024;
+
 type NoticeKind = "pending" | "resumed" | "absent";
 
 /**
@@ -21,7 +24,7 @@ export class WatchedService {
   /** The streams that watch all services are among the subscribers. They are not while it does not exist. */
   isJoinedByAll = false;
   readonly #encoder: UpdateEncoder;
-  #deltas = new Map<number, Uint8Array>();
+  #deltas = new Map<number, Uint8Array | undefined>();
   readonly #notices = new Map<NoticeKind, Uint8Array>();
   readonly #formers = new Map<number, Uint8Array>();
   #snapshot: SnapshotFrames | undefined;
@@ -44,14 +47,15 @@ export class WatchedService {
     }
   }
 
-  deltaFrame(fromVersion: number, settled: boolean): Uint8Array {
+  /** @returns `undefined` if the delta is too large, so that the watcher needs a snapshot in chunks */
+  deltaFrame(fromVersion: number, settled: boolean): Uint8Array | undefined {
     this.#useSettled(settled);
-    const known = this.#deltas.get(fromVersion);
-    if (known !== undefined) return known;
-    const frame = this.#encoder.encode(this.view.delta(fromVersion, settled));
-    if (this.#deltas.size >= MAX_CACHED_DELTAS) this.#deltas.clear();
-    this.#deltas.set(fromVersion, frame);
-    return frame;
+    if (!this.#deltas.has(fromVersion)) {
+      const frame = this.#encoder.encode(this.view.delta(fromVersion, settled));
+      if (this.#deltas.size >= MAX_CACHED_DELTAS) this.#deltas.clear();
+      this.#deltas.set(fromVersion, frame.length <= MAX_DELTA_BYTES ? frame : undefined);
+    }
+    return this.#deltas.get(fromVersion);
   }
 
   snapshotFrames(settled: boolean): SnapshotFrames {
