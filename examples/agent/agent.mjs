@@ -30,7 +30,7 @@ function connect(attempt) {
     if (welcome) epoch = welcome.epoch;
     if (update) apply(update);
     if (drain) call.cancel();
-    if (refused) process.stderr.write(`${refused.reason}\n`);
+    if (drain || refused) process.stderr.write(`${(drain ?? refused).reason}\n`);
   });
   call.on("error", (error) => process.stderr.write(`${address}: ${error.message}\n`));
   call.on("status", () => {

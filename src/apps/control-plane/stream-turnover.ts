@@ -241,7 +241,7 @@ export class StreamTurnover {
   }
 }
 
-const CUT_OFF = "this replica is cut off from the others";
+const CUT_OFF = "this replica is cut off from the other replicas";
 const REBALANCED = "streams are rebalanced across replicas";
 
 const OLD = `the stream is old; ${REBALANCED}`;

@@ -7,7 +7,7 @@
 export const REPLICA_FEATURES = {
   "format-guard": "the protection of stored data that a later release wrote",
   "stray-guard": "the tolerance of incompatible replicas",
-  resources: "every resource but a Policy with only `balancing`, and waiting for agents",
+  resources: "support for changing resources such as weights and routes",
   routes: "routing by a Route or a Rollout",
   limits: "the limits of rate and concurrency",
   "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",

@@ -34,8 +34,8 @@ export function waitingFor(
   if (replicaIds.length === 0 && isListComplete) return undefined;
   const until =
     replicaIds.length === 0
-      ? "this replica has heard all others"
-      : `these replicas are upgraded, or gone for ${RETIRED_AFTER_MS / 60_000} minutes: ${replicaIds.join(", ")}`;
+      ? "this replica has reached the other replicas over NATS; `weir check` shows whether NATS is available"
+      : `these replicas are upgraded, or have been offline for ${RETIRED_AFTER_MS / 60_000} minutes: ${replicaIds.join(", ")}`;
   const message = `${REPLICA_FEATURES[capability]} (${capability}) waits until ${until}`;
   return { capability, replicaIds, message };
 }
