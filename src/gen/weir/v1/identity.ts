@@ -33,11 +33,11 @@ export interface RootLink {
    * base64url-encoded SHA-256 hash of `cert` and `anchor`.
    */
   anchor: string;
-  /** The previous root's signature over this root's pin. */
+  /** The previous root CA's signature over the pin (hash) of this root certificate. */
   succession: string;
 }
 
-/** The trust configuration that a mesh member needs to verify its peers. */
+/** The trust configuration that an agent or other client needs to verify its peers. */
 export interface MeshTrust {
   /** The host part of every SPIFFE ID. */
   trustDomain: string;
@@ -47,15 +47,19 @@ export interface MeshTrust {
   roots: string;
   /** The security mode of the mesh: `permissive` or `strict`. */
   mode: string;
-  /** The IDs of revoked holders and tokens. */
+  /** The IDs of revoked certificate holders and tokens. */
   revoked: string[];
   /** The pin (hash) of the active root certificate. */
   pin: string;
-  /** The current certificate generation. A member immediately renews certificates of a lower generation. */
+  /**
+   * The current certificate generation, a counter that increases when a CA rotation requires new certificates. A client
+   * immediately renews certificates that were issued when this counter was lower.
+   */
   generation: number;
   /**
-   * A record of the cluster's revocations and other restrictions, signed by the root. A member stores the latest
-   * receipt and sends it to GetTrust.
+   * A record of the cluster's revocations, token deletions and strict mode, signed by the root CA. A client saves the
+   * latest value of this field and sends it back in `GetTrustRequest.receipt`, so that a replica restored from a backup
+   * can recover newer revocations.
    */
   receipt: string;
 }
@@ -98,7 +102,10 @@ export interface JoinRequest {
 
 /** The response of IdentityService.Join. */
 export interface JoinResponse {
-  /** One leaf certificate with its chain for each identity of the token. The list is empty for a replica. */
+  /**
+   * One leaf certificate with its chain for each identity that the join token grants. The list is empty if the caller
+   * joins as a replica.
+   */
   certificates: string[];
   /** The trust configuration at the time when the certificates were issued. */
   trust:
@@ -119,13 +126,13 @@ export interface RenewCertificatesRequest {
    * SHA-256 and is base64-encoded.
    */
   signature: string;
-  /** The latest `MeshTrust.receipt` that the caller has received. */
+  /** The latest signed record of revocations (`MeshTrust.receipt`) that the caller has received. */
   receipt: string;
 }
 
 /** The response of IdentityService.RenewCertificates. */
 export interface RenewCertificatesResponse {
-  /** One leaf certificate with its chain for each identity of the holder. */
+  /** One leaf certificate with its chain for each identity of the caller. */
   certificates: string[];
   /** The trust configuration at the time when the certificates were issued. */
   trust: MeshTrust | undefined;
@@ -138,8 +145,9 @@ export interface GetTrustRequest {
   /** The reason why the caller cannot renew or save its certificate, if any. The server uses the reason in an alarm. */
   problem: string;
   /**
-   * The caller's latest `MeshTrust.receipt`, sent with the first call on a connection. A replica that was restored from
-   * a backup uses the receipt to recover lost revocations and restrictions.
+   * The caller's latest signed record of revocations (`MeshTrust.receipt`), sent with the first call on a connection. A
+   * replica that was restored from a backup uses the signed record to recover the revocations, token deletions and
+   * strict mode that the backup lacks.
    */
   receipt: string;
 }
@@ -156,7 +164,10 @@ export interface GetTrustResponse {
 
 /** A token without its secret. */
 export interface TokenView {
-  /** The ID of the token. The ID of each holder that joins with the token starts with this value. */
+  /**
+   * The ID of the token. Each machine or user that joins with the token gets a holder ID that starts with the token's
+   * ID.
+   */
   id: string;
   /** The role that the token grants: `service`, `reader`, `operator` or `replica`. */
   role: string;
@@ -229,7 +240,7 @@ export interface RevokeRequest {
    * `service/NAMESPACE/NAME` or `machine/HOST`.
    */
   name: string;
-  /** If true, also revokes the related tokens and holders that the response lists. */
+  /** If true, the server also revokes the credentials listed in `RevokeResponse.tokens` and `RevokeResponse.holders`. */
   all: boolean;
   /** If true, the server validates the request and returns the expected result, but changes nothing. */
   validateOnly: boolean;
@@ -238,8 +249,8 @@ export interface RevokeRequest {
 /** The response of IdentityService.Revoke. */
 export interface RevokeResponse {
   /**
-   * The replicas among the revoked holders. A revoked replica still knows the root's private key until you rotate the
-   * root.
+   * The IDs of the replicas that this call revokes. A revoked replica still knows the root's private key until you
+   * rotate the root.
    */
   replicaIds: string[];
   /**
@@ -248,11 +259,14 @@ export interface RevokeResponse {
    */
   ids: string[];
   /**
-   * The valid tokens that the target joined with, or issued directly or indirectly. These tokens are revoked only if
-   * `all` is set.
+   * The valid tokens that the revoked identity joined with, or created directly or through other identities. These
+   * tokens are revoked only if `all` is set.
    */
   tokens: TokenView[];
-  /** The holders that joined with a token that the target issued. These holders are revoked only if `all` is set. */
+  /**
+   * The machines and users that joined with a token that the revoked identity created. These machines and users are
+   * revoked only if `RevokeRequest.all` is set.
+   */
   holders: HolderView[];
   /**
    * The number of holder records that were dropped because the list was full. The oldest service records are dropped
@@ -263,20 +277,20 @@ export interface RevokeResponse {
 
 /** A certificate holder that has joined the mesh and has not been revoked. */
 export interface HolderView {
-  /** The ID of the holder, as `TOKEN_ID.KEY_ID`. */
+  /** The ID of the certificate holder, as `TOKEN_ID.KEY_ID`. */
   holder: string;
-  /** The SPIFFE IDs of the holder. */
+  /** The SPIFFE IDs of the certificate holder. */
   ids: string[];
-  /** The host name that the holder reported, if known. */
+  /** The host name that the certificate holder reported, if known. */
   machine: string;
   /**
-   * The time at which the holder joined. The field is unset if `weir init` created the holder, or if the holder joined
-   * through a replica of an earlier release.
+   * The time at which the certificate holder joined the mesh. The field is unset if `weir init` created the identity,
+   * or if the certificate holder joined through a replica running an earlier release.
    */
   joinTime:
     | Date
     | undefined;
-  /** The identity that created the holder's join token, if known. */
+  /** The identity that created the certificate holder's join token, if known. */
   createdBy: string;
 }
 
@@ -286,7 +300,7 @@ export interface ListHoldersRequest {
 
 /** The response of IdentityService.ListHolders. */
 export interface ListHoldersResponse {
-  /** The holders, oldest first. Pods that joined with a service account are not recorded. */
+  /** The certificate holders, oldest first. Pods that joined with a service account are not recorded. */
   holders: HolderView[];
   /**
    * The number of holder records that were dropped because the list was full. The oldest service records are dropped
@@ -299,8 +313,9 @@ export interface ListHoldersResponse {
 export interface RotateRequest {
   /**
    * The rotation step. `root` replaces the root and trusts the previous root until its leaf certificates expire.
-   * `compromised` replaces the root and distrusts the previous root immediately, so its holders must join again.
-   * `finish` stops trusting the previous root now. `issuers` replaces only the issuer certificates.
+   * `compromised` replaces the root and distrusts the previous root immediately, so all clients with certificates from
+   * the previous root must join again. `finish` stops trusting the previous root now. `issuers` replaces only the
+   * issuer certificates.
    */
   step: string;
   /** A user-supplied CA certificate to use as the root, followed by its chain up to a self-signed certificate. */
@@ -319,7 +334,10 @@ export interface RotateResponse {
 
 /** The request of IdentityService.SetMode. */
 export interface SetModeRequest {
-  /** The new mode: `permissive` or `strict`. The server rejects strict mode until every replica has joined. */
+  /**
+   * The new mode: `permissive` or `strict`. The server rejects strict mode until every replica has joined the
+   * certificate authority.
+   */
   mode: string;
 }
 
@@ -368,18 +386,18 @@ export interface GetAuthorityResponse {
   certificateTtlSeconds: number;
   /** The root certificates, oldest first. */
   roots: RootView[];
-  /** The replicas that have joined. */
+  /** The replicas that have joined the certificate authority. */
   replicas: AuthorityReplica[];
   /** The tokens that have not expired. */
   tokens: TokenView[];
   /** The problem, if any, that prevents this replica from reading or changing the state of the certificate authority. */
   problem: string;
   /**
-   * In a strict cluster, the running replicas that have no entry in `replicas`. Such a replica runs on a copy of
-   * another replica's state directory.
+   * In strict security mode, the IDs of the running replicas that have no entry in `replicas`. Such a replica runs on a
+   * copy of another replica's state directory.
    */
   clonedReplicaIds: string[];
-  /** The holders that are connected to this replica from two hosts, which indicates a copied identity. */
+  /** The certificate holders that are connected to this replica from two hosts, which indicates a copied identity. */
   sharedHolders: string[];
 }
 
@@ -2534,11 +2552,13 @@ export const GetPodReadinessResponse: MessageFns<GetPodReadinessResponse> = {
 };
 
 /**
- * The certificate authority of an initialised cluster. Any replica accepts these calls. A replica that was never
- * initialised returns INVALID_ARGUMENT. Changes require a quorum of the resource store.
+ * The certificate authority of an initialised cluster. Any replica accepts these calls. A replica that has no
+ * certificate authority returns INVALID_ARGUMENT. Calls that change the certificate authority's state require a NATS
+ * quorum.
  *
- * Public keys are P-256 keys in base64-encoded SPKI format, and certificates use PEM. A member is a program that has a
- * mesh identity. A holder is the record of one use of a join token.
+ * Public keys are P-256 keys in base64-encoded SPKI format, and certificates use PEM. A client with a mesh identity is
+ * an agent, library or command that has a certificate from this authority. A certificate holder is a machine or user
+ * that has exchanged a join token for certificates.
  */
 export type IdentityServiceService = typeof IdentityServiceService;
 export const IdentityServiceService = {
@@ -2601,8 +2621,8 @@ export const IdentityServiceService = {
     responseDeserialize: (value: Buffer): GetTrustResponse => GetTrustResponse.decode(value),
   },
   /**
-   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
-   * with a mesh identity may use this method.
+   * Returns the Kubernetes readiness of the caller's pod as soon as the readiness differs from the request's `known`
+   * field, or after 25 s. Any caller with a mesh identity may use this method.
    */
   getPodReadiness: {
     path: "/weir.v1.IdentityService/GetPodReadiness" as const,
@@ -2638,7 +2658,10 @@ export const IdentityServiceService = {
     responseSerialize: (value: DeleteTokenResponse): Buffer => Buffer.from(DeleteTokenResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DeleteTokenResponse => DeleteTokenResponse.decode(value),
   },
-  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
+  /**
+   * Revokes the certificates of one holder (a machine or user), or of all holders that joined with a given token. This
+   * method is for operators.
+   */
   revoke: {
     path: "/weir.v1.IdentityService/Revoke" as const,
     requestStream: false as const,
@@ -2659,8 +2682,8 @@ export const IdentityServiceService = {
     responseDeserialize: (value: Buffer): ListHoldersResponse => ListHoldersResponse.decode(value),
   },
   /**
-   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
-   * operators.
+   * Replaces the root or issuer certificates and makes all clients with a mesh identity renew their certificates. This
+   * method is for operators.
    */
   rotate: {
     path: "/weir.v1.IdentityService/Rotate" as const,
@@ -2723,8 +2746,8 @@ export interface IdentityServiceServer extends UntypedServiceImplementation {
    */
   getTrust: handleUnaryCall<GetTrustRequest, GetTrustResponse>;
   /**
-   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
-   * with a mesh identity may use this method.
+   * Returns the Kubernetes readiness of the caller's pod as soon as the readiness differs from the request's `known`
+   * field, or after 25 s. Any caller with a mesh identity may use this method.
    */
   getPodReadiness: handleUnaryCall<GetPodReadinessRequest, GetPodReadinessResponse>;
   /**
@@ -2734,13 +2757,16 @@ export interface IdentityServiceServer extends UntypedServiceImplementation {
   createToken: handleUnaryCall<CreateTokenRequest, CreateTokenResponse>;
   /** Deletes a token. Certificates that were obtained with the token stay valid. This method is for operators. */
   deleteToken: handleUnaryCall<DeleteTokenRequest, DeleteTokenResponse>;
-  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
+  /**
+   * Revokes the certificates of one holder (a machine or user), or of all holders that joined with a given token. This
+   * method is for operators.
+   */
   revoke: handleUnaryCall<RevokeRequest, RevokeResponse>;
   /** Lists the certificate holders that have joined the mesh. The call requires the `inspect` permission. */
   listHolders: handleUnaryCall<ListHoldersRequest, ListHoldersResponse>;
   /**
-   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
-   * operators.
+   * Replaces the root or issuer certificates and makes all clients with a mesh identity renew their certificates. This
+   * method is for operators.
    */
   rotate: handleUnaryCall<RotateRequest, RotateResponse>;
   /** Sets whether the mesh accepts callers that have no identity. This method is for operators. */
@@ -2831,8 +2857,8 @@ export interface IdentityServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetTrustResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Returns the Kubernetes readiness of the caller's pod as soon as it differs from `known`, or after 25 s. Any caller
-   * with a mesh identity may use this method.
+   * Returns the Kubernetes readiness of the caller's pod as soon as the readiness differs from the request's `known`
+   * field, or after 25 s. Any caller with a mesh identity may use this method.
    */
   getPodReadiness(
     request: GetPodReadinessRequest,
@@ -2884,7 +2910,10 @@ export interface IdentityServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DeleteTokenResponse) => void,
   ): ClientUnaryCall;
-  /** Revokes the certificates of one holder, or of all holders that joined with a token. This method is for operators. */
+  /**
+   * Revokes the certificates of one holder (a machine or user), or of all holders that joined with a given token. This
+   * method is for operators.
+   */
   revoke(
     request: RevokeRequest,
     callback: (error: ServiceError | null, response: RevokeResponse) => void,
@@ -2917,8 +2946,8 @@ export interface IdentityServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListHoldersResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Replaces the root or issuer certificates and makes all members renew their certificates. This method is for
-   * operators.
+   * Replaces the root or issuer certificates and makes all clients with a mesh identity renew their certificates. This
+   * method is for operators.
    */
   rotate(
     request: RotateRequest,
