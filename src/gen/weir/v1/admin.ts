@@ -486,7 +486,7 @@ export interface Member {
     | undefined;
   /** The number of digest mismatches with this peer since the responding replica started. */
   mismatchCount: number;
-  /** The number of gaps detected in this peer's changes since the responding replica started. */
+  /** How often the responding replica has missed replication messages from this peer since it started. */
   gapCount: number;
   /** The optional protocol features that the replica supports. */
   capabilities: string[];
