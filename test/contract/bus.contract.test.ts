@@ -113,7 +113,7 @@ for (const { name, start, isHere } of BUS_FIXTURES)
       // Its own listener is no one to ask.
       a.subscribe("x.ask", (message) => message.reply(bytes("mine")));
       let answer: string | undefined;
-      await fixture.until("somebody listens and answers", () => {
+      await fixture.until("a subscriber responds", () => {
         a.request("x.ask", bytes("who"), 5_000).then(
           (payload) => {
             answer = text(payload);
