@@ -1,7 +1,7 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { AcmeFolder } from "../../src/apps/agent/certificates/io/acme-folder.ts";
+import { AcmeFolder } from "../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
 import { ACME_ACCOUNT_KEY, ACME_HOST } from "./fixtures/contents.ts";

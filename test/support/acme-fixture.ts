@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { CertificateManager } from "../../src/apps/agent/certificates/certificate-manager.ts";
+import { CertificateManager } from "../../src/apps/agent/gateway/certificates/certificate-manager.ts";
 import type {
   Answer,
   Authority,
@@ -8,8 +8,8 @@ import type {
   Keys,
   OrderState,
   SavedHost,
-} from "../../src/apps/agent/certificates/ports/acme.ts";
-import { startRounds } from "../../src/apps/agent/certificates/rounds.ts";
+} from "../../src/apps/agent/gateway/certificates/ports/acme.ts";
+import { startRounds } from "../../src/apps/agent/gateway/certificates/rounds.ts";
 import {
   checkedReport,
   GatewayReports,

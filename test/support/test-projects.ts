@@ -14,7 +14,7 @@ const PRISTINE = [
 
 /** acme-client's older @peculiar/x509 shares a registry with the CA's, which then cannot sign. No program loads both. */
 const WITH_ACME = [
-  "src/apps/agent/certificates/io/acme-io.test.ts",
+  "src/apps/agent/gateway/certificates/io/acme-io.test.ts",
   "test/integration/agent/gateway-ports.test.ts",
 ];
 

@@ -20,9 +20,12 @@ import { advertised, behindInbound, inboundViolations } from "../../data-plane/i
 import { localInstances } from "../../data-plane/local-instances.ts";
 import { splitServiceName, type WatchPlan, watchPlan } from "../../data-plane/settings.ts";
 import type { GatewaySettings } from "../../ports/gateway.ts";
-import { gatewaySchema, gatewaySettings, gatewayViolations } from "./config-gateway.ts";
-import { joinedInstance, joinSchema, settingsBeside } from "./config-joined.ts";
-import { inPod, isDebugCopy } from "./config-pod.ts";
+import { type AgentSettings, agentSchema, commandShape } from "./config/schema.ts";
+import { joinedInstance, joinSchema, settingsBeside } from "./config/service-flags.ts";
+import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config/tcp.ts";
+import { type SpansTarget, spansTarget } from "./config/traces.ts";
+import { behindCapture, upstreamsOf } from "./config/upstreams.ts";
+import { gatewaySchema, gatewaySettings, gatewayViolations } from "./gateway/config.ts";
 import {
   clashes,
   entryViolations,
@@ -30,11 +33,8 @@ import {
   machineViolations,
   type ProgramEntry,
   programSettings,
-} from "./config-programs.ts";
-import { type AgentSettings, agentSchema, commandShape } from "./config-schema.ts";
-import { exposedTcpPorts, type TcpPort, tcpPorts } from "./config-tcp.ts";
-import { type SpansTarget, spansTarget } from "./config-traces.ts";
-import { behindCapture, upstreamsOf } from "./config-upstreams.ts";
+} from "./machine/config.ts";
+import { inPod, isDebugCopy } from "./sidecar/config.ts";
 
 /** The complete configuration of an agent. */
 export interface AgentConfig

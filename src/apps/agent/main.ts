@@ -18,16 +18,16 @@ import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import type { Prober } from "../../ports/prober.ts";
-import type { KeptCertificates } from "./certificates/main.ts";
+import { withInboundAddresses } from "./application/inbound-auto.ts";
+import { planAgentReload, refuseOtherForm } from "./application/reload-plan.ts";
 import type { AgentConfig } from "./config.ts";
-import { withInboundAddresses } from "./inbound-auto.ts";
-import { startAdminPorts } from "./io/admin-ports.ts";
-import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
-import { closeRequestPorts, openRequestPorts } from "./io/request-ports.ts";
-import { metricsAddress } from "./metrics-address.ts";
-import { planAgentReload, refuseOtherForm } from "./reload.ts";
-import { assembleAgent } from "./start.ts";
-import { takenPorts } from "./taken-ports.ts";
+import type { KeptCertificates } from "./gateway/certificates/main.ts";
+import { startAdminPorts } from "./runtime/io/admin-ports.ts";
+import { PROBERS, requestDependencies } from "./runtime/io/request-dependencies.ts";
+import { closeRequestPorts, openRequestPorts } from "./runtime/io/request-ports.ts";
+import { assembleAgent } from "./runtime/mesh-proxy.ts";
+import { metricsAddress } from "./runtime/metrics-address.ts";
+import { takenPorts } from "./standalone/taken-ports.ts";
 import type { OpenUpstreams } from "./upstreams/main.ts";
 
 /** Machines that start together wait for their control plane. */
@@ -226,7 +226,7 @@ async function assembled(config: AgentConfig, start: Start) {
   const kept =
     gateway &&
     (await (
-      await import("./certificates/main.ts")
+      await import("./gateway/certificates/main.ts")
     ).keepCertificates({
       ...{ gateway, stateDir, log, plane: agent.plane, openApi: client.openApi },
       isJoined: member !== undefined,

@@ -1,8 +1,8 @@
 import { globSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { writeHosts } from "../../../src/apps/agent/upstreams/io/hosts-file.ts";
 import { openWorkloadFolders } from "../../../src/apps/agent/workload/io/workload-folders.ts";
-import { writeHosts } from "../../../src/io/hosts-file.ts";
 import { quietLog } from "../../support/control-plane.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
 import { secureCluster } from "../../support/secure-cluster.ts";

@@ -4,7 +4,7 @@ import { get, Agent as HttpAgent } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { ownHosts } from "../../../src/io/hosts-file.ts";
+import { ownHosts } from "../../../src/apps/agent/upstreams/io/hosts-file.ts";
 import { anAgent } from "../../support/agent.ts";
 import { freePort } from "../../support/free-port.ts";
 import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";

@@ -2,7 +2,7 @@ import type { Reloaded } from "../../../config/reload.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ProgramConfig } from "../config.ts";
-import { fixedAddresses, holds } from "../config-programs.ts";
+import { fixedAddresses, holds } from "./config.ts";
 import type { Program } from "./program.ts";
 
 /**

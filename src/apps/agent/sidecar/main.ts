@@ -10,7 +10,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { Prober } from "../../../ports/prober.ts";
 import { repeat } from "../../../timing/repeat.ts";
 import type { AgentConfig } from "../config.ts";
-import { isDebugCopy } from "../config-pod.ts";
+import { isDebugCopy } from "./config.ts";
 import { followPod } from "./io/follow-pod.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";

@@ -10,13 +10,13 @@ import {
 } from "../../../core/routing/upstream-places.ts";
 import { errorParts } from "../../../io/error-text.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
-import { type OwnHosts, ownHosts, systemHosts, writeHosts } from "../../../io/hosts-file.ts";
 import { listen } from "../../../io/listener/listen.ts";
 import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { AgentConfig } from "../config.ts";
 import { type CaptureRules, captureRules, tableOf } from "./core/capture-rules.ts";
 import { accepts, capture, defaultGateways, keepCaptured } from "./io/capture.ts";
+import { type OwnHosts, ownHosts, systemHosts, writeHosts } from "./io/hosts-file.ts";
 
 /** The declared upstreams of a running agent. */
 export interface OpenUpstreams {

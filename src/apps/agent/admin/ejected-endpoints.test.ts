@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { A, B, EPOCH, snapshot } from "../../../../test/support/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../../test/support/watching.ts";
+import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import { agentMetrics } from "./metrics.ts";
+import { adminPages } from "./pages.ts";
+
+test("the admin port shows which endpoints this agent cannot connect to, and why", () => {
+  const { table, clock, watch } = watching();
+  table.apply(snapshot([A, B]), EPOCH);
+  const upstream = upstreamOf(table);
+  const load = [...upstream.loads].find(({ endpoint }) => endpoint.id === "b");
+  if (load === undefined) throw new Error("b is missing");
+  upstream.eject(load, { why: "no connection within 250 ms", sinceMs: clock.nowMs() });
+  clock.advance(700);
+  const metrics = agentMetrics({
+    version: "test",
+    nowMs: clock.nowMs(),
+    watch: watch.state,
+    lastHeardAtMs: undefined,
+    services: table.entries(),
+    inFlight: 0,
+    process: { residentBytes: 0, cpuSeconds: 0, uptimeSeconds: 0, openFiles: 0, openFilesLimit: 0 },
+  });
+  const pages = adminPages({
+    agentId: () => "a1",
+    version: "test",
+    config: () => ({}),
+    whyNotReady: () => [],
+    metrics: () => metrics,
+    services: () => table.entries(),
+    instances: () => [],
+    watch: () => watch.state,
+    nowMs: () => clock.nowMs(),
+    tap: new RequestTap(clock),
+    inboundServices: new Set(),
+  });
+  expect(pages["/endpoints"]?.({ path: "/endpoints", query: new Map() }).body).toMatchObject({
+    services: [
+      {
+        endpoints: [
+          { id: "a", isPicked: true },
+          {
+            id: "b",
+            isPicked: false,
+            whyNot: "this agent cannot connect to it: no connection within 250 ms",
+            ejected: { why: "no connection within 250 ms", forMs: 700 },
+          },
+        ],
+      },
+    ],
+  });
+  expect(metrics).toContain('weir_agent_ejected_endpoints{service="default/orders"} 1');
+  expect(metrics).toContain('weir_agent_ejections_total{service="default/orders"} 1');
+});

@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { A, B, BASE, EPOCH, snapshot } from "../../../../test/support/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../../test/support/watching.ts";
+import { explainPage } from "./explain-page.ts";
+import { knownService } from "./known-service.ts";
+import { trafficPage } from "./traffic-page.ts";
+
+const NAME = "default/orders";
+
+test("shows an agent's own measurements, and their age", () => {
+  const { table, clock, watch } = watching();
+  table.apply(snapshot([A, B]), EPOCH);
+  const upstream = upstreamOf(table);
+  const [first] = upstream.loads;
+  if (first === undefined) throw new Error("an endpoint was expected");
+  const beganAtMs = clock.nowMs();
+  upstream.begin(first, beganAtMs);
+  upstream.begin(first, beganAtMs);
+  clock.advance(40);
+  upstream.end(first, "success", beganAtMs, clock.nowMs());
+  clock.advance(1_000);
+  const page = explainPage(
+    knownService(table.entries(), NAME),
+    undefined,
+    watch.state,
+    clock.nowMs(),
+  );
+  expect(page).toMatchObject({ service: NAME, policy: "round_robin", hashOn: null });
+  expect(page.list).toMatchObject({ source: "replica", ageMs: 1_040 });
+  expect(page.endpoints.map(({ measured }) => measured)).toMatchObject([
+    { inFlight: 1, responseAgeMs: 1_000, successRate: 1 },
+    { inFlight: 0, responseMs: null, responseAgeMs: null },
+  ]);
+});
+
+test("names the unix socket that the settings do not allow", () => {
+  const { table, clock, watch } = watching();
+  const address = { kind: "unix", value: "/run/engine.sock" } as const;
+  table.apply(snapshot([A, { ...B, address }]), EPOCH);
+  const entry = knownService(table.entries(), NAME);
+  const { endpoints } = explainPage(entry, undefined, watch.state, clock.nowMs());
+  expect(endpoints).toMatchObject([
+    { id: "a", probability: 1, reason: null },
+    { id: "b", probability: 0, reason: { by: "unix-socket" } },
+  ]);
+  expect(endpoints[1]?.reason?.why).toContain("/run/engine.sock, which this agent may not use");
+});
+
+test("counts what was sent to each endpoint, and to all", () => {
+  const { table, clock } = watching();
+  table.apply(snapshot([A, B]), EPOCH);
+  const upstream = upstreamOf(table);
+  const [first] = upstream.loads;
+  if (first === undefined) throw new Error("an endpoint was expected");
+  upstream.begin(first, 0);
+  upstream.end(first, "failure", 0, 0.3);
+  upstream.eject(first, { why: "refused", sinceMs: 0 });
+  const { services } = trafficPage([...table.entries()], clock.nowMs());
+  const once = { inFlight: 0, begun: 1, succeeded: 0, failed: 1, latencyCounts: [0, 1] };
+  expect(services).toMatchObject([
+    {
+      service: NAME,
+      ejections: 1,
+      ...once,
+      endpoints: [
+        { id: "a", ejected: "refused", ...once },
+        { id: "b", ejected: "", begun: 0, latencyCounts: [] },
+      ],
+    },
+  ]);
+});
+
+test("a service that cannot be shown has an error that says why", () => {
+  const { table, clock, watch } = watching();
+  const ask = (name: string | undefined, key?: string) => () =>
+    explainPage(knownService(table.entries(), name), key, watch.state, clock.nowMs());
+  expect(ask(undefined)).toThrow("service: write NAMESPACE/NAME");
+  expect(ask("orders")).toThrow("service: write NAMESPACE/NAME");
+  expect(ask("default/films")).toThrow(/knows no service default\/films: .*first request/);
+  expect(ask(NAME)).toThrow("no control plane has told it yet");
+  table.apply({ ...BASE, kind: "absent", exists: false }, EPOCH);
+  expect(ask(NAME)).toThrow("no instance of it was ever registered");
+  table.apply(snapshot([A], { version: 2 }), EPOCH);
+  expect(ask(NAME, "")).toThrow("key: is empty");
+  expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
+});

@@ -1,0 +1,115 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import type { Ejection, EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
+import { type ExplainedEndpoint, explain } from "../../../core/balancing/explain.ts";
+import type { Reason } from "../../../core/balancing/reason.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { formatAddress } from "../../../core/model/instance.ts";
+import { invalidArgument } from "../../../core/model/violations.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
+import { whyForbidden } from "../../../data-plane/upstream/why-empty.ts";
+import type {
+  EndpointExplanation,
+  ListSource,
+  ServiceExplanation,
+} from "../../../ports/service-explanation.ts";
+
+/**
+ * `/explain?service=NAMESPACE/NAME&key=CLIENT`: where the next request to a service goes, and why.
+ *
+ * @throws MeshError INVALID_ARGUMENT for a key that is empty, or that the service's policy does not look at.
+ */
+export function explainPage(
+  entry: ServiceEntry,
+  key: string | undefined,
+  watch: ConnectionState,
+  nowMs: number,
+): ServiceExplanation {
+  if (key === "") throw invalidArgument([{ field: "key", description: "is empty" }]);
+  const { upstream } = entry;
+  const { policy, locality, hashOn = "ip", session = null } = upstream.settings;
+  const objection = (endpoint: Endpoint) => objectionOf(endpoint, upstream);
+  const { endpoints, picks } = explain(
+    { policy, locality, subset: upstream.subset, loads: upstream.loads, objection, nowMs },
+    key,
+  );
+  return {
+    service: entry.key,
+    policy,
+    hashOn: upstream.isHashing ? hashOn : null,
+    session,
+    list: sourceOf(entry, watch, nowMs),
+    picks,
+    endpoints: endpoints.map((one) => endpointView(one, nowMs)),
+  };
+}
+
+export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number) {
+  const endsInMs = untilMs === undefined ? null : Math.max(0, Math.round(untilMs - nowMs));
+  return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
+}
+
+function objectionOf(endpoint: Endpoint, upstream: UpstreamService): Reason | undefined {
+  if (!upstream.allows(endpoint)) {
+    const place = endpoint.address.kind === "unix" ? "unix-socket" : "loopback";
+    const by = upstream.transport.refuses(endpoint) ? "strict-mode" : place;
+    return { by, why: whyForbidden(endpoint, upstream) };
+  }
+  if (upstream.targetOf(endpoint, "http") !== undefined) return undefined;
+  const names = endpoint.ports.map(({ name }) => name).join(", ");
+  const why = `it has no port "${upstream.settings.port}", only: ${names}; requests that it gets fail with 503: correct the service's port in the agent's settings`;
+  return { by: "port", why };
+}
+
+function sourceOf(
+  { origin, set, updatedAtMs }: ServiceEntry,
+  { isConnected, replicaId, problem }: ConnectionState,
+  nowMs: number,
+): ListSource {
+  const ageMs = updatedAtMs === undefined ? null : Math.round(nowMs - updatedAtMs);
+  const lost = isConnected ? "" : `no connection to a control plane: ${problem}`;
+  if (origin === "saved") {
+    const waiting = lost || "the control plane has not answered yet";
+    return { source: "disk", replicaId: "", ageMs, problem: waiting };
+  }
+  const held = set.heldCount === 0 ? "" : `${set.heldCount} are kept though it does not list them`;
+  return { source: "replica", replicaId, ageMs, problem: lost || held };
+}
+
+function endpointView(
+  { load, probability, reason }: ExplainedEndpoint,
+  nowMs: number,
+): EndpointExplanation {
+  const { endpoint, ejection, ewmaMs } = load;
+  const { id, address, ports, state, weight, priority } = endpoint;
+  return {
+    id,
+    address: formatAddress(address, ports[0]?.port ?? 0),
+    state,
+    weight,
+    priority,
+    probability,
+    reason: reason ?? null,
+    ejection: ejection === undefined ? null : ejectionView(ejection, nowMs),
+    measured: {
+      inFlight: load.inFlight,
+      responseMs: ewmaMs === 0 ? null : rounded(ewmaMs),
+      responseAgeMs: ewmaMs === 0 ? null : Math.round(nowMs - load.ewmaAtMs),
+      successRate: rounded(load.successRate),
+    },
+    report: reportView(load, nowMs),
+  };
+}
+
+function reportView(
+  { report, reportedAtMs, isReportUsed }: EndpointLoad,
+  nowMs: number,
+): EndpointExplanation["report"] {
+  if (report === undefined) return null;
+  return { ...report, ageMs: Math.round(nowMs - reportedAtMs), isUsed: isReportUsed };
+}
+
+/** To thousandths. */
+function rounded(value: number): number {
+  return Math.round(value * 1_000) / 1_000;
+}

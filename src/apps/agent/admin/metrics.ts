@@ -1,0 +1,235 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
+import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
+import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { Svid } from "../../../ports/mesh-identity.ts";
+
+/** Figures of the process, from the operating system. */
+export interface ProcessStats {
+  readonly residentBytes: number;
+  readonly cpuSeconds: number;
+  readonly uptimeSeconds: number;
+  /** Both are 0 when unknown. */
+  readonly openFiles: number;
+  readonly openFilesLimit: number;
+}
+
+export interface MetricsInput {
+  readonly version: string;
+  readonly nowMs: number;
+  readonly watch: ConnectionState;
+  /** Monotonic; `undefined` before the first message. */
+  readonly lastHeardAtMs: number | undefined;
+  readonly services: Iterable<ServiceEntry>;
+  /** What each inbound port has counted. */
+  readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
+  readonly inFlight: number;
+  readonly rejectedCount?: number;
+  readonly process: ProcessStats;
+  /** The certificates in use: those of its identity, and those of its ports as `file:PATH` or `acme:HOST`. */
+  readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
+}
+
+const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
+
+const CODE_CLASSES = [
+  ["success", (stats: AttemptStats) => stats.succeeded],
+  ["failure", (stats: AttemptStats) => stats.failed],
+  ["cancelled", (stats: AttemptStats) => stats.cancelled],
+] as const;
+
+/** The agent's metrics in the text format of Prometheus. */
+export function agentMetrics(input: MetricsInput): string {
+  const text = new MetricsText();
+  const services = [...input.services];
+  text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
+    { labels: { version: input.version }, value: 1 },
+  ]);
+  controlPlane(text, input, services);
+  outcomes(text, services, [...(input.served ?? [])]);
+  attempts(text, services);
+  const routes = services.flatMap(({ key, upstream }) =>
+    Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
+  );
+  routeMetrics(text, "weir_agent_route", routes);
+  counters(text, services);
+  endpoints(text, services);
+  limited(text, services);
+  const rejected =
+    "Requests rejected before routing because they were invalid, were too large or lacked a token.";
+  text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
+  text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
+  text.gauge(
+    "weir_agent_certificate_expiry_timestamp_seconds",
+    "Expiry time of each certificate in use, in Unix seconds. The id label is a SPIFFE ID, file:PATH or acme:HOST. The value is 0 for a missing gateway certificate.",
+    (input.svids ?? []).map(({ id, expiresAtMs }) => ({
+      labels: { id },
+      value: expiresAtMs / 1_000,
+    })),
+  );
+  const { residentBytes, cpuSeconds, uptimeSeconds, openFiles, openFilesLimit } = input.process;
+  text.gauge("process_resident_memory_bytes", "Resident memory.", one(residentBytes));
+  text.counter("process_cpu_seconds_total", "CPU time, user and system.", one(cpuSeconds));
+  text.gauge("process_uptime_seconds", "Time since the process started.", one(uptimeSeconds));
+  text.gauge("process_open_fds", "Open files and sockets.", one(openFiles));
+  text.gauge(
+    "process_max_fds",
+    "Maximum number of open files, or 0 if unknown.",
+    one(openFilesLimit),
+  );
+  return text.toString();
+}
+
+function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceEntry[]): void {
+  const { watch, lastHeardAtMs, nowMs } = input;
+  const connected = "1 while the agent is connected to a control plane.";
+  text.gauge("weir_agent_control_plane_connected", connected, one(watch.isConnected ? 1 : 0));
+  const ageSeconds = lastHeardAtMs === undefined ? Number.NaN : (nowMs - lastHeardAtMs) / 1_000;
+  const age =
+    "Time since the last message from the control plane, or NaN before the first message.";
+  text.gauge("weir_agent_last_update_age_seconds", age, one(ageSeconds));
+  const saved = services.filter(({ origin }) => origin === "saved").length;
+  const help = "Services whose endpoints come from the last-known-good file.";
+  text.gauge("weir_agent_services_from_last_known_good", help, one(saved));
+  text.gauge(
+    "weir_agent_held_endpoints",
+    "Endpoints retained only because the control plane's instance list may still be incomplete.",
+    services.map(({ key, set }) => ({ labels: { service: key }, value: set.heldCount })),
+  );
+}
+
+function outcomes(
+  text: MetricsText,
+  services: readonly ServiceEntry[],
+  served: readonly (readonly [ServiceKey, OutcomeCounts])[],
+): void {
+  const samples = (service: string, direction: string, all: readonly OutcomeCounts[]) =>
+    REQUEST_OUTCOMES.map((outcome) => ({
+      labels: { service, direction, outcome },
+      value: all.reduce((sum, counts) => sum + counts[outcome], 0),
+    }));
+  const sent = services.flatMap(({ key, upstream }) =>
+    samples(key, "outbound", [upstream.stats.requests.totals]),
+  );
+  const received = [...Map.groupBy(served, ([service]) => service)].flatMap(([service, ports]) =>
+    samples(
+      service,
+      "inbound",
+      ports.map(([, counts]) => counts),
+    ),
+  );
+  const help =
+    "Requests by service, direction and outcome. Each request counts once, regardless of retries.";
+  text.counter("weir_agent_outcomes_total", help, [...sent, ...received]);
+}
+
+function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
+  text.counter(
+    "weir_agent_requests_total",
+    "Request attempts by service, endpoint and outcome. Failures include 5xx responses, connection errors and timeouts.",
+    services.flatMap(({ key, upstream }) =>
+      Array.from(upstream.loads).flatMap((load) => {
+        const stats = upstream.stats.of(load);
+        return CODE_CLASSES.map(([code_class, count]) => ({
+          labels: { service: key, endpoint: load.endpoint.id, code_class },
+          value: count(stats),
+        }));
+      }),
+    ),
+  );
+  text.counter(
+    "weir_agent_endpoint_attempts_total",
+    "Request attempts started, including retries, by service and endpoint.",
+    services.flatMap(({ key, upstream }) =>
+      Array.from(upstream.loads).map((load) => ({
+        labels: { service: key, endpoint: load.endpoint.id },
+        value: upstream.stats.of(load).begun,
+      })),
+    ),
+  );
+  text.histogram(
+    "weir_agent_request_duration_seconds",
+    "Duration of request attempts, excluding cancelled attempts. For HTTP/1.1, the duration includes the whole response body or WebSocket connection.",
+    BOUNDS_SECONDS,
+    services.map(({ key, upstream }) => {
+      const { counts, sumMs } = upstream.stats.latency;
+      return { labels: { service: key }, counts, sum: sumMs / 1_000 };
+    }),
+  );
+}
+
+function limited(text: MetricsText, services: readonly ServiceEntry[]): void {
+  text.counter(
+    "weir_agent_limited_total",
+    "Requests rejected by a service's Limits resource. The limit label is the name of the rate limit, or (concurrency).",
+    services.flatMap(({ key: service, upstream: { limits } }) => {
+      const rates = (limits?.rates ?? []).map(({ limiter }) => ({
+        labels: { service, limit: limiter.spec.name },
+        value: limiter.refusedCount,
+      }));
+      const labels = { service, limit: "(concurrency)" };
+      return limits?.concurrency ? [...rates, { labels, value: limits.overflowCount }] : rates;
+    }),
+  );
+}
+
+function counters(text: MetricsText, services: readonly ServiceEntry[]): void {
+  const families = [
+    ["weir_agent_retries_total", "Retries that this agent sent.", "retries"],
+    [
+      "weir_agent_retries_refused_total",
+      "Retries skipped because the retry budget was exhausted.",
+      "retriesRefused",
+    ],
+    [
+      "weir_agent_unavailable_total",
+      "Requests for which no endpoint was available.",
+      "unavailable",
+    ],
+    ["weir_agent_ejections_total", "Endpoint ejections caused by failures.", "ejections"],
+  ] as const;
+  for (const [name, help, field] of families) {
+    const samples = services.map(({ key, upstream }) => ({
+      labels: { service: key },
+      value: upstream.stats[field],
+    }));
+    text.counter(name, help, samples);
+  }
+}
+
+function endpoints(text: MetricsText, services: readonly ServiceEntry[]): void {
+  text.gauge(
+    "weir_agent_endpoints",
+    "Endpoints known, by service.",
+    services.map(({ key, upstream }) => ({
+      labels: { service: key },
+      value: upstream.endpointCount,
+    })),
+  );
+  text.gauge(
+    "weir_agent_candidates",
+    "Endpoints currently eligible for load balancing, by service.",
+    services.map(({ key, upstream }) => ({
+      labels: { service: key },
+      value: upstream.candidates.length,
+    })),
+  );
+  text.gauge(
+    "weir_agent_ejected_endpoints",
+    "Endpoints currently ejected from load balancing because of failures, by service.",
+    services.map((entry) => ({ labels: { service: entry.key }, value: ejectedCount(entry) })),
+  );
+}
+
+/** How many endpoints this agent cannot connect to. */
+function ejectedCount({ upstream }: ServiceEntry): number {
+  return Array.from(upstream.loads).filter(({ ejection }) => ejection !== undefined).length;
+}
+
+function one(value: number): Sample[] {
+  return [{ value }];
+}

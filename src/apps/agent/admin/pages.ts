@@ -1,0 +1,156 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import type { RegistrationView } from "../../../client/local-registration.ts";
+import type { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
+import { whyNoCandidate } from "../../../core/balancing/reason.ts";
+import { formatAddress } from "../../../core/model/instance.ts";
+import { METRICS_CONTENT_TYPE } from "../../../core/model/metrics-text.ts";
+import { splitServiceKey } from "../../../core/model/names.ts";
+import { readinessText } from "../../../core/model/readiness-check.ts";
+import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
+import { whyForbidden } from "../../../data-plane/upstream/why-empty.ts";
+import type { AdminRequest, PlainRoutes } from "../../../ports/admin-http.ts";
+import type { HttpAnswer } from "../../../ports/http-answer.ts";
+import { ejectionView, explainPage } from "./explain-page.ts";
+import { knownService } from "./known-service.ts";
+import { readinessChecks, whyNotServing } from "./readiness.ts";
+import { tapPage } from "./tap-page.ts";
+import { trafficPage } from "./traffic-page.ts";
+
+/** The state of the running agent that the pages show. */
+export interface AdminInput {
+  readonly agentId: () => string;
+  readonly version: string;
+  readonly config: () => unknown;
+  /** What the agent still waits for; empty when it is ready. */
+  readonly whyNotReady: () => readonly string[];
+  readonly metrics: () => string;
+  readonly services: () => Iterable<ServiceEntry>;
+  readonly instances: () => readonly RegistrationView[];
+  readonly watch: () => ConnectionState;
+  readonly nowMs: () => number;
+  readonly tap: RequestTap;
+  /** Services whose requests this agent takes for its own instances. */
+  readonly inboundServices: ReadonlySet<string>;
+}
+
+/** The agent's admin pages. */
+export function adminPages(input: AdminInput): PlainRoutes {
+  const ready = ({ query }: Pick<AdminRequest, "query">) => readiness(input, query.has("verbose"));
+  return {
+    "/healthz": () => text(200, "ok"),
+    "/ready": ready,
+    "/readyz": ready,
+    "/serving": () => {
+      const missing = [...input.whyNotReady(), ...whyNotServing(input.instances())];
+      return missing.length === 0 ? text(200, "serving") : text(503, missing.join("\n"));
+    },
+    "/metrics": () => ({ status: 200, contentType: METRICS_CONTENT_TYPE, body: input.metrics() }),
+    "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
+    "/explain": ({ query }) => {
+      const entry = knownService(input.services(), query.get("service"));
+      return json(explainPage(entry, query.get("key"), input.watch(), input.nowMs()));
+    },
+    "/traffic": ({ query }) => {
+      const name = query.get("service");
+      const services = [...input.services()];
+      const wanted = name === undefined ? services : [knownService(services, name)];
+      return json(trafficPage(wanted, input.nowMs()));
+    },
+    "/resources": () => json({ resources: [...input.services()].flatMap(resourceViews) }),
+    "/tap": ({ query }) => json(tapPage(input, query)),
+    "/instances": () => json({ instances: input.instances() }),
+    "/config": () => json(input.config()),
+    "/version": () => json({ name: "weir agent", id: input.agentId(), version: input.version }),
+  };
+}
+
+function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {
+  const missing = input.whyNotReady();
+  const status = missing.length === 0 ? 200 : 503;
+  if (isVerbose) return { status, body: readinessText(readinessChecks(input, missing)) };
+  return text(status, missing.length === 0 ? "ready" : missing.join("\n"));
+}
+
+/** All known endpoints, and whether the agent would pick each. @param only `namespace/service`; all services when left out. */
+function endpointsPage(input: AdminInput, only: string | undefined) {
+  const nowMs = input.nowMs();
+  const services = [...input.services()].filter(({ key }) => only === undefined || key === only);
+  return {
+    controlPlane: input.watch(),
+    services: services.map((entry) => serviceView(entry, nowMs)),
+  };
+}
+
+function resourceViews({ key, resources = [] }: ServiceEntry): object[] {
+  const { namespace, service: name } = splitServiceKey(key);
+  return resources.map(({ kind, revision, spec }) => ({
+    kind,
+    namespace,
+    name,
+    revision,
+    spec: JSON.parse(spec) as unknown,
+  }));
+}
+
+function serviceView(entry: ServiceEntry, nowMs: number) {
+  const { key, upstream, set, defaults, origin, exists, updatedAtMs, unknownPolicy } = entry;
+  const candidates = new Set(upstream.candidates);
+  return {
+    service: key,
+    policy: upstream.settings.policy,
+    ...(unknownPolicy === "" ? {} : { unknownPolicy }),
+    protocol: defaults?.protocol,
+    origin,
+    exists,
+    version: set.version,
+    ageMs: updatedAtMs === undefined ? undefined : Math.round(nowMs - updatedAtMs),
+    heldEndpoints: set.heldCount,
+    ...(candidates.size === 0 ? { problem: upstream.whyEmpty() } : {}),
+    endpoints: Array.from(upstream.loads, (load) => endpointView(load, candidates, entry, nowMs)),
+  };
+}
+
+function endpointView(
+  load: EndpointLoad,
+  candidates: ReadonlySet<EndpointLoad>,
+  { upstream }: ServiceEntry,
+  nowMs: number,
+) {
+  const { endpoint, ejection } = load;
+  const { id, registrationId, address, ports, weight, priority, locality, state } = endpoint;
+  const stats = upstream.stats.of(load);
+  const isPicked = candidates.has(load);
+  return {
+    id,
+    registrationId,
+    address: formatAddress(address, ports[0]?.port ?? 0),
+    ports,
+    weight,
+    priority,
+    locality,
+    state,
+    metadata: Object.fromEntries(endpoint.metadata),
+    isPicked,
+    ...(isPicked ? {} : { whyNot: whyNot(load, upstream, nowMs) }),
+    ...(ejection === undefined ? {} : { ejected: ejectionView(ejection, nowMs) }),
+    inFlight: load.inFlight,
+    ewmaMs: Math.round(load.ewmaMs * 1_000) / 1_000,
+    requests: { succeeded: stats.succeeded, failed: stats.failed, cancelled: stats.cancelled },
+  };
+}
+
+/** Why an endpoint is not picked. */
+function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
+  if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint, upstream);
+  return whyNoCandidate(load, upstream.candidates[0], nowMs).why;
+}
+
+function json(body: unknown): HttpAnswer {
+  return { status: 200, body };
+}
+
+function text(status: number, message: string): HttpAnswer {
+  return { status, body: `${message}\n` };
+}

@@ -1,0 +1,40 @@
+import type { ConnectionState } from "../../../client/connection-loop.ts";
+import type { RegistrationView } from "../../../client/local-registration.ts";
+import {
+  degradedBy,
+  type ReadinessCheck,
+  readinessCheck,
+} from "../../../core/model/readiness-check.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+
+interface ReadinessInput {
+  readonly services: () => Iterable<ServiceEntry>;
+  readonly instances: () => readonly RegistrationView[];
+  readonly watch: () => ConnectionState;
+}
+
+/** The checks behind `/ready?verbose`: what the agent still waits for, and what is degraded in one that is ready. */
+export function readinessChecks(
+  input: ReadinessInput,
+  missing: readonly string[],
+): ReadinessCheck[] {
+  const { isConnected, problem } = input.watch();
+  const isLost = !isConnected && (problem || "it has not answered yet");
+  const saved = [...input.services()].filter(({ origin }) => origin === "saved");
+  const absent = input.instances().filter(({ status }) => status !== "registered");
+  return [
+    readinessCheck("endpoints", missing.length === 0 ? "ok" : "failing", missing.join("; ")),
+    degradedBy("control-plane", isLost || ""),
+    degradedBy("last-known-good", saved.map(({ key }) => `${key} is served from disk`).join("; ")),
+    degradedBy("instances", absent.map(({ key, status }) => `${key} is ${status}`).join("; ")),
+  ];
+}
+
+/** Why a deploy must keep the instances that these replace; empty when it need not. */
+export function whyNotServing(instances: readonly RegistrationView[]): string[] {
+  return instances.flatMap(({ key, status, health, isAnnounced }) => {
+    if (status !== "registered") return `${key} is ${status}`;
+    if (health !== "healthy") return `${key} is ${health}`;
+    return isAnnounced ? [] : `${key} has not reached the other replicas yet`;
+  });
+}

@@ -1,0 +1,102 @@
+import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { countedBetween } from "../../../core/tap/counter-sums.ts";
+import { limited } from "../../../core/tap/merge-batches.ts";
+import {
+  COUNT_MS,
+  NOTHING_TAPPED,
+  TAP_ENDS_AFTER_MS,
+  type TapAnswer,
+  type Tapped,
+  type TapQuery,
+  type TapQuestion,
+} from "../../../core/tap/tap.ts";
+import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
+import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import { pause } from "../../../timing/pause.ts";
+import { trafficPage } from "./traffic-page.ts";
+
+/** Each replica limits its own taps; this bounds those of all together. */
+const MAX_TAPS = 20;
+
+/** The other processes of an agent with workers. */
+export interface TappedWorkers {
+  /** Has them forward the requests to a service, for some seconds. */
+  openTap(service: string): void;
+  /** Adds their counters to the primary's. */
+  counters(own: () => TrafficCounters): Promise<TrafficCounters>;
+}
+
+export interface TapAnswersOptions {
+  readonly clock: Clock;
+  readonly tap: RequestTap;
+  readonly services: () => Iterable<ServiceEntry>;
+  readonly workers?: TappedWorkers | undefined;
+}
+
+interface OpenTap {
+  lookedAtMs: number;
+  /** Of the last poll of the requests. */
+  sequence?: number;
+}
+
+/** Answers the control plane's questions. The agent keeps each tap's position, so a tap outlasts a move to another replica. */
+export class TapAnswers {
+  readonly #options: TapAnswersOptions;
+  readonly #open = new Map<string, OpenTap>();
+
+  constructor(options: TapAnswersOptions) {
+    this.#options = options;
+  }
+
+  /** Never rejects. */
+  async answer({ number, query, limit }: TapQuestion): Promise<TapAnswer> {
+    try {
+      const open = this.#renew(query);
+      const tapped = query.counts ? await this.#count(query) : this.#poll(query, open);
+      return { ...limited(tapped, limit), number, problem: "" };
+    } catch (error) {
+      return { ...NOTHING_TAPPED, number, problem: errorMessage(error) };
+    }
+  }
+
+  #renew({ tapId, namespace, service, onlyFailed }: TapQuery): OpenTap {
+    const nowMs = this.#options.clock.nowMs();
+    for (const [key, { lookedAtMs }] of this.#open)
+      if (nowMs - lookedAtMs > TAP_ENDS_AFTER_MS) this.#open.delete(key);
+    const key = `${tapId} ${namespace}/${service} ${onlyFailed}`;
+    if (!this.#open.has(key) && this.#open.size >= MAX_TAPS)
+      throw new MeshError(
+        "LIMIT_REACHED",
+        `it has ${MAX_TAPS} taps already: end another one first`,
+      );
+    const open = this.#open.get(key) ?? { lookedAtMs: nowMs };
+    open.lookedAtMs = nowMs;
+    this.#open.set(key, open);
+    return open;
+  }
+
+  #poll({ namespace, service: name, onlyFailed }: TapQuery, open: OpenTap): Tapped {
+    const { tap, workers } = this.#options;
+    const service = serviceKey(namespace, name);
+    const { sequence, requests, leftOut } = tap.poll({ service, onlyFailed }, open.sequence);
+    open.sequence = sequence;
+    workers?.openTap(service);
+    return { requests, services: [], leftOut };
+  }
+
+  async #count({ namespace, service }: TapQuery): Promise<Tapped> {
+    const { clock, services, workers } = this.#options;
+    const isWanted = ({ key }: ServiceEntry): boolean =>
+      service === ""
+        ? namespace === "" || key.startsWith(`${namespace}/`)
+        : key === serviceKey(namespace, service);
+    const own = () => trafficPage([...services()].filter(isWanted), clock.nowMs());
+    const read = async () => (await workers?.counters(own)) ?? own();
+    const before = await read();
+    await pause(clock, COUNT_MS);
+    return { ...NOTHING_TAPPED, services: countedBetween(before, await read()) };
+  }
+}

@@ -1,0 +1,36 @@
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { invalidArgument } from "../../../core/model/violations.ts";
+import type { TappedRequests } from "../../../core/tap/tapped-requests.ts";
+import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import { knownService } from "./known-service.ts";
+
+interface Tapped {
+  readonly tap: RequestTap;
+  readonly services: () => Iterable<ServiceEntry>;
+  readonly inboundServices: ReadonlySet<string>;
+}
+
+/**
+ * `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that ended since the answer with this sequence; the first poll has
+ * none. With `&failed`, only those that failed.
+ *
+ * @throws MeshError as `knownService`, and INVALID_ARGUMENT for an `after` that is no sequence.
+ */
+export function tapPage(
+  { tap, services, inboundServices }: Tapped,
+  query: ReadonlyMap<string, string>,
+): TappedRequests {
+  const name = query.get("service") ?? "";
+  const service = inboundServices.has(name)
+    ? (name as ServiceKey)
+    : knownService(services(), name).key;
+  return tap.poll({ service, onlyFailed: query.has("failed") }, sequenceIn(query.get("after")));
+}
+
+function sequenceIn(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  const description = "write the `sequence` of the last answer, or leave it out";
+  throw invalidArgument([{ field: "after", description }]);
+}

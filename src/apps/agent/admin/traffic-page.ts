@@ -1,0 +1,38 @@
+import type { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
+import type {
+  AttemptCounters,
+  EndpointCounters,
+  TrafficCounters,
+} from "../../../core/tap/traffic-counters.ts";
+import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
+import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
+
+/** `/traffic`, or `/traffic?service=NAMESPACE/NAME`: what was sent to each endpoint, and how long it took. */
+export function trafficPage(services: readonly ServiceEntry[], nowMs: number): TrafficCounters {
+  return {
+    atMs: nowMs,
+    latencyBoundsMs: LATENCY_BOUNDS_MS,
+    services: services.map(({ key, upstream }) => ({
+      service: key,
+      ...countersOf(upstream.stats),
+      ejections: upstream.stats.ejections,
+      endpoints: Array.from(upstream.loads, (load) => endpointCounters(load, upstream)),
+    })),
+  };
+}
+
+function endpointCounters(load: EndpointLoad, { stats }: UpstreamService): EndpointCounters {
+  const { id, registrationId, weight } = load.endpoint;
+  const ejected = load.ejection?.why ?? "";
+  return { id, registrationId, weight, ejected, ...countersOf(stats.of(load)) };
+}
+
+function countersOf(stats: AttemptStats): AttemptCounters {
+  const { inFlight, begun, succeeded, failed, latency } = stats;
+  const last = latency.counts.findLastIndex((count) => count > 0);
+  const latencyCounts = Array.from(latency.counts.subarray(0, last + 1));
+  const latencyLowerCounts = Array.from(latency.lowerCounts.subarray(0, last + 1));
+  return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts };
+}

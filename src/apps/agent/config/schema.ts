@@ -1,0 +1,242 @@
+import { availableParallelism, hostname, platform } from "node:os";
+import { z } from "zod";
+import { address, duration, flag, words } from "../../../config/fields.ts";
+import { controlPlaneAccessShape, identityShape } from "../../../config/identity-fields.ts";
+import { logShape } from "../../../config/log-fields.ts";
+import { networkField } from "../../../config/networks.ts";
+import { filePath, securityShape } from "../../../config/security-fields.ts";
+import { LIVE, setting } from "../../../config/setting.ts";
+import { idField, oneOf, serviceField, wholeNumber } from "../../../config/word-fields.ts";
+import { hostPartOfId } from "../../../core/model/names.ts";
+import { OPTIONAL_STOP_SIGNALS, STOP_SIGNALS } from "../../../core/model/signals.ts";
+import { inboundField, inboundInstanceSchema } from "../../../data-plane/inbound-settings.ts";
+import { dataPlaneShape, probeSchema } from "../../../data-plane/settings-schema.ts";
+import { ACCESS_LOG_MODES } from "../../../data-plane/telemetry/access-log.ts";
+import { tracesShape } from "./traces.ts";
+
+const MAX_WORKERS = 64;
+
+/** Networks, as a list or separated by commas. */
+const networks = words.pipe(z.array(networkField));
+
+/** One without a container is not the pod's own, and only checks the service's port. */
+const podProbe = probeSchema.omit({ none: true }).extend({
+  port: wholeNumber(1, 65_535),
+  container: z.string().optional(),
+  delay: duration({ minMs: 0, maxMs: 86_400_000 }).default(0),
+  isStartup: z.boolean().default(false),
+});
+
+/** The same after a restart, and unique among the instances of all hosts. */
+export function defaultId(port: number): string {
+  return `${hostPartOfId(hostname(), "host")}:${port}`;
+}
+
+/** An entry of `instances`. One without a port is on a unix socket, and needs an id. */
+export const agentInstanceSchema = z.preprocess((entry) => {
+  const { id, port, ports } = Object(entry);
+  const first: unknown = port ?? ports?.[0]?.port;
+  return id === undefined && first ? { ...Object(entry), id: defaultId(Number(first)) } : entry;
+}, inboundInstanceSchema);
+
+/** What an agent and a gateway share. */
+export const proxyShape = {
+  ...dataPlaneShape,
+  // Empty means host name and port of the listener: unique, and the same after a restart.
+  id: setting(
+    z.union([z.literal(""), idField]).default(""),
+    "<id> unique ID of this agent or gateway",
+    {
+      default: "derived from the host name and port",
+    },
+  ),
+  admin: setting(
+    address.default("127.0.0.1:15000"),
+    "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+  ),
+  metrics: setting(
+    inboundField.default("auto"),
+    "<auto|none|host:port> listen address for serving metrics over mutual TLS, after joining a secured cluster",
+  ),
+  stateDir: setting(
+    z.string().min(1).default(".weir/agent"),
+    "<dir> directory in which the agent caches the last known endpoints",
+  ),
+  // Proxies on this machine are trusted, because other machines cannot use a loopback address.
+  trustForwardedFor: setting(
+    networks.default(["127.0.0.0/8", "::1/128"]),
+    "<networks> networks of the proxies whose X-Forwarded-For header is trusted",
+    LIVE,
+  ),
+  sessionKeyFile: setting(
+    filePath.optional(),
+    "<file> file with a secret that protects sticky-session cookies, so that clients cannot choose an instance. Give all agents the same secret",
+  ),
+  accessLog: setting(
+    oneOf(ACCESS_LOG_MODES).default("off"),
+    "<off|errors|all> which requests to write to the access log",
+    LIVE,
+  ),
+  ...tracesShape,
+  ...logShape,
+  ...securityShape,
+  ...identityShape,
+  ...controlPlaneAccessShape,
+  takeOver: setting(
+    flag.default(false),
+    "share the listening ports with a running agent or gateway, in order to replace the old process",
+  ),
+  // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
+  workers: setting(
+    z
+      .preprocess(
+        (value) =>
+          value === "auto" ? Math.min(MAX_WORKERS, availableParallelism()) : Number(value) || value,
+        wholeNumber(1, MAX_WORKERS),
+      )
+      .refine((count) => count === 1 || platform() === "linux", {
+        error: "more than one needs Linux",
+      })
+      .default(1),
+    "<n|auto> number of worker processes that handle requests; `auto` starts one worker per CPU core",
+  ),
+};
+
+/** For the command of `weir agent -- COMMAND`. */
+export const commandShape = {
+  // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
+  stopTimeout: setting(
+    duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
+    "<duration> time that the application has to exit before the agent sends SIGKILL",
+  ),
+  stopSignals: setting(
+    words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
+    "<names> additional signals that make the agent drain and stop the application, for example SIGWINCH",
+  ),
+  // Off, because SIGHUP ends a program that does not handle it.
+  forwardSighup: setting(
+    flag.default(false),
+    "forward SIGHUP to the application, in addition to reloading the agent's settings",
+  ),
+  shareTerminal: setting(
+    flag.optional(),
+    "give the application access to the terminal (/dev/tty). Ctrl-C then reaches the application directly, without draining requests first",
+    { default: "on if the agent runs in the foreground of a terminal and registers no instances" },
+  ),
+};
+
+/** With the settings for the programs of an agent's machine. */
+export const agentSchema = z.strictObject({
+  listen: setting(
+    address.default("127.0.0.1:15001"),
+    "<host:port> listen address of the proxy to which applications send their outgoing requests",
+  ),
+  ...proxyShape,
+  ...commandShape,
+  // Longer than a usual request, shorter than the time that supervisors allow for a stop.
+  drainDeadline: setting(
+    duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
+    "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
+    LIVE,
+  ),
+  closeTimeout: setting(
+    duration({ minMs: 0, maxMs: 86_400_000 }).default(20_000),
+    "<duration> at shutdown, maximum time to wait for open requests and TCP connections after draining",
+    LIVE,
+  ),
+  workloadDir: setting(
+    z.string().min(1).optional(),
+    "<dir> directory in which the agent provides certificates for Envoy, gRPC and SPIFFE clients",
+  ),
+  // Set by `weir inject`: the port for the kubelet's probes and hooks, and the file whose creation starts the drain.
+  sidecar: z
+    .strictObject({
+      host: setting(z.string().min(1), "<host> IP address of the pod"),
+      port: setting(
+        wholeNumber(1, 65_535),
+        "<n> port on which the agent serves the kubelet's probes and lifecycle hooks",
+      ),
+      leaveFile: setting(
+        filePath,
+        "<file> the agent starts draining the pod when this file is created",
+      ),
+      uid: setting(
+        z.string().optional(),
+        "<uid> UID of the pod; an empty --sidecar-label is ignored unless the UID is set",
+      ),
+      label: setting(
+        z.string().optional(),
+        "<value> value of the label that marks an injected pod. A debugging copy of the pod lacks the label and is not registered",
+      ),
+      probes: setting(
+        z.array(podProbe).optional(),
+        "readiness probes of the pod, which the agent runs itself while the kubelet's result is unknown",
+      ),
+      needsKubelet: setting(
+        flag.optional(),
+        "indicates that the pod has a readiness check that only the kubelet can evaluate",
+      ),
+    })
+    .optional(),
+  routes: setting(
+    z
+      .array(
+        z.strictObject({
+          pathPrefix: z.string().regex(/^\//, { error: "must start with a slash, like /orders" }),
+          service: serviceField,
+          stripPrefix: z.boolean().default(false),
+        }),
+      )
+      .default([]),
+    "rules that map URL path prefixes to services",
+    LIVE,
+  ),
+  // Names of this agent for its routes. Others are refused, because a web page could point its own domain here.
+  routeHosts: setting(
+    words
+      .pipe(
+        z.array(
+          z.string().regex(/^(\*|[A-Za-z0-9._-]+)$/, {
+            error: ({ input }) => `${input} is not a host name, like shop.example.com, or *`,
+          }),
+        ),
+      )
+      .default([]),
+    "<names> host names for which the `routes` setting applies, in addition to IP addresses, localhost and *.weir",
+    LIVE,
+  ),
+  upstream: setting(
+    z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
+    "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name; repeatable",
+    { isRepeatable: true },
+  ),
+  capture: setting(
+    flag.default(false),
+    "use nftables to redirect connections to --upstream addresses into the agent, and to block direct access to the application's ports; requires NET_ADMIN",
+  ),
+  captureAllow: setting(
+    networks.default([]),
+    "<networks> networks that may connect directly to the application's ports despite --capture, for example for health checks",
+  ),
+  tcp: setting(
+    z
+      .array(
+        z.strictObject({
+          listen: address,
+          service: serviceField,
+          acceptProxyProtocol: z.boolean().default(false),
+          sendProxyProtocol: z.boolean().default(false),
+        }),
+      )
+      .default([]),
+    "TCP listeners that each forward connections to a service; the listeners can accept remote clients and use the PROXY protocol",
+  ),
+  instances: setting(
+    z.array(agentInstanceSchema).default([]),
+    "local service instances that the agent registers and health-checks",
+    LIVE,
+  ),
+});
+
+/** All settings, with defaults filled in. */
+export type AgentSettings = z.infer<typeof agentSchema>;

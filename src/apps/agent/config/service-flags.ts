@@ -1,0 +1,103 @@
+import { z } from "zod";
+import { parseSettings, settingsError } from "../../../config/parse-settings.ts";
+import { setting } from "../../../config/setting.ts";
+import { idField, oneOf, serviceField, wholeNumber } from "../../../config/word-fields.ts";
+import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
+import { inboundField } from "../../../data-plane/inbound-settings.ts";
+import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
+
+/** The flags that describe one entry of `instances`. */
+export const joinSchema = z.strictObject({
+  service: setting(
+    serviceField.optional(),
+    "<name> register the application as an instance of this service; requires --port",
+  ),
+  port: setting(wholeNumber(1, 65_535).optional(), "<n> port on which the application listens"),
+  protocol: setting(
+    oneOf(["http1", "http2", "grpc", "tcp"] as const).optional(),
+    "<http1|http2|grpc|tcp> protocol that the application serves on --port",
+    { default: "http1" },
+  ),
+  health: setting(
+    z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
+    "<path> HTTP path of the application's health check",
+    { default: "a TCP connection check" },
+  ),
+  address: setting(
+    z.string().min(1).optional(),
+    "<host> address at which other agents reach the application; `auto` uses the network interface that reaches the control plane",
+    { default: "127.0.0.1 if the control plane is local, otherwise auto" },
+  ),
+  inbound: setting(
+    inboundField.optional(),
+    "<auto|host:port> listen address at which the agent proxies incoming requests to the application and reports the application's load to callers; `auto` chooses the address and port",
+    { default: "auto if the agent has joined a secured cluster, otherwise off" },
+  ),
+  instance: setting(
+    idField.optional(),
+    "<id> instance ID under which the application is registered",
+    { default: "derived from the host name and port" },
+  ),
+  metadata: setting(
+    z.array(z.string()).transform(labelsOf).optional(),
+    "<key=value> label for the registered instance, which routes and rollouts can select; repeatable",
+    { isRepeatable: true },
+  ),
+});
+
+function labelsOf(pairs: readonly string[], context: z.RefinementCtx): Record<string, string> {
+  const labels = new Map<string, string>();
+  for (const pair of pairs) {
+    const [, key = "", value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (key === "") context.addIssue(`${pair} is no label; write key=value, like version=v2`);
+    else if ((labels.get(key) ?? value) !== value) context.addIssue(`${key} has two values`);
+    labels.set(key, value);
+  }
+  return Object.fromEntries(labels);
+}
+
+/**
+ * The instance of `weir agent --service hello --port 8080`, which needs no settings file. Environment
+ * variables do not count here: in a Kubernetes namespace with a service named weir, every container has
+ * WEIR_PORT and WEIR_SERVICE_PORT.
+ *
+ * @returns `undefined` when none of these flags is set.
+ * @throws MeshError INVALID_ARGUMENT that names the flag.
+ */
+export function joinedInstance(
+  flags: Readonly<Record<string, unknown>>,
+): InboundInstanceSettings | undefined {
+  const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
+  const { service, port, protocol, health, address, inbound, instance, metadata } = settings;
+  const isAsked = Object.values(settings).some((value) => value !== undefined);
+  if (!isAsked) return undefined;
+  if (service === undefined || port === undefined) {
+    const [missing, example] = service === undefined ? ["service", "hello"] : ["port", "8080"];
+    const description = `is missing; add --${missing} ${example}, or describe the instance in a file (--config)`;
+    throw settingsError([{ path: [missing], description }], (path) =>
+      path[0] === missing ? `--${missing}` : placeOf(path),
+    );
+  }
+  return agentInstanceSchema.parse({
+    service,
+    id: instance,
+    metadata,
+    ...(protocol === undefined ? { port } : { ports: [{ name: "main", port, protocol }] }),
+    ...(address === undefined ? {} : { address }),
+    ...(inbound === undefined ? {} : { inbound }),
+    ...(health === undefined ? {} : { probe: { http: health } }),
+  });
+}
+
+/**
+ * The settings of an agent that registers one program. Id and state folder are derived from the program's port, so that
+ * several such agents on a machine do not collide, and each finds its state again after a restart.
+ */
+export function settingsBeside(
+  { ports, port = ports?.[0]?.port ?? 0 }: InboundInstanceSettings,
+  settings: AgentSettings,
+  isDefault: (name: keyof AgentSettings) => boolean,
+): AgentSettings {
+  const stateDir = isDefault("stateDir") ? `${settings.stateDir}-${port}` : settings.stateDir;
+  return { ...settings, id: settings.id || defaultId(port), stateDir };
+}

@@ -1,0 +1,29 @@
+import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { isLoopback } from "../../../core/model/loopback.ts";
+import { MESH_DOMAIN } from "../../../core/routing/match.ts";
+import { splitServiceName } from "../../../data-plane/settings.ts";
+import type { AgentSettings } from "./schema.ts";
+
+/** A port that forwards its connections to one service. */
+export interface TcpPort extends Omit<AgentSettings["tcp"][number], "service"> {
+  /** The service's name in the mesh: `postgres.default.weir`. */
+  readonly host: string;
+}
+
+export function tcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
+  return tcp.map(({ service: text, ...port }) => {
+    const { service, namespace } = splitServiceName(text, own);
+    return { ...port, host: `${service}.${namespace}.${MESH_DOMAIN}` };
+  });
+}
+
+/** TCP ports have neither TLS nor tokens, because their clients speak the protocol of the service, not that of the agent. */
+export function exposedTcpPorts({ tcp, insecure }: AgentSettings): SettingViolation[] {
+  if (insecure) return [];
+  return tcp.flatMap(({ listen }, index) => {
+    const description =
+      `${listen} would accept connections from other machines without TLS or a token; ` +
+      "listen on 127.0.0.1, or add --insecure if the network is trusted";
+    return isLoopback(listen) ? [] : [{ path: ["tcp", index, "listen"], description }];
+  });
+}

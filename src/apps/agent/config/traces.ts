@@ -1,0 +1,63 @@
+import { z } from "zod";
+import { setting } from "../../../config/setting.ts";
+
+/** Where collectors take spans. Source: the specification of OTLP. */
+const SPANS_PATH = "v1/traces";
+
+export const tracesShape = {
+  traces: setting(
+    z
+      .string()
+      .refine(isHttpUrl, {
+        error: ({ input }) =>
+          `${String(input).includes("@") ? "it" : input} is not the URL of a collector; write http://HOST:PORT, for example http://127.0.0.1:4318`,
+      })
+      .optional(),
+    "<url> export trace spans to this OpenTelemetry collector (OTLP over HTTP)",
+    { default: "OTEL_EXPORTER_OTLP_ENDPOINT" },
+  ),
+  // None, because only callers know which of their requests belong together.
+  traceRate: setting(
+    z
+      .number({ error: "must be a number from 0 to 1" })
+      .min(0, { error: "must be a number from 0 to 1" })
+      .max(1, { error: "must be a number from 0 to 1" })
+      .default(0),
+    "<0..1> fraction of untraced requests for which a new trace is started",
+  ),
+};
+
+/** The complete URL for spans, and the name of the variable that it comes from. */
+export interface SpansTarget {
+  readonly url: string;
+  /** `undefined` for the agent's own setting. */
+  readonly variable?: string;
+}
+
+/**
+ * The agent's own setting, else what OpenTelemetry's variables say. These are not checked: they may be meant for other programs.
+ * @returns `undefined` if no spans are wanted.
+ */
+export function spansTarget(
+  traces: string | undefined,
+  env: Readonly<Record<string, string | undefined>>,
+): SpansTarget | undefined {
+  if (traces !== undefined) {
+    return { url: new URL(traces).pathname === "/" ? below(traces, SPANS_PATH) : traces };
+  }
+  if (env["OTEL_SDK_DISABLED"] === "true" || env["OTEL_TRACES_EXPORTER"] === "none")
+    return undefined;
+  const own = env["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
+  if (own) return { url: own, variable: "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" };
+  const shared = env["OTEL_EXPORTER_OTLP_ENDPOINT"];
+  if (!shared) return undefined;
+  return { url: below(shared, SPANS_PATH), variable: "OTEL_EXPORTER_OTLP_ENDPOINT" };
+}
+
+function below(url: string, path: string): string {
+  return `${url.replace(/\/$/, "")}/${path}`;
+}
+
+function isHttpUrl(text: string): boolean {
+  return /^https?:$/.test(URL.parse(text)?.protocol ?? "");
+}

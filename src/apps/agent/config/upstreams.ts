@@ -1,0 +1,31 @@
+import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { readUpstreams, type Upstream } from "../../../core/routing/upstream.ts";
+import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
+import type { AgentSettings } from "./schema.ts";
+
+/** @param entries all instances, also that of `--service` */
+export function upstreamsOf(
+  { upstream: texts, namespace, capture, captureAllow }: AgentSettings,
+  entries: readonly InboundInstanceSettings[],
+): { readonly upstreams: Upstream[]; readonly violations: SettingViolation[] } {
+  const { upstreams, problems } = readUpstreams(texts, namespace);
+  const violations: SettingViolation[] = [...problems].map(([i, description]) => ({
+    path: ["upstream", i],
+    description,
+  }));
+  const own = entries.flatMap(({ port, ports = [] }) => [port, ...ports.map((one) => one.port)]);
+  for (const { names, port } of upstreams) {
+    const description = `the program itself listens on port ${port}, and would call itself; choose another local port`;
+    if (names.length === 0 && own.includes(port))
+      violations.push({ path: ["upstream"], description });
+  }
+  if (captureAllow.length > 0 && !capture)
+    violations.push({ path: ["captureAllow"], description: "has no effect without --capture" });
+  return { upstreams, violations };
+}
+
+/** Capture closes a program's own port, so callers need that of its agent. */
+export function behindCapture(entry: InboundInstanceSettings): InboundInstanceSettings {
+  const hasPort = entry.port !== undefined || entry.ports !== undefined;
+  return hasPort ? { ...entry, inbound: entry.inbound ?? "auto" } : entry;
+}

@@ -1,0 +1,83 @@
+import { formatDuration } from "../../../../core/model/duration-text.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import { waitAfter } from "./core/turns.ts";
+import type { Authority } from "./ports/acme.ts";
+
+/** The monotonic clock stands still while a machine is suspended. */
+const ASK_EVERY_MS = 3_600_000;
+
+/** A gateway claims an order only while it knows that it reaches the authority, so that one without a way there leaves it to others. */
+const FRESH_MS = 30_000;
+
+const NOTABLE_SKEW_MS = 300_000;
+
+/** The authority's time. By its own, a gateway with a wrong clock would renew without end, or never. */
+export class AuthorityClock {
+  /** Why the authority does not answer; `""` while it does. */
+  problem = "";
+  readonly #authority: Authority;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  /** Its wall clock minus the monotonic one. */
+  #offsetMs: number | undefined;
+  #heardAtMs = Number.NEGATIVE_INFINITY;
+  #asksAtMs = Number.NEGATIVE_INFINITY;
+  #failureCount = 0;
+
+  constructor(authority: Authority, clock: Clock, log: Log) {
+    [this.#authority, this.#clock, this.#log] = [authority, clock, log];
+  }
+
+  get isKnown(): boolean {
+    return this.#offsetMs !== undefined;
+  }
+
+  /** This machine's time until the authority has answered. */
+  wallMs(): number {
+    return this.#offsetMs === undefined
+      ? this.#clock.wallMs()
+      : this.#clock.nowMs() + this.#offsetMs;
+  }
+
+  /** Whether it has answered lately. If not, it is asked, unless a failure is too recent. */
+  isReachable(withinMs = FRESH_MS): boolean {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#heardAtMs < withinMs) return true;
+    if (nowMs >= this.#asksAtMs) void this.#ask();
+    return false;
+  }
+
+  keepTime(): void {
+    this.isReachable(ASK_EVERY_MS);
+  }
+
+  /** Ends the wait after a failure. */
+  hurry(): void {
+    if (Number.isFinite(this.#asksAtMs)) this.#asksAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async #ask(): Promise<void> {
+    this.#asksAtMs = Number.POSITIVE_INFINITY;
+    const answer = await this.#authority.wallMs();
+    const [nowMs, ownMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    if (!("value" in answer)) {
+      const waitMs = waitAfter("away", ++this.#failureCount, answer.retryAfterMs);
+      [this.problem, this.#asksAtMs] = [answer.problem, nowMs + waitMs];
+      const fields = { problem: answer.problem, retryIn: formatDuration(waitMs) };
+      this.#log.warn(
+        fields,
+        "the certificate authority does not answer; orders wait, and any present certificates stay in use",
+      );
+      return;
+    }
+    const wallMs = answer.value ?? ownMs;
+    if (Math.abs(wallMs - ownMs) > NOTABLE_SKEW_MS)
+      this.#log.warn(
+        { by: formatDuration(Math.abs(wallMs - ownMs)) },
+        "this machine's clock differs from the certificate authority's, which decides about renewals",
+      );
+    [this.#offsetMs, this.#heardAtMs, this.#asksAtMs] = [wallMs - nowMs, nowMs, nowMs];
+    [this.problem, this.#failureCount] = ["", 0];
+  }
+}

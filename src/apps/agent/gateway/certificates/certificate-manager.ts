@@ -1,0 +1,271 @@
+import { formatDuration } from "../../../../core/model/duration-text.ts";
+import type { CertificateState, GatewayNotes } from "../../../../core/model/gateway-report.ts";
+import type { Issued } from "../../../../ports/gateway.ts";
+import { pause } from "../../../../timing/pause.ts";
+import { AuthorityClock } from "./authority-clock.ts";
+import { orderable } from "./core/hosts.ts";
+import { ALONE_AFTER_MS, isDue, toldToOthers, turnOf } from "./core/turns.ts";
+import type { Note } from "./note.ts";
+import { completeOrder } from "./order.ts";
+import { Peers } from "./peers.ts";
+import type { Authority, AuthorityFailure, Challenge } from "./ports/acme.ts";
+import { Site, type SiteDependencies } from "./site.ts";
+
+/** Authorities allow some twenty requests a second. */
+const MAX_ORDERS = 5;
+
+/** Longer than the note of a dead gateway lasts. */
+const PRESENT_MS = 20_000;
+const PRESENT_POLL_MS = 100;
+
+/** A gateway that has certificates waits no longer than this to hear of newer ones. */
+const CONNECT_MS = 5_000;
+
+export interface CertificateManagerDependencies extends SiteDependencies {
+  readonly runId: string;
+  readonly authority: Authority;
+}
+
+/** What the manager needs of the running gateway. */
+export interface KeptGateway {
+  /** Those of the Route; `undefined` while it is not known. */
+  hosts(): readonly string[] | undefined;
+  hasFileFor(host: string, wallMs: number): boolean;
+  serve(issued: Issued): void;
+}
+
+/** Gets and renews the certificates of a Route's hosts, together with the other gateways. README.md has the design. */
+export class CertificateManager {
+  readonly #deps: CertificateManagerDependencies;
+  readonly #time: AuthorityClock;
+  readonly #peers: Peers;
+  /** Also those that have left the Route, until they expire: a rollback needs no new order. */
+  readonly #sites = new Map<string, Site>();
+  readonly #challenges = new Map<Site, Challenge>();
+  #gateway: KeptGateway | undefined;
+  #wanted: readonly Site[] = [];
+  #refused: ReturnType<typeof orderable>["refused"] = [];
+  #served: Issued = { certificates: [], challenges: [] };
+  #hostsText: string | undefined;
+  #roundCount = 0;
+  #hasCaughtUp = false;
+
+  /** Reads the saved certificates. */
+  constructor(deps: CertificateManagerDependencies) {
+    this.#deps = deps;
+    this.#time = new AuthorityClock(deps.authority, deps.clock, deps.log);
+    this.#peers = new Peers(deps.runId, deps);
+    for (const host of deps.store.hosts()) this.#sites.set(host, new Site(host, deps));
+    this.#serve();
+  }
+
+  get issued(): Issued {
+    return this.#served;
+  }
+
+  /** Whether another gateway would order what this one has, or is about to get. */
+  get isAhead(): boolean {
+    const isOrdering = this.#wanted.some((site) => site.isOrdering);
+    return isOrdering || this.#peers.parcels(this.#sites).length > 0;
+  }
+
+  start(gateway: KeptGateway): void {
+    this.#gateway = gateway;
+  }
+
+  /** Resolves when all is saved. The next run goes on with open orders. */
+  async stop(): Promise<void> {
+    this.#gateway = undefined;
+    await Promise.all(Array.from(this.#sites.values(), (site) => site.written()));
+  }
+
+  /** Tries again at once what has failed. */
+  hurry(): void {
+    this.#time.hurry();
+    for (const site of this.#wanted)
+      site.isHurried = [site, ...this.#peers.of(site.host)].some(({ failure }) => failure);
+  }
+
+  /** A new gateway waits for the certificates of the others. It cannot wait for an order, whose challenge must reach it. */
+  whyNotReady(): string[] {
+    return this.#hasCaughtUp ? [] : ["it has not got the certificates of the other gateways yet"];
+  }
+
+  states(): CertificateState[] {
+    const none = { validFromMs: 0, expiresAtMs: 0 };
+    const unsure = this.#peers.unsureForMs === undefined ? "" : NO_MEETING;
+    return [
+      ...this.#wanted.map(({ host, life = none, problem }) => ({
+        name: `acme:${host}`,
+        ...life,
+        problem: this.#time.problem || problem || unsure,
+      })),
+      ...this.#refused.map(({ host, problem }) => ({ name: `acme:${host}`, ...none, problem })),
+    ];
+  }
+
+  /** Begins a round. */
+  note(): string {
+    this.#followRoute();
+    const note: Note = {
+      directory: this.#deps.directory,
+      publicKey: this.#deps.keys.publicKey,
+      hosts: this.#wanted.map((site) => ({
+        host: site.host,
+        validFromMs: site.ownLife?.validFromMs ?? 0,
+        claim: claimOf(site),
+        resumes: this.#resumes(site) || undefined,
+        failure: toldToOthers(site.failure),
+      })),
+      challenges: [...this.#challenges.values()],
+      serves: this.#peers.challenges.map(({ token }) => token),
+      parcels: this.#peers.parcels(this.#sites),
+    };
+    return JSON.stringify(note);
+  }
+
+  /** Ends a round. @param answer `undefined` when no control plane took the note */
+  heard(answer: GatewayNotes | undefined): void {
+    this.#roundCount++;
+    this.#peers.heard(answer, this.#sites);
+    this.#time.keepTime();
+    for (const site of this.#wanted) if (!site.isOrdering) this.#takeTurn(site);
+    for (const site of this.#sites.values()) site.saveAgain();
+    this.#serve();
+    this.#hasCaughtUp ||= this.#isCaughtUp();
+  }
+
+  #resumes({ order }: Site): boolean {
+    return order !== undefined && this.#time.problem === "";
+  }
+
+  #isCaughtUp(): boolean {
+    const lacking = this.#wanted.filter(
+      ({ life }) => (life?.expiresAtMs ?? 0) <= this.#time.wallMs(),
+    );
+    if (this.#hostsText === undefined) return false;
+    const { unsureForMs } = this.#peers;
+    const hasLostDisk = lacking.length > 0 && lacking.length === this.#wanted.length;
+    if (unsureForMs !== undefined)
+      return unsureForMs >= (hasLostDisk ? ALONE_AFTER_MS : CONNECT_MS);
+    return lacking.every(({ host, ownLife }) =>
+      this.#peers.of(host).every(({ validFromMs }) => validFromMs <= (ownLife?.validFromMs ?? 0)),
+    );
+  }
+
+  #followRoute(): void {
+    const { log } = this.#deps;
+    const [gateway, wallMs] = [this.#gateway, this.#time.wallMs()];
+    const all = gateway?.hosts();
+    if (gateway === undefined || all === undefined) return;
+    const hosts = all.filter((host) => !gateway.hasFileFor(host, wallMs));
+    this.#forgetExpired(all);
+    if (hosts.join() === this.#hostsText) return;
+    this.#hostsText = hosts.join();
+    const { wanted, refused } = orderable(
+      hosts,
+      (host) => this.#sites.get(host)?.life !== undefined,
+    );
+    for (const site of this.#wanted) site.claimedRounds = undefined;
+    this.#wanted = wanted.map((host) => this.#sites.get(host) ?? new Site(host, this.#deps));
+    for (const site of this.#wanted) this.#sites.set(site.host, site);
+    this.#refused = refused;
+    for (const fields of refused)
+      log.warn(fields, "no certificate is ordered for a host of the Route");
+    if (all.length === 0)
+      log.warn({}, "no certificate is ordered, because no rule of the Route matches a host");
+  }
+
+  #forgetExpired(hosts: readonly string[]): void {
+    if (!this.#time.isKnown) return;
+    for (const site of this.#sites.values()) {
+      const isKept = (site.life?.expiresAtMs ?? 0) > this.#time.wallMs() || site.failure?.waitMs;
+      if (isKept || site.isOrdering || hosts.includes(site.host)) continue;
+      this.#sites.delete(site.host);
+      void site.written().then(() => this.#deps.store.remove(site.host));
+    }
+  }
+
+  #takeTurn(site: Site): void {
+    for (const other of this.#peers.of(site.host)) site.learn(other);
+    const claimedRounds = site.claimedRounds === undefined ? 0 : site.claimedRounds + 1;
+    const turn = () =>
+      turnOf({
+        ...{ runId: this.#deps.runId, wallMs: this.#time.wallMs(), claimedRounds },
+        ...{ life: site.ownLife, failure: site.failure, isHurried: site.isHurried },
+        resumes: this.#resumes(site),
+        others: this.#peers.of(site.host),
+        unsureForMs: this.#peers.unsureForMs,
+      });
+    site.claimedRounds = undefined;
+    if (turn() === "wait") return;
+    const busy = this.#wanted.filter((one) => claimOf(one) !== undefined);
+    if (busy.length >= MAX_ORDERS || (claimedRounds === 0 && !this.#time.isReachable())) return;
+    // The process that this one took over from may have saved something since.
+    if (turn() === "order") site.load();
+    if (turn() === "claim") site.claimedRounds = claimedRounds;
+    if (turn() === "order") void this.#order(site);
+  }
+
+  async #order(site: Site): Promise<void> {
+    const { host } = site;
+    const { log } = this.#deps;
+    [site.isOrdering, site.isHurried] = [true, false];
+    const counts = [site, ...this.#peers.of(host)].map(({ failure }) => failure?.count ?? 0);
+    log.info({ host }, "ordering a certificate");
+    const answer = await completeOrder(site, {
+      ...this.#deps,
+      present: (challenge) => this.#present(site, challenge),
+      isStopped: () => this.#gateway === undefined,
+    });
+    const failure = "value" in answer ? this.#judged(site, site.take(answer.value)) : answer;
+    site.isOrdering = false;
+    this.#challenges.delete(site);
+    if (this.#gateway === undefined) return;
+    if (failure === undefined) log.info({ host }, "a certificate was issued");
+    else {
+      const retryIn = formatDuration(site.failed(failure, Math.max(...counts) + 1));
+      log.error({ host, problem: failure.problem, retryIn }, "the order of a certificate failed");
+    }
+    this.#serve();
+  }
+
+  #judged({ ownLife }: Site, why: string | undefined): AuthorityFailure | undefined {
+    if (why !== undefined)
+      return { kind: "refused", problem: `the issued certificate is unusable: ${why}` };
+    if (ownLife === undefined || !isDue(ownLife, this.#time.wallMs())) return undefined;
+    return { kind: "refused", problem: "the issued certificate is due for renewal already" };
+  }
+
+  async #present(site: Site, challenge: Challenge): Promise<void> {
+    if (this.#challenges.get(site)?.token === challenge.token) return;
+    this.#challenges.set(site, challenge);
+    this.#serve();
+    const { clock } = this.#deps;
+    // A further round also gives the workers their time.
+    const [untilMs, round] = [clock.nowMs() + PRESENT_MS, this.#roundCount];
+    const isServed = () => this.#roundCount > round && this.#peers.allServe(challenge.token);
+    while (!isServed() && clock.nowMs() < untilMs && this.#gateway !== undefined)
+      await pause(clock, PRESENT_POLL_MS);
+  }
+
+  #serve(): void {
+    const certificates = [...this.#sites.values()].flatMap(({ pair }) => pair ?? []);
+    const challenges = [...this.#challenges.values(), ...this.#peers.challenges];
+    const before = this.#served;
+    const isSame =
+      certificates.length === before.certificates.length &&
+      certificates.every(({ cert }, i) => cert === before.certificates[i]?.cert) &&
+      JSON.stringify(challenges) === JSON.stringify(before.challenges);
+    if (isSame) return;
+    this.#served = { certificates, challenges };
+    this.#gateway?.serve(this.#served);
+  }
+}
+
+const NO_MEETING = "no control plane tells whether another gateway orders it";
+
+function claimOf({ isOrdering, claimedRounds }: Site): Note["hosts"][number]["claim"] {
+  if (isOrdering) return "ordering";
+  return claimedRounds === undefined ? undefined : "wanted";
+}

@@ -1,0 +1,26 @@
+import { expect, test } from "vitest";
+import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
+import { hostsOf, MAX_HOSTS, orderable } from "./hosts.ts";
+
+test("each host of a Route counts once", () => {
+  const rules = [
+    { matches: [{ host: "B.test" }, {}] },
+    {},
+    { matches: [{ host: "b.test" }, { host: "a.test" }] },
+  ];
+  expect(hostsOf({ rules } as RouteSpec)).toEqual(["a.test", "b.test"]);
+});
+
+test("a host that has a certificate keeps its place among too many", () => {
+  const many = Array.from({ length: MAX_HOSTS + 1 }, (_, i) => `h${i}.test`);
+  const { wanted, refused } = orderable(
+    ["*.test", "10.0.0.1", ...many],
+    (host) => host === many.at(-1),
+  );
+  expect(wanted).toHaveLength(MAX_HOSTS);
+  expect(refused).toEqual([
+    { host: "*.test", problem: expect.stringContaining("wildcard") },
+    { host: "10.0.0.1", problem: expect.stringContaining("no DNS name") },
+    { host: many.at(-2), problem: expect.stringContaining("at most") },
+  ]);
+});

@@ -1,0 +1,35 @@
+import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
+
+/** Every second, each gateway tells the others of all its hosts. */
+export const MAX_HOSTS = 250;
+
+const DNS_NAME = /^(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+
+export function isDnsName(host: string): boolean {
+  return DNS_NAME.test(host);
+}
+
+/** The hosts that a Route names, in lower case. */
+export function hostsOf({ rules = [] }: RouteSpec): string[] {
+  const hosts = rules.flatMap(({ matches = [] }) => matches.flatMap(({ host }) => host ?? []));
+  return [...new Set(hosts.map((host) => host.toLowerCase()))].sort();
+}
+
+/**
+ * Divides hosts into those that get a certificate, and the others, each with the reason.
+ * @param isHeld these keep their place when there are too many
+ */
+export function orderable(hosts: readonly string[], isHeld: (host: string) => boolean) {
+  const names = hosts.filter(isDnsName).sort((a, b) => Number(isHeld(b)) - Number(isHeld(a)));
+  const wanted = new Set(names.slice(0, MAX_HOSTS));
+  const whyNot = (host: string): string => {
+    if (host.startsWith("*")) return "HTTP-01 cannot prove a wildcard";
+    return isDnsName(host)
+      ? `a gateway orders for ${MAX_HOSTS} hosts at most`
+      : "it is no DNS name";
+  };
+  const refused = hosts
+    .filter((host) => !wanted.has(host))
+    .map((host) => ({ host, problem: `${whyNot(host)}; add a file for it to certificates` }));
+  return { wanted: [...wanted], refused };
+}

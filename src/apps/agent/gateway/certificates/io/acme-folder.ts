@@ -1,0 +1,125 @@
+import { randomUUID } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { errorMessage } from "../../../../../core/model/mesh-error.ts";
+import { readChecksummed, setAside, writeChecksummed } from "../../../../../io/file/checksummed.ts";
+import {
+  ACME_ACCOUNT_FILE,
+  ACME_HOST_FILE,
+  type FileFormat,
+  refuseLaterFile,
+} from "../../../../../io/file/formats.ts";
+import { makeFolder } from "../../../../../io/file/make-folder.ts";
+import { storageFailed } from "../../../../../io/file/storage-error.ts";
+import type { Log } from "../../../../../ports/log.ts";
+import { isDnsName } from "../core/hosts.ts";
+import { FAILURE_KINDS } from "../core/turns.ts";
+import type { HostStore, SavedHost } from "../ports/acme.ts";
+
+const [directory, key] = [z.string(), z.string()];
+
+const hostSchema = z.object({
+  host: z.string(),
+  certificate: z.object({ directory, cert: z.string(), key }).optional(),
+  order: z.object({ directory, url: z.string(), key }).optional(),
+  failure: z
+    .object({
+      directory,
+      kind: z.enum(FAILURE_KINDS),
+      problem: z.string(),
+      count: z.number(),
+      atWallMs: z.number(),
+      waitMs: z.number(),
+    })
+    .optional(),
+});
+
+/**
+ * The folder `acme` of a state directory: `account`, and a file for each host, named after it. Each is JSON behind the head of all state
+ * files. There is no lock, because a gateway and the one that takes over share it.
+ */
+export class AcmeFolder implements HostStore {
+  readonly #folder: string;
+  readonly #log: Log;
+
+  /** @throws MeshError STORAGE_FAILED */
+  constructor(stateDir: string, log: Log) {
+    [this.#folder, this.#log] = [join(stateDir, "acme"), log];
+    try {
+      makeFolder(this.#folder);
+      readdirSync(this.#folder);
+    } catch (error) {
+      throw storageFailed("create", this.#folder, error);
+    }
+  }
+
+  hosts(): string[] {
+    return readdirSync(this.#folder)
+      .filter((name) => isDnsName(name) && !/\.corrupt-\d$/.test(name))
+      .sort();
+  }
+
+  read(host: string): SavedHost | undefined {
+    return this.#read(host, ACME_HOST_FILE, hostSchema.extend({ host: z.literal(host) }));
+  }
+
+  write(saved: SavedHost): Promise<void> {
+    return this.#write(saved.host, ACME_HOST_FILE, saved);
+  }
+
+  remove(host: string): Promise<void> {
+    return this.#logged(async () => {
+      refuseLaterFile(join(this.#folder, host), ACME_HOST_FILE);
+      await rm(join(this.#folder, host), { force: true });
+    });
+  }
+
+  /** The saved key of the account, or else a new one. */
+  async accountKey(newKey: () => string): Promise<string> {
+    const saved = this.#read("account", ACME_ACCOUNT_FILE, z.object({ key }));
+    const account = saved ?? { key: newKey() };
+    if (saved === undefined)
+      await this.#logged(() => this.#write("account", ACME_ACCOUNT_FILE, account));
+    return account.key;
+  }
+
+  #logged(work: () => Promise<void>): Promise<void> {
+    return work().catch((error: unknown) =>
+      this.#log.error({ problem: errorMessage(error) }, "a file of ACME cannot be changed"),
+    );
+  }
+
+  /** One file never keeps the other sites from starting. */
+  #read<Content>(
+    name: string,
+    format: FileFormat,
+    schema: z.ZodType<Content>,
+  ): Content | undefined {
+    const path = join(this.#folder, name);
+    try {
+      const file = readChecksummed(path, format);
+      if (file.kind === "missing") return undefined;
+      const content =
+        file.kind === "ok" ? schema.safeParse(JSON.parse(String(file.body))).data : undefined;
+      if (content !== undefined) return content;
+      const why = file.kind === "ok" ? "its content is not what its name says" : file.reason;
+      throw new Error(`${why}; it was set aside as ${setAside(path)}`);
+    } catch (error) {
+      this.#log.error(
+        { file: path, problem: errorMessage(error) },
+        "a file of ACME cannot be used",
+      );
+      return undefined;
+    }
+  }
+
+  async #write(name: string, format: FileFormat, content: object): Promise<void> {
+    const path = join(this.#folder, name);
+    makeFolder(this.#folder);
+    refuseLaterFile(path, format);
+    const temporary = join(this.#folder, `.${randomUUID()}.tmp`);
+    await writeChecksummed(path, format, [Buffer.from(JSON.stringify(content))], temporary);
+  }
+}

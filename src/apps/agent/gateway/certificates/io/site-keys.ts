@@ -1,0 +1,38 @@
+import { X509Certificate } from "node:crypto";
+import { z } from "zod";
+import { errorMessage } from "../../../../../core/model/mesh-error.ts";
+import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
+import { checkPair } from "../../../../../io/tls/certificate-checks.ts";
+import type { Keys } from "../ports/acme.ts";
+
+const pair = z.object({ cert: z.string(), key: z.string() });
+
+/** The key for which others seal exists only in this process. */
+export function siteKeys(): Keys {
+  const own = newKey();
+  return {
+    publicKey: publicKeyOf(own),
+    newKey,
+    lifeOf(given, host) {
+      try {
+        const { cert, expiresAtMs } = checkPair(given, "the certificate", "its key", undefined);
+        const leaf = new X509Certificate(cert);
+        if (leaf.checkHost(host) === undefined) return `it is not for ${host}`;
+        return { validFromMs: leaf.validFromDate.getTime(), expiresAtMs };
+      } catch (error) {
+        return errorMessage(error);
+      }
+    },
+    seal: ({ cert, key }, to) => unlessItFails(() => sealText(JSON.stringify({ cert, key }), to)),
+    open: (sealed) => unlessItFails(() => pair.parse(JSON.parse(unsealText(sealed, own)))),
+  };
+}
+
+function unlessItFails<Value>(work: () => Value): Value | undefined {
+  try {
+    return work();
+  } catch {
+    return undefined;
+  }
+}

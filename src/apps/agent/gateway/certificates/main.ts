@@ -1,0 +1,135 @@
+import { randomUUID } from "node:crypto";
+import type { CertificateState } from "../../../../core/model/gateway-report.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import type { DataPlane } from "../../../../data-plane/data-plane.ts";
+import { systemClock as clock } from "../../../../io/system-clock.ts";
+import { readCaBundle } from "../../../../io/tls/certificate-checks.ts";
+import type { ControlPlaneApi } from "../../../../ports/control-plane-api.ts";
+import type {
+  AcmeSettings,
+  ExposedRoute,
+  GatewaySettings,
+  Issued,
+  PublicCertificates,
+} from "../../../../ports/gateway.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { CertificateManager } from "./certificate-manager.ts";
+import { hostsOf } from "./core/hosts.ts";
+import { type RoundsDependencies, startRounds } from "./rounds.ts";
+
+export interface CertificatesOptions {
+  readonly gateway: GatewaySettings;
+  readonly stateDir: string;
+  readonly isJoined: boolean;
+  readonly plane: Pick<DataPlane, "table" | "connection">;
+  readonly openApi: (address: string) => ControlPlaneApi;
+  /** Tells the workers. */
+  readonly onIssued: (issued: Issued) => void;
+  readonly log: Log;
+}
+
+/** All that the primary process of a gateway does for its certificates. */
+export interface KeptCertificates {
+  issued(): Issued | undefined;
+  /** Call it once the ports are open. */
+  start(served: PublicCertificates): void;
+  states(): CertificateState[];
+  whyNotReady(): string[];
+  /** @throws MeshError when a new file cannot be used; nothing has changed then */
+  reload(gateway: GatewaySettings): void;
+  stop(): Promise<void>;
+}
+
+/** Reads the saved certificates, so that the ports have them from their first connection on. @throws MeshError */
+export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
+  const { gateway, plane, log } = options;
+  const runId = randomUUID();
+  const manager = gateway.acme && (await newCertificateManager(gateway.acme, runId, options));
+  const route = gateway.ports[0]?.route;
+  let served: PublicCertificates | undefined;
+  let stopRounds: (() => Promise<void>) | undefined;
+  const states = () => [...(served?.states() ?? []), ...(manager?.states() ?? [])];
+  return {
+    issued: () => manager?.issued,
+    start(ports) {
+      served = ports;
+      if (route === undefined) return;
+      manager?.start({
+        hosts() {
+          const entry = plane.table.entry(serviceKey(route.namespace, route.service));
+          if (entry === undefined || entry.origin === "waiting") return undefined;
+          return hostsOf(entry.upstream.rules?.spec ?? {});
+        },
+        hasFileFor: (host, wallMs) => ports.hasFileFor(host, wallMs),
+        serve(issued) {
+          ports.useIssued(issued);
+          options.onIssued(issued);
+        },
+      });
+      const { report, close } = reporter(runId, route, options);
+      const stop = startRounds({ manager, states, report, clock, log });
+      stopRounds = () => stop().finally(close);
+    },
+    states,
+    whyNotReady: () => manager?.whyNotReady() ?? [],
+    reload({ ports }) {
+      served?.use(ports, "new");
+      manager?.hurry();
+    },
+    async stop() {
+      await Promise.all([stopRounds?.(), manager?.stop()]);
+    },
+  };
+}
+
+/** Loaded only with the setting. */
+async function newCertificateManager(
+  { directory, email, ca: caFile }: AcmeSettings,
+  runId: string,
+  { stateDir, isJoined, log }: CertificatesOptions,
+): Promise<CertificateManager> {
+  if (!isJoined)
+    log.warn(
+      {},
+      "without --join, every program that the control plane takes for this gateway can ask for its keys",
+    );
+  const [{ CertificateManager }, { acmeAuthority }, { AcmeFolder }, { siteKeys }] =
+    await Promise.all([
+      import("./certificate-manager.ts"),
+      import("./io/acme-authority.ts"),
+      import("./io/acme-folder.ts"),
+      import("./io/site-keys.ts"),
+    ]);
+  const [store, keys] = [new AcmeFolder(stateDir, log), siteKeys()];
+  const ca = caFile && readCaBundle(caFile, clock.wallMs());
+  const accountKey = () => store.accountKey(keys.newKey);
+  const authority = acmeAuthority({ directory, email, ca, accountKey });
+  return new CertificateManager({ runId, directory, authority, store, keys, clock, log });
+}
+
+/** Calls the replica that has the gateway's Watch, and so follows its failover. */
+function reporter(
+  runId: string,
+  { namespace, service: route }: ExposedRoute,
+  { plane, openApi }: CertificatesOptions,
+) {
+  let open: { readonly address: string; readonly api: ControlPlaneApi } | undefined;
+  const close = (): void => {
+    open?.api.close();
+    open = undefined;
+  };
+  const report: RoundsDependencies["report"] = async (certificates, note) => {
+    const { isConnected, address } = plane.connection;
+    if (!isConnected || open?.address !== address) close();
+    if (!isConnected) return undefined;
+    open ??= { address, api: openApi(address) };
+    try {
+      return await open.api.gateways.reportGateway({ runId, namespace, route, certificates, note });
+    } catch (error) {
+      // A new channel has no backoff, and takes a renewed identity.
+      close();
+      throw error;
+    }
+  };
+  return { report, close };
+}

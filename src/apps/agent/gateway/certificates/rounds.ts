@@ -1,0 +1,66 @@
+import {
+  type CertificateState,
+  type GatewayNotes,
+  REPORT_LIFE_MS,
+  reportable,
+} from "../../../../core/model/gateway-report.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { CertificateManager } from "./certificate-manager.ts";
+
+/** An order takes some six rounds. */
+const ROUND_MS = 1_000;
+
+/** Without ACME only the alarms read a report, and one may be lost. */
+const REPORT_MS = REPORT_LIFE_MS / 3;
+
+export interface RoundsDependencies {
+  readonly manager: Pick<CertificateManager, "note" | "heard" | "isAhead"> | undefined;
+  readonly states: () => CertificateState[];
+  /** @returns `undefined` while there is no control plane to ask. @throws MeshError */
+  readonly report: (
+    certificates: CertificateState[],
+    note: string,
+  ) => Promise<GatewayNotes | undefined>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Reports to the control plane again and again. @returns stops that */
+export function startRounds({
+  manager,
+  states,
+  report,
+  clock,
+  log,
+}: RoundsDependencies): () => Promise<void> {
+  let [isStopped, hasFailed, hasReported] = [false, false, false];
+  let cancel = (): void => undefined;
+  const round = async (): Promise<void> => {
+    const note = manager?.note() ?? "";
+    const certificates = reportable(states());
+    const isSilent = note === "" && certificates.length === 0;
+    const reported = isSilent ? Promise.resolve(undefined) : report(certificates, note);
+    const answer = await reported.catch((error: unknown) => {
+      if (!hasFailed && !isStopped)
+        log.warn(
+          { problem: errorMessage(error) },
+          "the certificates cannot be reported to the control plane",
+        );
+      hasFailed = true;
+      return undefined;
+    });
+    if (isStopped) return;
+    if (answer !== undefined) [hasFailed, hasReported] = [false, true];
+    manager?.heard(answer);
+    cancel = clock.after(manager || !hasReported ? ROUND_MS : REPORT_MS, () => void round());
+  };
+  void round();
+  return async () => {
+    isStopped = true;
+    cancel();
+    // A report that is not withdrawn holds the others back for the time of a restart.
+    if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
+  };
+}

@@ -1,0 +1,155 @@
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+import { type Failure, type HostNote, type Life, MAX_WAIT_MS, waitAfter } from "./core/turns.ts";
+import type { AuthorityFailure, HostStore, Keys, Pair, SavedHost } from "./ports/acme.ts";
+
+/** A full disk is tried again after this time. */
+const SAVE_AGAIN_MS = 30_000;
+
+export interface SiteDependencies {
+  readonly directory: string;
+  readonly store: HostStore;
+  readonly keys: Keys;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** One host: its certificate, its order and its failures, in memory and on disk. */
+export class Site {
+  readonly host: string;
+  /** For how many rounds the others were told of a claim; `undefined` without one. */
+  claimedRounds: number | undefined;
+  isOrdering = false;
+  isHurried = false;
+  /** Of the certificate, whichever authority issued it. */
+  life: Life | undefined;
+  readonly #deps: SiteDependencies;
+  #saved: SavedHost;
+  /** Monotonic. */
+  #waitsUntilMs = 0;
+  #saveAgainAtMs = Number.POSITIVE_INFINITY;
+  #writing = Promise.resolve();
+
+  constructor(host: string, deps: SiteDependencies) {
+    [this.host, this.#deps, this.#saved] = [host, deps, { host }];
+    this.load();
+  }
+
+  get pair(): Pair | undefined {
+    return this.#saved.certificate;
+  }
+
+  /** A certificate of another authority is served until it is replaced, and counts as none. */
+  get ownLife(): Life | undefined {
+    return this.#own(this.#saved.certificate) && this.life;
+  }
+
+  get order(): SavedHost["order"] {
+    return this.#own(this.#saved.order);
+  }
+
+  get problem(): string {
+    return this.#own(this.#saved.failure)?.problem ?? "";
+  }
+
+  get failure(): Failure | undefined {
+    const failure = this.#own(this.#saved.failure);
+    const waitMs = Math.max(0, Math.round(this.#waitsUntilMs - this.#deps.clock.nowMs()));
+    return failure && { kind: failure.kind, count: failure.count, waitMs };
+  }
+
+  /** Takes what an earlier process has saved, unless this one knows better. */
+  load(): void {
+    const { store, keys, clock, log } = this.#deps;
+    const saved = store.read(this.host);
+    const life = saved?.certificate && keys.lifeOf(saved.certificate, this.host);
+    if (typeof life === "string")
+      log.error({ host: this.host, problem: life }, "a saved certificate cannot be used");
+    if (saved === undefined || typeof life === "string" || this.#isUnsaved) return;
+    if ((life?.validFromMs ?? 0) < (this.life?.validFromMs ?? 0)) return;
+    const { atWallMs = 0, waitMs = 0 } = saved.failure ?? {};
+    // After a jump of the clock, the wait is no longer than it was at first.
+    const leftMs = Math.min(atWallMs + waitMs - clock.wallMs(), waitMs, MAX_WAIT_MS);
+    if (atWallMs !== this.#saved.failure?.atWallMs) this.#waitsUntilMs = clock.nowMs() + leftMs;
+    [this.#saved, this.life] = [saved, life];
+  }
+
+  /** @returns why it was not taken */
+  take(pair: Pair): string | undefined {
+    const { keys, directory } = this.#deps;
+    const life = keys.lifeOf(pair, this.host);
+    if (typeof life === "string") return life;
+    if (life.validFromMs < (this.ownLife?.validFromMs ?? 0))
+      return "it is older than the present one";
+    [this.life, this.isHurried] = [life, false];
+    void this.#save({
+      host: this.host,
+      certificate: { cert: pair.cert, key: pair.key, directory },
+    });
+    return undefined;
+  }
+
+  /** Resolves when it is on disk, or cannot be saved. */
+  begin(url: string, key: string): Promise<void> {
+    return this.#save({ ...this.#saved, order: { directory: this.#deps.directory, url, key } });
+  }
+
+  /** @param count of failures in a row, at any gateway. @returns the wait */
+  failed({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
+    const waitMs = waitAfter(kind, count, retryAfterMs);
+    this.#wait({ kind, count, waitMs }, problem, kind === "refused" ? undefined : this.order);
+    return waitMs;
+  }
+
+  /** Keeps another gateway's later failure, so that the wait outlasts that gateway. */
+  learn({ validFromMs, failure }: HostNote): void {
+    if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
+    if (failure.count > (this.failure?.count ?? 0))
+      this.#wait(failure, "the order failed at another gateway", this.order);
+  }
+
+  /** Repeats a write that failed, if it is time to. */
+  saveAgain(): void {
+    if (this.#deps.clock.nowMs() >= this.#saveAgainAtMs) void this.#save(this.#saved);
+  }
+
+  /** Resolves when no write is under way. */
+  written(): Promise<void> {
+    return this.#writing;
+  }
+
+  get #isUnsaved(): boolean {
+    return this.#saveAgainAtMs !== Number.POSITIVE_INFINITY;
+  }
+
+  #wait(given: Failure, problem: string, order: SavedHost["order"]): void {
+    const { clock, directory } = this.#deps;
+    this.#waitsUntilMs = clock.nowMs() + given.waitMs;
+    const failure = { ...given, directory, problem, atWallMs: clock.wallMs() };
+    void this.#save({ ...this.#saved, order, failure });
+  }
+
+  #own<Part extends { directory: string }>(part: Part | undefined): Part | undefined {
+    return part?.directory === this.#deps.directory ? part : undefined;
+  }
+
+  #save(saved: SavedHost): Promise<void> {
+    const { store, clock, log } = this.#deps;
+    this.#saved = saved;
+    this.#saveAgainAtMs = clock.nowMs() + SAVE_AGAIN_MS;
+    this.#writing = this.#writing
+      .then(() => store.write(saved))
+      .then(
+        () => {
+          if (this.#saved === saved) this.#saveAgainAtMs = Number.POSITIVE_INFINITY;
+        },
+        (error: unknown) =>
+          log.error(
+            { host: this.host, problem: errorMessage(error) },
+            "the state of a certificate cannot be saved; a restart would lose it",
+          ),
+      );
+    return this.#writing;
+  }
+}

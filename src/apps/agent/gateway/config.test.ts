@@ -1,0 +1,27 @@
+import { expect, test } from "vitest";
+import { gatewayConfigFrom } from "../config.ts";
+
+const PORTS = { route: "edge", http: "127.0.0.1:80", https: "127.0.0.1:443" };
+
+const read = (flags: object) => gatewayConfigFrom({ flags: { ...PORTS, ...flags }, env: {} });
+
+test.each([
+  ["letsencrypt", "https://acme-v02.api.letsencrypt.org/directory"],
+  ["https://ca.example.com/acme", "https://ca.example.com/acme"],
+  ["http://[::1]:14000/dir", "http://[::1]:14000/dir"],
+])("--acme %s takes the place of a certificate", (acme, directory) => {
+  expect(read({ acme }).gateway?.acme?.directory).toBe(directory);
+});
+
+test.each([
+  [{ acme: "true" }, /is no ACME directory; write letsencrypt/],
+  [{ acme: "http://ca.example.com/acme" }, /begins with https:/],
+  [{ acme: "letsencrypt", http: undefined }, /challenge; add --http/],
+  [{ acme: "letsencrypt", https: undefined }, /add --https/],
+  [{ acme: "letsencrypt", acmeEmail: "ops" }, /not an e-mail address/],
+  [{ https: undefined, acmeEmail: "ops@example.com" }, /only with --acme/],
+  [{ https: undefined, acmeCa: "ca.pem" }, /only with --acme/],
+  [{ https: undefined, proxyProtocol: "true" }, /is not a network/],
+])("the settings %j are refused", (flags, why) => {
+  expect(() => read(flags)).toThrow(why);
+});

@@ -1,0 +1,212 @@
+import { z } from "zod";
+import { address, duration, flag } from "../../../config/fields.ts";
+import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { hostPattern } from "../../../config/route-schema.ts";
+import { filePath } from "../../../config/security-fields.ts";
+import { LIVE, setting } from "../../../config/setting.ts";
+import { serviceField, wholeNumber } from "../../../config/word-fields.ts";
+import { isLoopback } from "../../../core/model/loopback.ts";
+import { splitServiceName } from "../../../data-plane/settings.ts";
+import type { GatewaySettings } from "../../../ports/gateway.ts";
+import { proxyShape } from "../config/schema.ts";
+
+// Chosen by the name that a client asks for; the first is for all others.
+const certificateList = z
+  .array(
+    z.strictObject({ cert: filePath, key: filePath, host: hostPattern.toLowerCase().optional() }),
+  )
+  .default([]);
+
+const DIRECTORIES: ReadonlyMap<string, string> = new Map([
+  ["letsencrypt", "https://acme-v02.api.letsencrypt.org/directory"],
+  ["letsencrypt-staging", "https://acme-staging-v02.api.letsencrypt.org/directory"],
+]);
+
+const directory = z.string().refine(
+  (text) => {
+    const { protocol, hostname = "" } = URL.parse(DIRECTORIES.get(text) ?? text) ?? {};
+    return protocol === "https:" || (protocol === "http:" && isLoopback(`${hostname}:80`));
+  },
+  `is no ACME directory; write ${[...DIRECTORIES.keys()].join(", ")}, or a URL that begins with https://`,
+);
+
+export const gatewaySchema = z.strictObject({
+  ...proxyShape,
+  admin: setting(
+    address.default("127.0.0.1:15002"),
+    "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+  ),
+  stateDir: setting(
+    z.string().min(1).default(".weir/gateway"),
+    "<dir> directory in which the gateway caches the last known routes and endpoints",
+  ),
+  // Nothing, because clients of a public port may claim any address.
+  trustForwardedFor: setting(
+    proxyShape.trustForwardedFor.unwrap().default([]),
+    "<networks> networks of the load balancers whose X-Forwarded-* headers are trusted",
+    LIVE,
+  ),
+  route: setting(
+    serviceField.optional(),
+    "<name> name of the Route resource that the gateway serves",
+  ),
+  http: setting(
+    address.optional(),
+    "<host:port> public listen address for HTTP, for example 0.0.0.0:80",
+  ),
+  https: setting(
+    address.optional(),
+    "<host:port> public listen address for HTTPS, for example 0.0.0.0:443",
+  ),
+  httpsCert: setting(
+    filePath.optional(),
+    "<file> certificate for the --https listener (PEM)",
+    LIVE,
+  ),
+  httpsKey: setting(filePath.optional(), "<file> private key for --https-cert", LIVE),
+  certificates: setting(
+    certificateList,
+    "additional HTTPS certificates, selected by the host name that the client requests (SNI)",
+    LIVE,
+  ),
+  acme: setting(
+    directory.optional(),
+    "<url> obtain HTTPS certificates automatically from this ACME directory URL, or from `letsencrypt`. Setting this flag accepts the CA's terms of service",
+  ),
+  acmeEmail: setting(
+    z.email("is not an e-mail address").optional(),
+    "<address> contact email address for the ACME account",
+  ),
+  acmeCa: setting(
+    filePath.optional(),
+    "<file> CA certificate for verifying the ACME server (PEM)",
+    {
+      default: "the system's CAs",
+    },
+  ),
+  proxyProtocol: setting(
+    proxyShape.trustForwardedFor.unwrap().default([]),
+    "<networks> networks of the load balancers that send a PROXY protocol header",
+  ),
+  listeners: setting(
+    z
+      .array(
+        z.strictObject({ listen: address, route: serviceField, certificates: certificateList }),
+      )
+      .default([]),
+    "additional public listeners, each with its own Route resource",
+  ),
+  redirect: setting(flag.optional(), "redirect HTTP requests to HTTPS", {
+    default: "on if the gateway has an HTTPS listener",
+  }),
+  redirectPort: setting(
+    wholeNumber(1, 65_535).optional(),
+    "<n> port number to use in redirects to HTTPS",
+    { default: "the port of the HTTPS listener" },
+  ),
+  probes: setting(
+    address.optional(),
+    "<host:port> additional plaintext listen address that serves only /ready and /metrics, so that the admin port can stay private",
+  ),
+  maxConnections: setting(
+    wholeNumber(1, 1_000_000).default(10_000),
+    "<n> maximum number of open client connections",
+  ),
+  headTimeout: setting(
+    duration({ minMs: 100, maxMs: 600_000 }).default(10_000),
+    "<duration> maximum time for a client to send the request headers",
+  ),
+  idleTimeout: setting(
+    duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
+    "<duration> close a client connection after this time without a request",
+  ),
+});
+
+type Settings = z.infer<typeof gatewaySchema>;
+
+type Problem = readonly [isWrong: boolean, name: string, description: string];
+
+function acmeProblems({ acme, acmeEmail, acmeCa, http, https }: Settings): Problem[] {
+  const isOn = acme !== undefined;
+  return [
+    [isOn && https === undefined, "acme", "gets certificates for --https; add --https 0.0.0.0:443"],
+    [
+      isOn && http === undefined,
+      "acme",
+      "needs a port for the authority's challenge; add --http 0.0.0.0:80",
+    ],
+    [!isOn && acmeEmail !== undefined, "acmeEmail", "applies only with --acme"],
+    [!isOn && acmeCa !== undefined, "acmeCa", "applies only with --acme"],
+  ];
+}
+
+export function gatewayViolations(settings: Settings): SettingViolation[] {
+  const { route, http, https, httpsCert, httpsKey, certificates, redirectPort } = settings;
+  const hasCertificate = certificates.length > 0 || httpsCert !== undefined;
+  const redirects = settings.redirect ?? https !== undefined;
+  const hasOnlyListeners = settings.listeners.length > 0 && (route ?? http ?? https) === undefined;
+  const problems: readonly Problem[] = [
+    [
+      route === undefined && !hasOnlyListeners,
+      "route",
+      "is missing; name the Route whose rules are exposed: --route NAME",
+    ],
+    [
+      (http ?? https) === undefined && !hasOnlyListeners,
+      "http",
+      "is missing; add --http HOST:PORT, --https HOST:PORT, or both",
+    ],
+    [
+      (httpsCert === undefined) !== (httpsKey === undefined),
+      "httpsCert",
+      "a certificate and its key go together: give both --https-cert FILE and --https-key FILE",
+    ],
+    [
+      https !== undefined && !hasCertificate && settings.acme === undefined,
+      "https",
+      "needs a certificate: --https-cert FILE and --https-key FILE, the list certificates, or --acme letsencrypt",
+    ],
+    [
+      https === undefined && hasCertificate,
+      "https",
+      "is missing, so the certificates would not be used; add --https HOST:PORT",
+    ],
+    [
+      redirectPort !== undefined && !(redirects && http),
+      "redirectPort",
+      "applies only when --http redirects to HTTPS",
+    ],
+    ...acmeProblems(settings),
+  ];
+  return problems.flatMap(([isWrong, name, description]) =>
+    isWrong ? { path: [name], description } : [],
+  );
+}
+
+/** @param settings without violations */
+export function gatewaySettings(settings: Settings): GatewaySettings {
+  const { route = "", http, https, httpsCert: cert, httpsKey: key, redirectPort } = settings;
+  const certificates = [...(cert && key ? [{ cert, key }] : []), ...settings.certificates];
+  const redirects = settings.redirect ?? https !== undefined;
+  const { acme, acmeEmail: email, acmeCa: ca } = settings;
+  const secure = { scheme: "https", certificates, takesIssued: acme !== undefined } as const;
+  const plain = { scheme: "http", certificates: [] } as const;
+  const ports = [
+    ...(https ? [{ listen: https, route, ...secure, redirects: false, flag: "--https" }] : []),
+    ...(http ? [{ listen: http, route, ...plain, redirects, flag: "--http" }] : []),
+    ...settings.listeners.map((one) => {
+      const scheme = one.certificates.length === 0 ? plain.scheme : secure.scheme;
+      return { ...one, scheme, redirects: false, flag: "listeners" };
+    }),
+  ];
+  return {
+    ports: ports.map((one) => ({ ...one, route: splitServiceName(one.route, settings.namespace) })),
+    acme: acme === undefined ? undefined : { directory: DIRECTORIES.get(acme) ?? acme, email, ca },
+    proxyProtocol: settings.proxyProtocol,
+    redirectPort,
+    probes: settings.probes,
+    maxConnections: settings.maxConnections,
+    headTimeoutMs: settings.headTimeout,
+    idleTimeoutMs: settings.idleTimeout,
+  };
+}

@@ -1,0 +1,100 @@
+import type { Server, Socket } from "node:net";
+import { createServer } from "node:tls";
+import type { Acceptor } from "../../../../io/listener/listen.ts";
+import { HANDSHAKE_TIMEOUT_MS } from "../../../../io/listener/tls-options.ts";
+import { awaitProxyHeader } from "../../../../io/proxy/tcp/await-proxy-header.ts";
+import type { ProxyHeader } from "../../../../io/proxy/tcp/proxy-protocol.ts";
+import { awaitServerName } from "../../../../io/tls/client-hello.ts";
+import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
+
+export interface AcceptorOptions {
+  /** Whether a peer begins its connections with a PROXY header. */
+  readonly isBalancer: (address: string) => boolean;
+  readonly refused: (why: string) => void;
+  /** Left out for plaintext. */
+  readonly certificatesFor?: ((name: string) => readonly NamedCertificate[]) | undefined;
+}
+
+/** What precedes HTTP on a public port: a balancer's PROXY header, and TLS. */
+export function publicAcceptor({
+  isBalancer,
+  refused,
+  certificatesFor,
+}: AcceptorOptions): Acceptor {
+  return (accept) => {
+    // By connection, since a TLS socket does not name the one beneath it.
+    const clients = new Map<string, { readonly address: string | undefined }>();
+    const accepted = (socket: Socket): void => {
+      const value = clients.size === 0 ? undefined : clients.get(connectionOf(socket))?.address;
+      if (value !== undefined) Object.defineProperty(socket, "remoteAddress", { value });
+      accept(socket);
+    };
+    const enter = certificatesFor ? handshakes(certificatesFor, accepted) : accepted;
+    const proxied = (socket: Socket, header: ProxyHeader): void => {
+      const [connection, client] = [
+        connectionOf(socket),
+        { address: header.addresses?.source.address },
+      ];
+      clients.set(connection, client);
+      socket.once("close", () => clients.get(connection) === client && clients.delete(connection));
+      enter(socket);
+      if (socket.listenerCount("data") > 0) socket.resume();
+    };
+    const refuse = (socket: Socket, why: string): void => {
+      // A balancer's health check may only connect.
+      if (socket.bytesRead > 0) refused(why);
+      socket.destroy();
+    };
+    return (socket) => {
+      if (!isBalancer(socket.remoteAddress ?? "")) return enter(socket);
+      awaitProxyHeader(socket, (header) =>
+        typeof header === "string" ? refuse(socket, header) : proxied(socket, header),
+      );
+    };
+  };
+}
+
+function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
+/**
+ * Each choice of certificates has a server of its own. Node's `SNICallback` takes only one certificate of a pair, and in Node 22
+ * also offers the default certificate if that has another type of key.
+ */
+function handshakes(
+  certificatesFor: NonNullable<AcceptorOptions["certificatesFor"]>,
+  accept: (socket: Socket) => void,
+): (socket: Socket) => void {
+  const root: Choice = { with: new WeakMap() };
+  const serverFor = (chosen: readonly NamedCertificate[]): Server => {
+    const choice = chosen.reduce((before, one) => {
+      const next = before.with.get(one) ?? { with: new WeakMap() };
+      before.with.set(one, next);
+      return next;
+    }, root);
+    choice.server ??= newServer(chosen, accept);
+    return choice.server;
+  };
+  return (socket) =>
+    awaitServerName(socket, HANDSHAKE_TIMEOUT_MS, (name) =>
+      serverFor(certificatesFor(name)).emit("connection", socket),
+    );
+}
+
+/** A tree of weak maps, so that a server goes with any of its certificates. */
+interface Choice {
+  server?: Server;
+  readonly with: WeakMap<NamedCertificate, Choice>;
+}
+
+function newServer(chosen: readonly NamedCertificate[], accept: (socket: Socket) => void): Server {
+  const options = {
+    cert: chosen.map(({ cert }) => cert),
+    key: chosen.map(({ key }) => key),
+    ALPNProtocols: ["h2", "http/1.1"],
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+  };
+  // Node reports failed and slow handshakes, but leaves their sockets open.
+  return createServer(options, accept).on("tlsClientError", (_error, socket) => socket.destroy());
+}

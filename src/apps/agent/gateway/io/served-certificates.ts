@@ -1,0 +1,89 @@
+import { type CertificateState, isOverdue } from "../../../../core/model/gateway-report.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
+import {
+  certificatesFor,
+  fitting,
+  type NamedCertificate,
+  namedCertificate,
+} from "../../../../io/tls/named-certificates.ts";
+import { SiteFiles } from "../../../../io/tls/site-files.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Issued, PublicCertificates, PublicPort } from "../../../../ports/gateway.ts";
+import type { Log } from "../../../../ports/log.ts";
+
+/** The certificates of all public ports of one process. A port is known by its place in the settings. */
+export class GatewayCertificates implements PublicCertificates {
+  readonly #clock: Clock;
+  readonly #log: Log;
+  #ports: readonly PublicPort[] = [];
+  #files: readonly (readonly SiteFiles[])[] = [];
+  #issued: readonly NamedCertificate[] = [];
+  #challenges: Issued["challenges"] = [];
+
+  constructor(clock: Clock, log: Log) {
+    [this.#clock, this.#log] = [clock, log];
+  }
+
+  use(ports: readonly PublicPort[], needed: "some" | "new" | "none"): void {
+    const keyOf = ({ cert, key, host }: SiteFiles["paths"]) => JSON.stringify([cert, key, host]);
+    const known = new Map(this.#files.flat().map((one) => [keyOf(one.paths), one]));
+    const added: SiteFiles[] = [];
+    const open = (paths: SiteFiles["paths"]): SiteFiles => {
+      const one = new SiteFiles(paths, this.#clock, this.#log);
+      known.set(keyOf(paths), one);
+      added.push(one);
+      return one;
+    };
+    const files = ports.map(({ certificates }) =>
+      certificates.map((paths) => known.get(keyOf(paths)) ?? open(paths)),
+    );
+    const broken = added.filter(({ current }) => current === undefined);
+    const isRefused = needed === "new" || (needed === "some" && broken.length === added.length);
+    if (broken[0] !== undefined && isRefused) {
+      for (const one of added) one.stop();
+      throw broken[0].error;
+    }
+    const kept = new Set(files.flat());
+    for (const one of known.values()) if (!kept.has(one)) one.stop();
+    [this.#ports, this.#files] = [ports, files];
+  }
+
+  useIssued({ certificates, challenges }: Issued): void {
+    const known = new Map(this.#issued.map((one) => [one.cert, one]));
+    this.#issued = certificates.map((pair) => known.get(pair.cert) ?? namedCertificate(pair));
+    this.#challenges = challenges;
+  }
+
+  chosen(port: number, name: string): NamedCertificate[] {
+    const issued = this.#ports[port]?.takesIssued ? this.#issued : [];
+    return certificatesFor([...this.#ofFiles(port), ...issued], name, this.#clock.wallMs());
+  }
+
+  answerTo(token: string): string | undefined {
+    return this.#challenges.find((one) => one.token === token)?.answer;
+  }
+
+  hasFileFor(host: string, wallMs: number): boolean {
+    const own = this.#ofFiles(this.#ports.findIndex(({ takesIssued }) => takesIssued));
+    const valid = own.filter((one) => !isOverdue(one, wallMs));
+    return fitting(valid, host).length > 0;
+  }
+
+  states(): CertificateState[] {
+    const byFile = new Map(this.#files.flat().map((one) => [one.paths.cert, one]));
+    return Array.from(byFile, ([file, { current, error }]) => ({
+      name: `file:${file}`,
+      validFromMs: current?.validFromMs ?? 0,
+      expiresAtMs: current?.expiresAtMs ?? 0,
+      problem: error === undefined ? "" : errorMessage(error),
+    }));
+  }
+
+  stop(): void {
+    for (const one of this.#files.flat()) one.stop();
+  }
+
+  #ofFiles(port: number): NamedCertificate[] {
+    return (this.#files[port] ?? []).flatMap(({ current }) => current ?? []);
+  }
+}

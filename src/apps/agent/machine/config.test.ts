@@ -1,0 +1,44 @@
+import { expect, test } from "vitest";
+import { agentConfigFrom } from "../config.ts";
+
+const read = (fileText: string, flags = {}) =>
+  agentConfigFrom({ flags, env: {}, fileText, filePath: "agent.yaml" });
+
+const WEB = "service: web, listen: '127.0.0.1:15011'";
+
+test("a program has the machine's settings, and a namespace, a folder and an id of its own", () => {
+  const { programs = [] } = read(
+    `id: m1\nstateDir: /s\ntimeouts: { request: 3s }\nprograms:\n` +
+      `  - { ${WEB}, port: 8080, upstream: [orders:8080] }\n` +
+      `  - { service: shop/cart, listen: '127.0.0.1:15012', upstream: [orders:8080] }`,
+  );
+  expect(programs).toMatchObject([
+    {
+      ...{ program: "default/web", id: "m1:web.default", stateDir: "/s/programs/web.default" },
+      instances: [{ instance: { namespace: "default", service: "web" } }],
+      upstream: [{ namespace: "default" }],
+    },
+    { program: "shop/cart", instances: [], upstream: [{ namespace: "shop" }] },
+  ]);
+  expect(programs.map(({ timeouts }) => timeouts.request)).toEqual([3_000, 3_000]);
+});
+
+test.each([
+  [`upstream: [a:1]\nprograms: []`, "agent.yaml:1: upstream: belongs to one program"],
+  [`workers: 2\nprograms: []`, "workers: needs an agent of its own"],
+  [`programs:\n  - { ${WEB}, health: /up }`, "agent.yaml:2: programs[0].health: has no effect"],
+  [
+    `programs:\n  - { ${WEB}, upstream: [nonsense] }`,
+    "agent.yaml:2: programs[0].upstream[0]: nonsense is no",
+  ],
+  [`programs: [{ ${WEB}, instances: [{ service: b, port: 1 }] }]`, "give b an entry of its own"],
+  [`programs: [{ ${WEB} }, { service: web, listen: '127.0.0.1:1' }]`, "has two entries"],
+  [
+    `programs: [{ ${WEB} }, { service: b, listen: '127.0.0.1:1', upstream: ['c=127.0.0.1:15011'] }]`,
+    "127.0.0.1:15011 is also a port of default/web",
+  ],
+  [`programs: [{ service: web, listen: '127.0.0.1:15000' }]`, "the agent's admin port"],
+  [`programs: [{ service: web, listen: '0.0.0.0:15011' }]`, "--insecure"],
+])("%s is refused", (text, why) => {
+  expect(() => read(text)).toThrow(why);
+});

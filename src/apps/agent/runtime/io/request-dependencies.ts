@@ -1,0 +1,67 @@
+import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
+import { systemNetwork } from "../../../../io/local-network.ts";
+import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
+import { httpProber } from "../../../../io/probe/http-prober.ts";
+import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
+import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
+import { ownExchange } from "../../../../io/proxy/own-exchange.ts";
+import { sessionSigner } from "../../../../io/tls/session-signer.ts";
+import { openOtlpSpanWriter } from "../../../../io/traces/otlp-span-writer.ts";
+import type { FilterDependencies } from "../../../../ports/filter-dependencies.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
+
+export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
+
+/** What each process of an agent needs to send requests. @throws MeshError */
+export async function requestDependencies(
+  settings: {
+    readonly sessionKeyFile?: string | undefined;
+    readonly traces: string | undefined;
+    readonly stateDir: string;
+  },
+  deps: {
+    readonly softwareVersion: string;
+    readonly log: Log;
+    readonly identity: MeshIdentity | undefined;
+  },
+) {
+  const { softwareVersion, log, identity } = deps;
+  const pools = new EndpointPools(identity);
+  return {
+    pools,
+    identity,
+    network: systemNetwork,
+    signer: sessionSigner(settings.sessionKeyFile),
+    spans: await openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
+    retirePool: pools.retire.bind(pools),
+    cutPool: pools.cut.bind(pools),
+    filters: filterDependencies(pools, settings.stateDir),
+    processStats,
+  };
+}
+
+function filterDependencies(pools: EndpointPools, stateDir: string): FilterDependencies {
+  return {
+    exchangeFor: (call, done) => ownExchange(pools, call, done),
+    async tokenTools() {
+      const [{ keysOf }, { download }, { keySetFiles }] = await Promise.all([
+        import("../../../../io/tokens/verifying-keys.ts"),
+        import("../../../../io/tokens/download.ts"),
+        import("../../../../io/file/key-set-files.ts"),
+      ]);
+      return { keysOf, download, ...keySetFiles(stateDir) };
+    },
+  };
+}
+
+function processStats() {
+  const { user, system } = process.cpuUsage();
+  return {
+    residentBytes: process.memoryUsage.rss(),
+    cpuSeconds: (user + system) / 1e6,
+    uptimeSeconds: process.uptime(),
+    openFiles: countOpenFiles(),
+    openFilesLimit: openFilesLimit(),
+  };
+}

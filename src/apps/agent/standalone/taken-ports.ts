@@ -1,0 +1,20 @@
+import { isUpstreamAddress } from "../../../core/routing/upstream.ts";
+import type { LocalNetwork } from "../../../ports/local-network.ts";
+import type { AgentConfig } from "../config.ts";
+
+/** Warnings for the ports of a program that another agent holds for an upstream, which the program's own error does not say. */
+export async function takenPorts(
+  { instances }: AgentConfig,
+  network: LocalNetwork,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const { port } of instances.flatMap(({ instance }) => instance.ports)) {
+    const holder = (await network.listeningAt?.(port))?.find(isUpstreamAddress);
+    if (holder !== undefined)
+      warnings.push(
+        `another agent listens on ${holder}:${port} for an upstream, so the program cannot listen on all addresses at that port. ` +
+          "Let it listen on 127.0.0.1, start it before that agent, or give that agent --capture",
+      );
+  }
+  return warnings;
+}

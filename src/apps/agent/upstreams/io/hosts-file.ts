@@ -1,0 +1,131 @@
+import { spawnSync } from "node:child_process";
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { errorText } from "../../../../io/error-text.ts";
+
+const HOSTS = "/etc/hosts";
+
+/** Ports below this one need a capability. */
+const FIRST_FREE_PORT = "/proc/sys/net/ipv4/ip_unprivileged_port_start";
+const DEFAULT_FIRST_FREE_PORT = 1_024;
+
+const MOUNT = `mount --bind "$1" ${HOSTS} && shift && exec "$@"`;
+
+/** The first address of each name in the machine's hosts file. */
+export function systemHosts(): Map<string, string> {
+  const hosts = new Map<string, string>();
+  for (const line of systemText().split("\n")) {
+    const [address = "", ...names] = line.replace(/#.*/, "").trim().toLowerCase().split(/\s+/);
+    for (const name of names) if (!hosts.has(name)) hosts.set(name, address);
+  }
+  return hosts;
+}
+
+/** The machine's hosts file, with these names at these addresses and no others. */
+export function hostsText(entries: ReadonlyMap<string, readonly string[]>): string {
+  const own = new Set([...entries.values()].flat());
+  const others = systemText()
+    .split("\n")
+    .map((line) =>
+      line
+        .replace(/#.*/, "")
+        .trim()
+        .split(/\s+/)
+        .filter((word) => !own.has(word.toLowerCase())),
+    )
+    .filter((words) => words.length > 1);
+  // glibc takes a name with a final dot for another one, and would ask the name server.
+  const rooted = Array.from(entries, ([address, names]) => [
+    address,
+    ...names.map((name) => `${name}.`),
+  ]);
+  return [...entries, ...rooted, ...others].map((words) => `${words.flat().join(" ")}\n`).join("");
+}
+
+/** Writes a hosts file that every user can read under any umask, because the application may run as another user. */
+export function writeHosts(path: string, entries: ReadonlyMap<string, readonly string[]>): void {
+  writeFileSync(path, hostsText(entries));
+  chmodSync(path, 0o644);
+}
+
+function systemText(): string {
+  try {
+    return readFileSync(HOSTS, "utf8");
+  } catch {
+    return "";
+  }
+}
+
+/** How to start a program that sees a hosts file of its own. */
+export interface OwnHosts {
+  /** To be put before its command. The program keeps its process id, its user and its environment. */
+  prefix(env: Readonly<Record<string, string | undefined>>): string[];
+  /** Once the program has ended. */
+  remove(): void;
+}
+
+/**
+ * Tries it with a lookup, since containers and some systems forbid it, and a name service cache ignores it.
+ * @param ownPorts on which the program must still be able to listen @returns or why it does not work
+ */
+export function ownHosts(
+  entries: ReadonlyMap<string, readonly string[]>,
+  ownPorts: readonly number[] = [],
+): OwnHosts | string {
+  let folder = "";
+  const remove = (): void => void (folder && rmSync(folder, { recursive: true, force: true }));
+  try {
+    checkPorts(ownPorts);
+    folder = mkdtempSync(join(tmpdir(), "weir-hosts-"));
+    const file = join(folder, "hosts");
+    writeHosts(file, entries);
+    const wrapper = wrapperFor(file);
+    checkLookup(wrapper, entries);
+    return { prefix: (env) => [...wrapper, ...keptVariables(env)], remove };
+  } catch (error) {
+    remove();
+    return errorText(error);
+  }
+}
+
+/** Root needs no user namespace, in which it could not change its user any more, as nginx and PostgreSQL do. */
+function wrapperFor(file: string): string[] {
+  const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, "weir", file];
+  if (process.getuid?.() === 0) return ["unshare", ...mount];
+  const dropping = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"];
+  return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];
+}
+
+/** In a user namespace no capability counts for the machine's network, neither an inherited one nor that of the program's file. */
+function checkPorts(ports: readonly number[]): void {
+  if (process.getuid?.() === 0) return;
+  const firstFree = existsSync(FIRST_FREE_PORT)
+    ? Number(readFileSync(FIRST_FREE_PORT, "utf8"))
+    : DEFAULT_FIRST_FREE_PORT;
+  const low = ports.find((port) => port < firstFree);
+  if (low !== undefined)
+    throw new Error(`that takes a user namespace, in which it could not listen on port ${low}`);
+}
+
+function checkLookup(
+  [program = "", ...args]: readonly string[],
+  entries: ReadonlyMap<string, readonly string[]>,
+): void {
+  const [[address, [name = ""]] = ["", []]] = entries;
+  const lookup = "dns.lookup(process.argv[1], 4, (_, address) => console.log(address))";
+  const { stdout, stderr, error } = spawnSync(
+    program,
+    [...args, process.execPath, "-e", lookup, name],
+    { encoding: "utf8" },
+  );
+  if (error !== undefined) throw error;
+  if (stdout.trim() !== address)
+    throw new Error(stderr.trim().split("\n")[0] || "lookups ignore that file");
+}
+
+/** Some shells drop variables whose names have dots or hyphens. */
+function keptVariables(env: Readonly<Record<string, string | undefined>>): string[] {
+  const odd = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
+  return odd.length === 0 ? [] : ["env", "--", ...odd.map(([name, value]) => `${name}=${value}`)];
+}
