@@ -31,6 +31,11 @@ class ManualProber implements Prober {
     await flush();
   }
 
+  async lackSocket(): Promise<void> {
+    this.#settle.shift()?.resolve({ ok: false, detail: "not sent", isUnsent: true });
+    await flush();
+  }
+
   async reject(): Promise<void> {
     this.#settle.shift()?.reject(new Error("broken prober"));
     await flush();
@@ -223,4 +228,16 @@ test("each kind of target goes to its own prober", async () => {
       detail: target.kind,
     });
   }
+});
+
+test("probes that cannot be sent count as failures only after ten seconds", async () => {
+  const { clock, prober, monitor, changes } = newFixture();
+  monitor.add("a", PLAN);
+  await prober.answer(true);
+  for (let second = 1; second <= 12; second++) {
+    expect(changes).toEqual(["a healthy: fine"]);
+    clock.advance(1_000);
+    await prober.lackSocket();
+  }
+  expect(changes.at(-1)).toBe("a unhealthy: not sent");
 });

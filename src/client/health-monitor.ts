@@ -21,6 +21,9 @@ const STARTING_MS = 30_000;
 /** Probe interval of a starting process, so that it gets requests soon after it listens. A refusal costs nothing. */
 const STARTING_INTERVAL_MS = 250;
 
+/** How long an instance keeps its health while this process has no socket to probe it. After that, unsent probes count as failures. */
+const UNSENT_GRACE_MS = 10_000;
+
 /** How one local instance is probed. */
 export interface ProbePlan {
   readonly target: ProbeTarget;
@@ -51,6 +54,7 @@ interface Watched {
   readonly addedAtMs: number;
   state: ProbeState;
   hasReported: boolean;
+  lastSentAtMs: number;
   cancelTimer: () => void;
 }
 
@@ -75,6 +79,7 @@ export class HealthMonitor {
       addedAtMs: this.#options.clock.nowMs(),
       state,
       hasReported: false,
+      lastSentAtMs: this.#options.clock.nowMs(),
       cancelTimer: () => undefined,
     };
     this.#watched.set(instanceKey, watched);
@@ -117,6 +122,11 @@ export class HealthMonitor {
     if (watched.abort.signal.aborted) return;
     const { clock, onChange } = this.#options;
     const { plan, addedAtMs, hasReported } = watched;
+    if (!result.isUnsent) watched.lastSentAtMs = startedAtMs;
+    else if (startedAtMs - watched.lastSentAtMs < UNSENT_GRACE_MS) {
+      this.#probeAgain(instanceKey, watched, startedAtMs, plan.intervalMs);
+      return;
+    }
     const isYoung = clock.nowMs() - addedAtMs < STARTING_MS;
     const isExpected = result.isRefused ?? result.isStarting;
     if (isExpected && !hasReported && !watched.state.isProven && isYoung) {
