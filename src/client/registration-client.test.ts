@@ -247,3 +247,14 @@ test("a registration that got no response says how long ago it was first sent", 
   source.last.welcome();
   expect(source.last.batches[0]?.registrations).toMatchObject([{ unansweredMs: 1_000 }]);
 });
+
+test("removing an instance whose new process has not registered yet deregisters the previous process", () => {
+  const { source, client } = aRegistrationClient();
+  source.last.welcome();
+  source.last.accept();
+  const target = { kind: "tcp", host: "127.0.0.1", port: 1 } as const;
+  const probe = { target, intervalMs: 1_000, timeoutMs: 1_000, thresholds: { rise: 1, fall: 1 } };
+  client.add({ ...local("orders-1"), probe });
+  void client.remove(KEY);
+  expect(source.last.deregistered).toMatchObject([{ registrationId: "p1" }]);
+});

@@ -69,6 +69,8 @@ export interface RegistrationClientOptions extends LoopDependencies {
 export class RegistrationClient {
   readonly #options: RegistrationClientOptions;
   readonly #entries = new Map<string, LocalRegistration>();
+  /** Earlier registrations of a key. The servers keep them until the key's new process has registered. */
+  readonly #replaced = new Map<string, LeaseName[]>();
   readonly #loop: ConnectionLoop;
   /** Batches that the server has not answered yet, by request id. */
   readonly #batches = new Map<number, readonly LocalRegistration[]>();
@@ -113,6 +115,9 @@ export class RegistrationClient {
 
   /** Adds an instance; the first one opens the session. Adding a known key again registers a new process. */
   add(local: LocalInstance): void {
+    const former = this.#entries.get(local.key);
+    if (former !== undefined && isKnownToServers(former))
+      this.#replaced.set(local.key, [...this.#takeReplaced(local.key), leaseOf(former)]);
     this.#entries.set(local.key, newLocalRegistration(local, this.#options.newId()));
     this.#connect();
     this.#registerAway();
@@ -134,7 +139,9 @@ export class RegistrationClient {
   async remove(key: string): Promise<void> {
     const entry = this.#entries.get(key);
     this.#entries.delete(key);
-    if (entry !== undefined && isKnownToServers(entry)) await this.#deregister([leaseOf(entry)]);
+    const own = entry !== undefined && isKnownToServers(entry) ? [leaseOf(entry)] : [];
+    const leases = [...this.#takeReplaced(key), ...own];
+    if (leases.length > 0) await this.#deregister(leases);
   }
 
   /** Records a change of health. The first result of a probe releases the instance for registration. */
@@ -165,10 +172,17 @@ export class RegistrationClient {
     this.#isStopping = true;
     this.#cancelRetry?.();
     this.#cancelAsking?.();
-    await this.#deregister([...this.#entries.values()].filter(isKnownToServers).map(leaseOf));
+    const own = [...this.#entries.values()].filter(isKnownToServers).map(leaseOf);
+    await this.#deregister([...[...this.#replaced.values()].flat(), ...own]);
     const isConfirmed = this.#pending.isEmpty;
     this.#loop.stop();
     return isConfirmed;
+  }
+
+  #takeReplaced(key: string): LeaseName[] {
+    const leases = this.#replaced.get(key) ?? [];
+    this.#replaced.delete(key);
+    return leases;
   }
 
   #connect(): void {
@@ -317,6 +331,7 @@ export class RegistrationClient {
       void this.#deregister([leaseOf(entry)]);
       return;
     }
+    if (isWanted) this.#replaced.delete(entry.local.key);
     entry.generation = Math.max(entry.generation, result.generation);
     entry.leaseToken = result.leaseToken;
     if (entry.health === "healthy") entry.detail = "";
