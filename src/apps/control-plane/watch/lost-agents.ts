@@ -29,6 +29,12 @@ export class LostAgents {
     if (this.#agents.size > this.#limit && oldest !== undefined) this.#agents.delete(oldest);
   }
 
+  /** Forgets an agent that came back and has now exited. Without a run id, the lost stream may belong to another process. */
+  exited({ agentId, runId = "" }: WatchHello): void {
+    // In a secured cluster, the server appends `@` and the caller's identity even to an empty run id.
+    if (runId !== "" && !runId.startsWith("@")) this.#agents.delete(agentRun(agentId, runId));
+  }
+
   list(nowMs: number): Iterable<LostAgent> {
     for (const [run, { lostAtMs }] of this.#agents) {
       if (nowMs - lostAtMs < LOST_AGENT_MS) break;

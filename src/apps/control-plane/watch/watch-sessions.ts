@@ -234,6 +234,7 @@ export class WatchSessions implements Follower {
     for (const key of held?.wanted(all) ?? []) services.add(key);
     this.#waiting.delete(watcher);
     this.#fanOut.leave(watcher);
+    if (isGoodbye) this.#lost.exited(watcher.hello);
     if (watcher.isDataPlane && !isGoodbye && services.size > 0) {
       this.#lost.add({ hello: watcher.hello, lostAtMs: clock.nowMs(), services });
     }
