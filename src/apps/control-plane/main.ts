@@ -24,6 +24,7 @@ import { readSecretFile } from "../../io/tls/file-error.ts";
 import { ReplicationWire } from "../../io/wire/replication.ts";
 import { trafficCodec } from "../../io/wire/traffic.ts";
 import { updateEncoder } from "../../io/wire/update.ts";
+import { CleanupStack, startWithCleanup } from "../../lifecycle/cleanup-stack.ts";
 import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import { repeat } from "../../timing/repeat.ts";
@@ -79,32 +80,34 @@ export interface RunningServer {
  * Runs a control plane until it is stopped.
  * @throws MeshError when it cannot listen or use its state directory.
  */
-export async function runServer(
+export function runServer(
   given: ServerConfig,
   softwareVersion: string,
   signal?: AbortSignal,
 ): Promise<RunningServer> {
-  const log = programLog({ env: process.env, name: "server", format: given.logFormat });
-  reserveOpenFiles(log);
-  const plan = await planOwnNats(given, process.env);
-  const config = { ...given, ...plan?.settings };
-  const security = openListenerSecurity(
-    { ...config, token: process.env["WEIR_TOKEN"] },
-    systemClock,
-    log,
-  );
-  let ca: ClusterCa | undefined;
-  const stop = (): void => {
-    security.stop();
-    ca?.stop();
-  };
-  let nats: OwnNatsServer | undefined;
-  try {
-    ca = await openClusterCa(config, process.env, log, signal);
-    nats = ca && plan && (await openOwnNats(config, plan, ca, log));
-    const secured = { ...security, mesh: ca?.callers, ca, nats, stop };
+  return startWithCleanup(signal, async (cleanup) => {
+    const log = programLog({ env: process.env, name: "server", format: given.logFormat });
+    reserveOpenFiles(log);
+    const plan = await planOwnNats(given, process.env);
+    const config = { ...given, ...plan?.settings };
+    const security = await cleanup.open(
+      () => openListenerSecurity({ ...config, token: process.env["WEIR_TOKEN"] }, systemClock, log),
+      (open) => open.stop(),
+    );
+    const ca = await cleanup.open(
+      () => openClusterCa(config, process.env, log, signal),
+      (open) => open?.stop(),
+    );
+    const nats = ca && plan && (await openOwnNats(config, plan, ca, log, cleanup));
+    const secured = { ...security, mesh: ca?.callers, ca, nats };
     const found = nats && { ...plan?.settings, cluster: nats.cluster };
-    const server = await startServer({ ...config, ...found }, softwareVersion, log, secured);
+    const server = await startServer(
+      { ...config, ...found },
+      softwareVersion,
+      log,
+      secured,
+      cleanup,
+    );
     return {
       ...server,
       reload: (wanted) =>
@@ -115,13 +118,8 @@ export async function runServer(
             ...(wanted.advertise && { advertise: wanted.advertise }),
           },
         ),
-      stop: () => server.stop().finally(() => nats?.stop()),
     };
-  } catch (error) {
-    await nats?.stop();
-    stop();
-    throw error;
-  }
+  });
 }
 
 /** The connection to the peers; nothing for a replica that runs alone. */
@@ -178,6 +176,7 @@ function startPlane(
   log: Log,
   security: ServerSecurity,
   { fenced, stateFiles }: { fenced: (reason: string) => void; stateFiles: StateFiles | undefined },
+  cleanup: CleanupStack,
 ) {
   const { stateDir, replicaId, settleAfter, advertise: address = "" } = config;
   const { certificates, ca, nats } = security;
@@ -187,8 +186,10 @@ function startPlane(
   const finishedCalls = () => calls.list();
   const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, { ...facts, redundancy: nats?.redundancy });
+  cleanup.defer(() => host.stop());
   const unjoined = ca === undefined ? new Unjoined() : undefined;
   const cluster = clusterOf(config, log, security, unjoined);
+  cleanup.defer(() => cluster?.bus.close());
   const baseDeps = { replicaId, clock: systemClock, log };
   const lead = cluster && {
     leadership: new LeaderLease({ ...baseDeps, cell: cluster.leaseCell }),
@@ -217,16 +218,12 @@ function startPlane(
       },
     }),
   });
+  cleanup.defer(() => plane.stop());
   unjoined?.follow(plane.resources.store, log, fenced);
   ca?.whenRevoked(fenced);
   ca?.start(authorityStore(plane.resources, lackingIn(plane)), () => replicasOf(plane));
-  const stop = async (): Promise<void> => {
-    await plane.stop();
-    await cluster?.bus.close();
-    host.stop();
-  };
   const peers = cluster && { bus: cluster.bus, subjects: cluster.subjects, ...lead };
-  return { plane, host, calls, dnsAnswers, peers, stop };
+  return { plane, host, calls, dnsAnswers, peers };
 }
 
 function replicasOf({ admin, watches }: ControlPlane) {
@@ -306,66 +303,68 @@ async function startServer(
   softwareVersion: string,
   log: Log,
   security: ServerSecurity,
+  cleanup: CleanupStack,
 ): Promise<RunningServer> {
   const fence = Promise.withResolvers<string>();
   const stateFiles =
     config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
   const openAlarms = alarmsOf(config, stateFiles, log);
-  const started = startPlane(config, softwareVersion, log, security, {
-    fenced: fence.resolve,
-    stateFiles,
-  });
-  const { plane, host, calls, dnsAnswers, peers, stop } = started;
+  // The replica sends its clients away while the gRPC and admin ports are still open, so it stops before them.
+  const replica = new CleanupStack();
+  cleanup.defer(replica.close);
+  const state = { fenced: fence.resolve, stateFiles };
+  const { plane, host, calls, dnsAnswers, peers } = startPlane(
+    config,
+    softwareVersion,
+    log,
+    security,
+    state,
+    replica,
+  );
   const health = new HealthRegistry();
   let isDraining = false;
   const probes = probePages(plane, () => isDraining);
   const { alarms, reload } = openAlarms(plane, peers, security);
   const pages = { ...probes, ...adminPages(plane, alarmPages(alarms)) };
-  const endAlarms = alarms.start();
-  const stopHealth = sayHealth(probes, health);
-  /** Those that are open so far, for when another one cannot be opened. */
-  const open: { stop(): Promise<void> }[] = [];
-  try {
-    const services = grpcServices(plane, health, alarms, { ca: security.ca, log });
-    const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
-    const admin = await startAdmin(config.admin, pages, { security, changes, files });
-    open.push(admin);
-    const grpc = await startGrpcServer(config.listen, services, security, calls);
-    open.push(grpc);
-    const deps = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
-    const compatListeners = await openCompatListeners(config, { ...deps, ...registryOf(plane) });
-    const isTls = (security.certificates ?? security.ca) !== undefined;
-    const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners.addresses };
-    for (const [name, address] of Object.entries(addresses)) {
-      host.listens({ name, address, isTls: isTls && name !== "dns" });
-    }
-    log.info(addresses, "the control plane is up");
-    return {
-      grpcAddress: grpc.address,
-      adminAddress: admin.address,
-      compatListeners: compatListeners.addresses,
-      isTls,
-      isInitialised: security.ca !== undefined,
-      ended: fence.promise.then(() => 1),
-      reload,
-      async stop() {
-        isDraining = true;
-        endAlarms();
-        stopHealth();
-        health.set(false);
-        await compatListeners.stop();
-        await stop();
-        health.end();
-        await grpc.stop();
-        await admin.stop();
-        security.stop();
-      },
-    };
-  } catch (error) {
-    endAlarms();
-    stopHealth();
-    for (const port of open) await port.stop();
-    await stop();
-    throw error;
+  const background = new CleanupStack();
+  replica.defer(background.close);
+  background.defer(alarms.start());
+  background.defer(sayHealth(probes, health));
+  const services = grpcServices(plane, health, alarms, { ca: security.ca, log });
+  const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
+  const admin = await cleanup.open(
+    () => startAdmin(config.admin, pages, { security, changes, files }),
+    (port) => port.stop(),
+  );
+  const grpc = await cleanup.open(
+    () => startGrpcServer(config.listen, services, security, calls),
+    (port) => port.stop(),
+  );
+  cleanup.defer(() => replica.close().finally(() => health.end()));
+  const deps = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
+  const compatListeners = await cleanup.open(
+    () => openCompatListeners(config, { ...deps, ...registryOf(plane) }),
+    (ports) => ports.stop(),
+  );
+  cleanup.defer(async () => {
+    isDraining = true;
+    await background.close();
+    health.set(false);
+  });
+  const isTls = (security.certificates ?? security.ca) !== undefined;
+  const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners.addresses };
+  for (const [name, address] of Object.entries(addresses)) {
+    host.listens({ name, address, isTls: isTls && name !== "dns" });
   }
+  log.info(addresses, "the control plane is up");
+  return {
+    grpcAddress: grpc.address,
+    adminAddress: admin.address,
+    compatListeners: compatListeners.addresses,
+    isTls,
+    isInitialised: security.ca !== undefined,
+    ended: fence.promise.then(() => 1),
+    reload,
+    stop: cleanup.close,
+  };
 }

@@ -11,6 +11,7 @@ import { storageFailed } from "../../../io/file/storage-error.ts";
 import { systemNetwork } from "../../../io/local-network.ts";
 import { findNatsProgram } from "../../../io/nats/nats-program.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
@@ -59,6 +60,7 @@ export async function openOwnNats(
   { stateDir, program, settings: { advertise } }: OwnNatsPlan,
   ca: ClusterCa,
   log: Log,
+  cleanup: CleanupStack,
 ): Promise<OwnNatsServer> {
   const { cluster = named } = ca.shared.current.authority.nats ?? {};
   if (![cluster, "weir"].includes(named))
@@ -98,12 +100,9 @@ export async function openOwnNats(
   const own = { ca, replicaId, folder, program, listen, advertise, clock, log };
   const onStop = lockFolder(folder);
   const server = new OwnNatsServer({ ...own, credentialsFor, founding, onStop }, credentials);
-  try {
-    await server.start();
-  } catch (error) {
-    await server.stop();
-    throw error;
-  }
+  cleanup.defer(() => server.stop());
+  await server.start(cleanup.signal);
+  cleanup.signal?.throwIfAborted();
   return server;
 }
 

@@ -73,6 +73,7 @@ export class OwnNatsServer {
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
   #isStopped = false;
+  #interrupted: Promise<void> | undefined;
   #survey: { readonly atMs: number; readonly groups: readonly Group[] } | undefined;
 
   /** @param credentials for the replica's present key */
@@ -101,9 +102,17 @@ export class OwnNatsServer {
     });
   };
 
-  /** @throws MeshError when a port is not free, or the first replica's resources cannot be stored */
-  async start(): Promise<void> {
+  /**
+   * @param signal stops a NATS server that is still starting, which can take a minute with a large store
+   * @throws MeshError when a port is not free, or the first replica's resources cannot be stored
+   */
+  async start(signal?: AbortSignal): Promise<void> {
     const { ca, clock } = this.#options;
+    const interrupt = (): void => {
+      this.#interrupted = this.#servers.stop();
+    };
+    signal?.throwIfAborted();
+    signal?.addEventListener("abort", interrupt);
     try {
       if (this.#isFounding && !this.#servers.has("seeded")) await this.#seed();
       await this.#keepServers().catch((error: Error) => {
@@ -115,6 +124,8 @@ export class OwnNatsServer {
       const ports = "it needs the second and third port after that of --listen";
       const hint = errorMessage(cause).includes("bind: ") ? `; ${ports}` : "";
       throw new MeshError("STORAGE_FAILED", `${errorMessage(cause)}${hint}`, { cause });
+    } finally {
+      signal?.removeEventListener("abort", interrupt);
     }
     this.#stops.push(
       repeat(clock, TICK_MS, () => this.#tick()),
@@ -125,7 +136,7 @@ export class OwnNatsServer {
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const stop of this.#stops) stop();
-    await this.#running.get("servers");
+    await Promise.all([this.#running.get("servers"), this.#interrupted]);
     await this.#servers.stop();
     this.#options.onStop();
   }
