@@ -40,7 +40,7 @@ export function defineDrain(command: Command, context: CliContext, verdict: Verd
     )
     .action(async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
-      const report = await withApi(context, options, (api) =>
+      const report = await withApi(context, await withServer(context, options, lease), (api) =>
         api.registry.drain({ lease, deadlineMs: options.deadline }),
       );
       if (options.output === "json") printJson(context, asJson(lease, report));
@@ -54,7 +54,9 @@ export function defineUndrain(command: Command, context: CliContext): void {
   withInstance(command).action(
     async (service: string, instanceId: string, options: DrainOptions) => {
       const lease = leaseOf(context, options, service, instanceId);
-      const response = await withApi(context, options, (api) => api.registry.undrain({ lease }));
+      const response = await withApi(context, await withServer(context, options, lease), (api) =>
+        api.registry.undrain({ lease }),
+      );
       const operatorRevision = Number(response.operatorRevision);
       if (options.output === "json") printJson(context, { ...named(lease), operatorRevision });
       else context.terminal.out(`${lease.namespace}/${lease.service} ${instanceId} serves again\n`);
@@ -83,6 +85,22 @@ function withInstance(command: Command): Command {
       "--registration-id <id>",
       "act only if the instance still has this registration ID, so that a restarted instance is not affected",
     );
+}
+
+/** On the instance's own machine, the command needs no `--server`. */
+async function withServer(
+  context: CliContext,
+  options: DrainOptions,
+  lease: LeaseName,
+): Promise<DrainOptions> {
+  if (options.server !== undefined) return options;
+  const { serverOfInstance } = await import("./local-agents.ts");
+  const server = await serverOfInstance(
+    context,
+    options,
+    `${lease.namespace}/${lease.service}/${lease.instanceId}`,
+  );
+  return server === undefined ? options : { ...options, server: [server] };
 }
 
 /** The lease of the instance that the arguments name. */

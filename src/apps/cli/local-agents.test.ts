@@ -33,6 +33,26 @@ test("a command that changes something only names it", async () => {
   expect(cli.said).toContain("to use it, add --server cp:7400\n");
 });
 
+test("a drain goes to the control plane of the agent that registers the instance", async () => {
+  const register = (admin: string, key: string) =>
+    cli.probe.pages.set(`${admin}/instances`, {
+      status: 200,
+      body: JSON.stringify({ instances: [{ key }] }),
+    });
+  agentAt("127.0.0.1:15000", "other:7400");
+  register("127.0.0.1:15000", "default/orders/o-2");
+  agentAt("127.0.0.1:40000", "cp:7400");
+  register("127.0.0.1:40000", "default/orders/o-1");
+  await cli.run("drain orders o-1");
+  await cli.run("undrain orders o-1");
+  expect(await cli.run("drain orders o-3")).toBe(4);
+  expect(cli.connected).toEqual(["cp:7400", "cp:7400", "127.0.0.1:7400"]);
+
+  register("127.0.0.1:15000", "default/orders/o-1");
+  expect(await cli.run("drain orders o-1")).toBe(2);
+  expect(cli.said).toContain("different control planes (other:7400, cp:7400)");
+});
+
 test.each<[string, string, () => unknown]>([
   ["it is named by a flag", "services --server 127.0.0.1:7400", () => undefined],
   ["it is named by a variable", "services", () => (cli.env["WEIR_SERVER"] = "127.0.0.1:7400")],

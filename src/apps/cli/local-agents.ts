@@ -4,6 +4,7 @@ import type { CheckProbe } from "../../ports/check-probe.ts";
 import { DEFAULT_AGENT, jsonIn } from "./ask-agent.ts";
 import { type AccessOptions, accessOf, DEFAULT_SERVER, namedServers } from "./connection.ts";
 import type { CliContext } from "./context.ts";
+import { UsageError } from "./exit-code.ts";
 
 const ENDPOINTS = z.object({
   controlPlane: z.object({
@@ -11,6 +12,8 @@ const ENDPOINTS = z.object({
     address: z.string().refine((text) => parseHostPort(text) !== undefined),
   }),
 });
+
+const INSTANCES = z.object({ instances: z.array(z.object({ key: z.string() })) });
 
 /** The control plane of an agent on this machine. */
 export interface FoundServer {
@@ -33,11 +36,8 @@ export async function serverOfAgents(
   context: CliContext,
   options: AccessOptions & { readonly agent?: string },
 ): Promise<FoundServer | undefined> {
-  if (namedServers(context, options) !== undefined) return undefined;
-  // Every user of this machine can pose as an agent, and name a host that has a public certificate.
-  if (accessOf(context, options).ca === "system") return undefined;
-  const probe = await context.checkProbe();
-  if ((await probe.port(DEFAULT_SERVER)).kind !== "closed") return undefined;
+  const probe = await probeIfUnnamed(context, options);
+  if (probe === undefined) return undefined;
   const agents = options.agent === undefined ? await localAgents(probe) : [options.agent];
   const states = (await Promise.all(agents.map((agent) => stateOf(probe, agent)))).flat();
   const found = states.find(({ isConnected }) => isConnected) ?? states[0];
@@ -50,9 +50,52 @@ export async function useServerOfAgents(
   options: Parameters<typeof serverOfAgents>[1],
 ): Promise<FoundServer | undefined> {
   const found = await serverOfAgents(context, options);
-  if (found !== undefined)
-    context.terminal.say(`using ${found.server}, the control plane of the agent at ${found.agent}`);
+  if (found !== undefined) sayFound(context, found);
   return found;
+}
+
+/**
+ * Finds the control plane of the local agent that registers an instance, and says so. Any local user can pose as an agent, so
+ * two agents that name different control planes are an error.
+ * @param key `NAMESPACE/SERVICE/ID`
+ * @throws UsageError
+ */
+export async function serverOfInstance(
+  context: CliContext,
+  options: AccessOptions,
+  key: string,
+): Promise<string | undefined> {
+  const probe = await probeIfUnnamed(context, options);
+  if (probe === undefined) return undefined;
+  const ifOwner = async (agent: string): Promise<FoundServer[]> => {
+    const page = await probe.page(agent, "/instances");
+    const listed = INSTANCES.safeParse(jsonIn(page?.body ?? "")).data?.instances ?? [];
+    return listed.some((one) => one.key === key) ? stateOf(probe, agent) : [];
+  };
+  const owners = (await Promise.all((await localAgents(probe)).map(ifOwner))).flat();
+  const servers = [...new Set(owners.map(({ server }) => server))];
+  if (servers.length > 1)
+    throw new UsageError(
+      `the agents that register this instance use different control planes (${servers.join(", ")}); choose one with --server`,
+    );
+  if (owners[0] !== undefined) sayFound(context, owners[0]);
+  return servers[0];
+}
+
+/** @returns `undefined` if the command must not ask the local agents for a control plane */
+async function probeIfUnnamed(
+  context: CliContext,
+  options: AccessOptions,
+): Promise<CheckProbe | undefined> {
+  if (namedServers(context, options) !== undefined) return undefined;
+  // Every user of this machine can pose as an agent, and name a host that has a public certificate.
+  if (accessOf(context, options).ca === "system") return undefined;
+  const probe = await context.checkProbe();
+  return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;
+}
+
+function sayFound({ terminal }: CliContext, { server, agent }: FoundServer): void {
+  terminal.say(`using ${server}, the control plane of the agent at ${agent}`);
 }
 
 async function stateOf(probe: CheckProbe, agent: string) {
