@@ -160,12 +160,17 @@ export class ConnectionLoop {
     this.#disconnect();
   }
 
-  /** The server would end the stream when its former certificate expires; a loop that was refused may be accepted now. */
-  #renewed(): void {
-    if (this.#isStopped || (!this.isConnected && this.#refusedInARow === 0)) return;
+  /** Replaces the connection with a new one to the same replica. */
+  reconnect(): void {
+    if (this.#isStopped) return;
     this.#moveTo = this.#replicaId;
     this.#disconnect();
     this.#wait(0);
+  }
+
+  /** The server would end the stream when its former certificate expires; a loop that was refused may be accepted now. */
+  #renewed(): void {
+    if (this.isConnected || this.#refusedInARow > 0) this.reconnect();
   }
 
   /** All replicas were tried since the last successful connect. */

@@ -93,6 +93,7 @@ export class EndpointWatch {
   readonly #seen: VersionVector;
   /** Services whose draining endpoints were reported on the current stream. */
   readonly #introduced = new Set<ServiceKey>();
+  #hello: AgentHello;
   #stream: WatchStream | undefined;
   #epoch = 0;
   #beats = 0;
@@ -109,6 +110,7 @@ export class EndpointWatch {
 
   constructor(options: EndpointWatchOptions) {
     this.#options = options;
+    this.#hello = options.hello;
     this.#seen = options.seen ?? new VersionVector();
     this.#acks = new Acknowledger(options.clock, (acks) => this.#sendAcks(acks));
     this.#loop = new ConnectionLoop({
@@ -150,6 +152,12 @@ export class EndpointWatch {
       });
     }
     this.#loop.stop();
+  }
+
+  /** Reopens the stream with a new hello, which is the only message that describes the agent. */
+  changeHello(changes: Partial<AgentHello>): void {
+    this.#hello = { ...this.#hello, ...changes };
+    this.#loop.reconnect();
   }
 
   /** Closes the stream without a word, because requests go on: drains wait for this agent as for one that is lost. */
@@ -206,7 +214,7 @@ export class EndpointWatch {
   }
 
   #open(destination: Destination, events: ConnectionEvents): { close(): void } {
-    const hello = { ...this.#options.hello, seen: this.#seen.list() };
+    const hello = { ...this.#hello, seen: this.#seen.list() };
     const stream = this.#options.source.open(destination, hello, {
       welcome: (welcome) => {
         this.#stream = stream;
@@ -324,7 +332,7 @@ export class EndpointWatch {
     const isUrgent = result.urgent || draining.length > 0 || rejected.length > 0 || digestMismatch;
     const reported = [...draining, ...this.#busyAgain(key, draining)];
     // Before the ACK: after it the server relies on this count, which must not be from an earlier drain.
-    if (reported.length > 0 && this.#options.hello.isDataPlane) this.#reportInFlight(key, reported);
+    if (reported.length > 0 && this.#hello.isDataPlane) this.#reportInFlight(key, reported);
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
       const fields = { service: key, rejected };

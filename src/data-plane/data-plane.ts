@@ -1,14 +1,16 @@
 import type { ConnectionState } from "../client/connection-loop.ts";
 import { ControlPlaneClient } from "../client/control-plane-client.ts";
-import { HealthMonitor } from "../client/health-monitor.ts";
+import type { EndpointWatch } from "../client/endpoint-watch.ts";
+import { HealthMonitor, type ProbePlan } from "../client/health-monitor.ts";
 import { InstanceLocator } from "../client/instance-locator.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { StateSaver } from "../client/state-saver.ts";
+import { PROVEN, type ProbeState, UNPROVEN } from "../core/health/probe-state.ts";
 import { parseSpiffeId } from "../core/identity/spiffe-id.ts";
-import type { Health } from "../core/model/instance.ts";
+import type { Address, Health } from "../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { routeTable } from "../core/routing/match.ts";
@@ -18,6 +20,7 @@ import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import type { Prober } from "../ports/prober.ts";
+import type { AgentHello } from "../ports/watch-source.ts";
 import { repeat } from "../timing/repeat.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import { SharedLimits } from "./limits/shared-limits.ts";
@@ -62,6 +65,8 @@ export interface DataPlaneDependencies extends StreamDependencies {
   readonly cutPool: CutPool;
 }
 
+type Hello = Omit<AgentHello, "softwareVersion">;
+
 const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "not started" };
 
 /**
@@ -78,6 +83,10 @@ export class DataPlane {
   #configured: ReadonlySet<ServiceKey> = new Set();
   /** Newer than those that the instances were added with. */
   readonly #labels = new Map<string, InstanceLabels>();
+  readonly #probes = new Map<string, ProbePlan>();
+  /** The instances with the addresses at which they were found. */
+  readonly #located = new Map<string, LocalInstance>();
+  #announced: { readonly hello: Hello; readonly watch: EndpointWatch } | undefined;
   readonly #deps: DataPlaneDependencies;
   readonly #saver: StateSaver;
   readonly #monitor: HealthMonitor;
@@ -166,20 +175,17 @@ export class DataPlane {
 
   /** Connects to the control plane. Call it once the listeners accept requests. */
   start(): void {
-    const { config, id, onConnection, onRegistration, metrics, gatewayRoute = "" } = this.#options;
-    const { taps } = this.#options;
+    const { id, onConnection, onRegistration, taps } = this.#options;
     const { clock, newId } = this.#deps;
-    const about = { locality: config.locality, ...metrics?.(), gatewayRoute };
     const limits = new SharedLimits(this.table, clock);
-    const hello = { agentId: id(), runId: newId(), isDataPlane: true, ...about };
-    const tappable = { ...hello, taps: taps && { served: taps.served() } };
-    this.#watch = (this.#deps.openUplink ?? directUplink)({ table: this.table, limits }, (parts) =>
-      this.#client.watch(tappable, {
-        ...parts,
-        seen: this.#seen,
-        onConnection,
-        onTap: taps?.answer,
-      }),
+    const hello = this.#hello(newId());
+    this.#watch = (this.#deps.openUplink ?? directUplink)(
+      { table: this.table, limits },
+      (parts) => {
+        const options = { ...parts, seen: this.#seen, onConnection, onTap: taps?.answer };
+        this.#announced = { hello, watch: this.#client.watch(hello, options) };
+        return this.#announced.watch;
+      },
     );
     this.#registrations = this.#client.registrations({
       clientId: id(),
@@ -214,14 +220,37 @@ export class DataPlane {
   add(given: LocalInstance, onLocated?: (local: LocalInstance) => void): void {
     const register = (local: LocalInstance): void => {
       onLocated?.(local);
-      if (this.#sockets.add(local.instance.address)) this.table.socketsChanged();
+      this.#located.set(local.key, local);
+      this.allowSocket(local.instance.address);
       this.#registrations?.add(withLabelsOf(local, this.#labels.get(local.key) ?? local));
-      if (local.probe === undefined) this.#monitor.remove(local.key);
-      else this.#monitor.add(local.key, local.probe);
+      this.#startProbe(local, UNPROVEN);
     };
-    this.#labels.delete(given.key);
+    this.#forgetInstance(given.key);
     if (this.#locator === undefined) register(given);
     else this.#locator.add(given, register);
+  }
+
+  /** Allows requests to the Unix socket of a local instance. Other addresses are always allowed. */
+  allowSocket(address: Address): void {
+    if (this.#sockets.add(address)) this.table.socketsChanged();
+  }
+
+  /** Replaces the health check of an instance that has one. The registration, and with it an operator's drain, stays. */
+  changeProbe(key: string, probe: ProbePlan): void {
+    this.#probes.set(key, probe);
+    const local = this.#located.get(key);
+    if (local !== undefined)
+      this.#startProbe(local, this.#monitor.healthOf(key) === "healthy" ? PROVEN : UNPROVEN);
+  }
+
+  /** Tells the control plane if the agent's admin ports or the services of its inbound listeners have changed. */
+  announceChanges(): void {
+    if (this.#announced === undefined) return;
+    const { hello: former, watch } = this.#announced;
+    const hello = this.#hello(former.runId ?? "");
+    if (JSON.stringify(hello) === JSON.stringify(former)) return;
+    this.#announced = { hello, watch };
+    watch.changeHello(hello);
   }
 
   relabel(key: string, labels: InstanceLabels): void {
@@ -232,13 +261,13 @@ export class DataPlane {
   /** Applies new routes, subscriptions and settings of services to the requests that begin from now on. */
   reconfigure(
     changes: Required<
-      Pick<DataPlaneOptions, "config" | "routes" | "routeHosts" | "trustForwardedFor">
+      Pick<DataPlaneOptions, "config" | "routes" | "routeHosts" | "trustForwardedFor" | "upstreams">
     >,
   ): void {
-    const { config, routes, routeHosts, trustForwardedFor } = changes;
+    const { config, routes, routeHosts, trustForwardedFor, upstreams } = changes;
     this.#options = { ...this.#options, ...changes };
     this.path.reconfigure(
-      routeTable(config.namespace, routes, routeHosts, this.#options.upstreams),
+      routeTable(config.namespace, routes, routeHosts, upstreams),
       new TrustedProxies(trustForwardedFor),
     );
     this.table.settingsChanged();
@@ -252,7 +281,7 @@ export class DataPlane {
 
   /** Deregisters one instance. Resolves when a server has confirmed it, or after 2 s. */
   async remove(key: string): Promise<void> {
-    this.#labels.delete(key);
+    this.#forgetInstance(key);
     this.#locator?.remove(key);
     this.security?.forget(key);
     this.#monitor.remove(key);
@@ -289,6 +318,36 @@ export class DataPlane {
       .map((key) => `nothing is known of ${key} yet (${server})`);
     const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+  }
+
+  #hello(runId: string): Hello {
+    const { config, id, metrics, taps, gatewayRoute = "" } = this.#options;
+    return {
+      agentId: id(),
+      runId,
+      isDataPlane: true,
+      locality: config.locality,
+      ...metrics?.(),
+      gatewayRoute,
+      taps: taps && { served: taps.served() },
+    };
+  }
+
+  #startProbe({ key, probe }: LocalInstance, state: ProbeState): void {
+    const changed = this.#probes.get(key);
+    if (probe === undefined) this.#monitor.remove(key);
+    else if (changed === undefined) this.#monitor.add(key, probe, state);
+    else {
+      // The host is the one at which the program was found.
+      const target = { ...changed.target, host: probe.target.host };
+      this.#monitor.add(key, { ...probe, ...changed, target }, state);
+    }
+  }
+
+  #forgetInstance(key: string): void {
+    this.#labels.delete(key);
+    this.#probes.delete(key);
+    this.#located.delete(key);
   }
 
   /** A gateway reports under the name of its Route, unless a service has that name. */

@@ -1,4 +1,5 @@
 import type { LocalInstance } from "../client/local-instance.ts";
+import { LOOPBACK } from "../client/own-address.ts";
 import { splitHostPort } from "../core/model/host-port.ts";
 import { serviceKey } from "../core/model/names.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
@@ -28,7 +29,6 @@ export class InboundPorts {
       this.listeners = [];
       return;
     }
-    security?.watchPorts(local);
     const gate = security?.gateOf(service);
     const former = security?.formerPorts(service, instance.id) ?? [];
     this.listeners = instance.ports.map((port) => ({
@@ -55,8 +55,8 @@ export class InboundPorts {
   }
 
   /** Sends the requests to where the program was found. */
-  located({ programHost }: LocalInstance): void {
-    if (programHost === undefined) return;
+  located({ programHost = LOOPBACK }: LocalInstance): void {
+    if (this.listeners.length === 0) return;
     this.#security?.watchPorts({ ...this.#local, programHost });
     for (const { handler } of this.listeners) handler.programIsAt(programHost);
   }

@@ -63,12 +63,6 @@ export interface Issued {
 
 /** The certificates of open public ports. */
 export interface PublicCertificates {
-  /**
-   * @param ports those that are open, with other files.
-   * @param needed the files that must be usable: `some` of them, all that are `new`, or `none`.
-   * @throws MeshError INVALID_ARGUMENT, and then changes nothing
-   */
-  use(ports: readonly PublicPort[], needed: "some" | "new" | "none"): void;
   useIssued(issued: Issued): void;
   /** Whether the port that takes issued certificates has a file for this name or wildcard that is not about to expire. */
   hasFileFor(host: string, wallMs: number): boolean;

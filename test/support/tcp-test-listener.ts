@@ -33,7 +33,7 @@ export async function openListener(
     ...settings,
   };
   const listener = new TcpListener(spec, { handler: path, pools, log });
-  const address = await listener.listen(takeOver);
+  const address = await listener.listen({ takeOver });
   onTestFinished(() => listener.stop(0));
   const port = Number(address.split(":")[1]);
   const open = () => {

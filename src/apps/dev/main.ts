@@ -24,8 +24,12 @@ export interface RunningDev {
 }
 
 /** Starts a control plane, then an agent that uses it. When the agent cannot start, the control plane is stopped too. */
-export async function runDev(config: DevConfig, softwareVersion: string): Promise<RunningDev> {
-  const server = await runServer(config.server, softwareVersion).catch((error: unknown) => {
+export async function runDev(
+  config: DevConfig,
+  softwareVersion: string,
+  signal?: AbortSignal,
+): Promise<RunningDev> {
+  const server = await runServer(config.server, softwareVersion, signal).catch((error: unknown) => {
     // Here those two flags are the agent's.
     if (error instanceof Error)
       error.message = error.message.replace(/ with --(listen|admin)/, " with --server-$1");
@@ -36,6 +40,7 @@ export async function runDev(config: DevConfig, softwareVersion: string): Promis
     const agent = await runAgent(
       { ...config.agent, controlPlane: [server.grpcAddress] },
       softwareVersion,
+      { signal },
     );
     return {
       server,

@@ -31,9 +31,6 @@ export async function serve(
   if (placed.inbound === undefined) return undefined;
   const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
-  const { addresses, stop } = await openListeners(ports.listeners).catch((error: unknown) => {
-    plane.security?.forget(given.key);
-    throw error;
-  });
+  const { addresses, stop } = await openListeners(ports.listeners);
   return { local: ports.registered(addresses), ports, stop };
 }

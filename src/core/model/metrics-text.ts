@@ -18,16 +18,31 @@ export interface HistogramSample {
   readonly sum: number;
 }
 
+/** One line of a family. The lines of a histogram add a suffix to the family's name. */
+export interface MetricSeries {
+  readonly name: string;
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/** A metric with all its series, as plain data that can be merged, relabelled or sent to another process. */
+export interface MetricFamily {
+  readonly name: string;
+  readonly help: string;
+  readonly type: "counter" | "gauge" | "histogram";
+  readonly series: readonly MetricSeries[];
+}
+
 /** Collects families and prints them. */
 export class MetricsText {
-  #text = "";
+  readonly families: MetricFamily[] = [];
 
   counter(name: string, help: string, samples: readonly Sample[]): void {
-    this.#family(name, help, "counter", samples);
+    this.families.push({ name, help, type: "counter", series: seriesOf(name, samples) });
   }
 
   gauge(name: string, help: string, samples: readonly Sample[]): void {
-    this.#family(name, help, "gauge", samples);
+    this.families.push({ name, help, type: "gauge", series: seriesOf(name, samples) });
   }
 
   /** @param bounds upper bounds in the metric's unit, ascending, without infinity. */
@@ -37,36 +52,43 @@ export class MetricsText {
     bounds: readonly number[],
     samples: readonly HistogramSample[],
   ): void {
-    this.#head(name, help, "histogram");
+    const series: MetricSeries[] = [];
     for (const { labels = {}, counts, sum } of samples) {
       let total = 0;
       for (let i = 0; i <= bounds.length; i++) {
         total += counts[i] ?? 0;
         const le = i === bounds.length ? "+Inf" : boundText(bounds[i] ?? 0);
-        this.#line(`${name}_bucket`, { ...labels, le }, total);
+        series.push({ name: `${name}_bucket`, labels: { ...labels, le }, value: total });
       }
-      this.#line(`${name}_sum`, labels, sum);
-      this.#line(`${name}_count`, labels, total);
+      series.push({ name: `${name}_sum`, labels, value: sum });
+      series.push({ name: `${name}_count`, labels, value: total });
     }
+    this.families.push({ name, help, type: "histogram", series });
   }
 
   toString(): string {
-    return this.#text;
+    return formatMetrics(this.families);
   }
+}
 
-  #family(name: string, help: string, type: string, samples: readonly Sample[]): void {
-    this.#head(name, help, type);
-    for (const { labels = {}, value } of samples) this.#line(name, labels, value);
+/** Prints families in the text format. */
+export function formatMetrics(families: readonly MetricFamily[]): string {
+  let text = "";
+  for (const { name, help, type, series } of families) {
+    text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+    for (const one of series) text += `${seriesId(one)} ${one.value}\n`;
   }
+  return text;
+}
 
-  #head(name: string, help: string, type: string): void {
-    this.#text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
-  }
+/** The name and labels of a series as the text format prints them. */
+export function seriesId({ name, labels }: MetricSeries): string {
+  const pairs = Object.entries(labels).map(([key, text]) => `${key}="${escaped(text)}"`);
+  return pairs.length === 0 ? name : `${name}{${pairs.join(",")}}`;
+}
 
-  #line(name: string, labels: Labels, value: number): void {
-    const pairs = Object.entries(labels).map(([key, text]) => `${key}="${escaped(text)}"`);
-    this.#text += `${name}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${value}\n`;
-  }
+function seriesOf(name: string, samples: readonly Sample[]): MetricSeries[] {
+  return samples.map(({ labels = {}, value }) => ({ name, labels, value }));
 }
 
 /** `1.0`: Prometheus 3 stores a bare `1` under that name, and older versions do not. */

@@ -82,7 +82,7 @@ interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
  */
 export class InboundPath implements ExchangeHandler {
   readonly program: LocalInstance;
-  readonly limits: AttemptLimits;
+  limits: AttemptLimits;
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly served: ServedLoad;
@@ -126,6 +126,11 @@ export class InboundPath implements ExchangeHandler {
   /** @param host the address on which the program listens */
   programIsAt(host: string): void {
     this.#targets = targetsOf(this.program, host);
+  }
+
+  /** Applies to the requests that begin from now on. */
+  setConnectTimeout(connectTimeoutMs: number): void {
+    this.limits = { ...this.limits, connectTimeoutMs };
   }
 
   handle(exchange: Exchange): void {

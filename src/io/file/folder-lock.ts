@@ -33,11 +33,12 @@ const NO_SPACE = ["ENOSPC", "EDQUOT", "EFBIG"];
  * Locks a folder for this process. A lock that a dead process left behind is replaced. Processes on other
  * machines or in other containers are not detected, so they must not share the folder.
  *
+ * @param name of the lock file
  * @returns a function that releases the lock.
  * @throws MeshError STORAGE_FAILED when another live process holds it.
  */
-export function lockFolder(folder: string): () => void {
-  const path = join(folder, "lock");
+export function lockFolder(folder: string, name = "lock"): () => void {
+  const path = join(folder, name);
   const own: Holder = { pid: process.pid, started: startOf(process.pid), token: TOKEN };
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     if (create(path, own)) return () => release(path);
@@ -46,6 +47,11 @@ export function lockFolder(folder: string): () => void {
     removeStale(path, holder);
   }
   throw inUse(folder, path, readHolder(path)?.pid ?? 0);
+}
+
+/** Whether an error of `lockFolder` means that another process holds the lock. */
+export function isHeldByAnother(error: unknown): boolean {
+  return error instanceof MeshError && error.detail.info?.["pid"] !== undefined;
 }
 
 function create(path: string, own: Holder): boolean {

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { dirname, join } from "node:path";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Endpoint } from "../../core/model/endpoint.ts";
@@ -92,9 +93,14 @@ async function save(path: string, known: Knowledge, wallMs: number): Promise<voi
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
-  // The directory has no lock: the agent that takes over may be of a later release.
+  // During a takeover, two agents write this file, and one may be of a later release.
   refuseLaterFile(path, ENDPOINTS_FILE);
-  await writeChecksummed(path, ENDPOINTS_FILE, encode(known, wallMs));
+  await writeChecksummed(
+    path,
+    ENDPOINTS_FILE,
+    encode(known, wallMs),
+    `${path}.${randomUUID()}.tmp`,
+  );
 }
 
 function* encode({ services, positions }: Knowledge, wallMs: number): Generator<Uint8Array> {

@@ -7,9 +7,9 @@ import type {
   AdminRoutes,
 } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
+import type { BindOptions } from "../../ports/listener.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import { ANONYMOUS, Authenticator } from "../listener/authenticator.ts";
-import type { BindOptions } from "../listener/bound-port.ts";
 import { bearerToken, type Peer, peerOf } from "../listener/credentials.ts";
 import { type Listener, listen } from "../listener/listen.ts";
 import { isOwnHost } from "../listener/own-host.ts";
@@ -80,7 +80,7 @@ export async function startAdmin(
     if (isFull) spares.add(socket);
     server.accept(socket);
   };
-  const port = { ...options, ...PORT, ...portSecurity(security) };
+  const port = { ...PORT, ...options, ...portSecurity(security) };
   const listener = await listen(address, port, accept).catch((error: unknown) => {
     server.close();
     throw error;

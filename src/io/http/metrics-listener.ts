@@ -4,9 +4,9 @@ import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
 import type { AdminRoutes } from "../../ports/admin-http.ts";
 import type { Caller } from "../../ports/exchange.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
+import type { BindOptions } from "../../ports/listener.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
-import type { BindOptions } from "../listener/bound-port.ts";
 import { type Listener, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import { adminServer } from "./admin-server.ts";
@@ -57,7 +57,7 @@ export async function startMetricsPort(
     );
     server.accept(socket);
   };
-  const port = { ...options, ...PORT, certificates: mesh.certificates };
+  const port = { ...PORT, ...options, certificates: mesh.certificates };
   const listener = await listen(address, port, accept).catch((error: unknown) => {
     server.close();
     throw error;

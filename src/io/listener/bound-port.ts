@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { type HostPort, joinHostPort } from "../../core/model/host-port.ts";
+import type { BindOptions } from "../../ports/listener.ts";
 import { errorParts } from "../error-text.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
@@ -8,14 +9,6 @@ export const CAN_SHARE_PORTS = process.platform === "linux";
 
 /** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
 const BACKLOG = 4_096;
-
-/** What to do about a port in use; without an option it is an error. */
-export interface BindOptions {
-  /** Share the port with the process that holds it. Left out where the program has no `--take-over`. */
-  readonly takeOver?: boolean;
-  /** Use any free port instead. */
-  readonly mayMove?: boolean;
-}
 
 export interface SocketOptions extends BindOptions {
   /**
@@ -39,7 +32,8 @@ interface BoundPort {
 const PORTS = new Map<string, BoundPort>();
 
 /**
- * Binds a port. A successor in the same process inherits its sockets, because closing one resets the connections in its queue.
+ * Binds a port. A listener that replaces another one in this process shares its sockets, because closing a socket resets the
+ * connections in its accept queue.
  *
  * @returns its IP address and number, and `release`, after which `holder` gets no connection
  * @throws Node's error
@@ -51,7 +45,8 @@ export async function holdPort(
 ): Promise<HostPort & { release(): void }> {
   if (options.takeOver && !CAN_SHARE_PORTS)
     throw new Error("taking over a port needs Linux: stop the running agent first");
-  const held = options.takeOver ? PORTS.get(joinHostPort(address.host, address.port)) : undefined;
+  const isShared = options.takeOver || options.inherits;
+  const held = isShared ? PORTS.get(joinHostPort(address.host, address.port)) : undefined;
   held?.holders.push(holder);
   const { key, bound, sockets, holders } = held ?? (await openPort(address, options, [holder]));
   const release = (): void => {
@@ -87,11 +82,11 @@ async function openPort(
 async function bind(
   server: Server,
   address: HostPort,
-  { takeOver, mayMove }: BindOptions,
+  { takeOver, inherits, mayMove }: BindOptions,
 ): Promise<Server> {
   try {
     // Sharing would hide that another program uses the port, so a plain bind is tried first.
-    if (!takeOver && CAN_SHARE_PORTS && address.port !== 0) {
+    if (!takeOver && !inherits && CAN_SHARE_PORTS && address.port !== 0) {
       const probe = createServer((socket) => socket.destroy());
       await open(probe, address, false);
       await once(probe.close(), "close");

@@ -84,6 +84,9 @@ export async function listen(
   });
   const allClosed = Promise.withResolvers<void>();
   let isStopped = false;
+  let waiting: Promise<void> | undefined = options.serveAfter?.then(() => {
+    waiting = undefined;
+  });
   const held = await holdPort(wanted, options, (socket) => {
     if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
@@ -92,7 +95,9 @@ export async function listen(
       sockets.delete(socket);
       if (isStopped && sockets.size === 0) allClosed.resolve();
     });
-    server.emit("connection", socket);
+    if (waiting === undefined) return void server.emit("connection", socket);
+    socket.on("error", ignore);
+    void waiting.then(() => socket.destroyed || server.emit("connection", socket));
   }).catch((error: unknown) => {
     server.close();
     throw listenError(address, options, error);

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { MESH_TCP_PROTOCOL } from "../../core/model/mesh-tls.ts";
 import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
+import type { BindOptions, OpenListener } from "../../ports/listener.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
-import type { BindOptions } from "../listener/bound-port.ts";
 import { type ListenOptions, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import type { TlsOrPlaintext } from "../listener/tls-or-plaintext.ts";
@@ -29,39 +29,32 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
-export interface InboundListenerOptions extends Pick<BindOptions, "takeOver"> {
+export interface InboundListenerOptions extends BindOptions {
   readonly pools: EndpointPools;
   /** Adds mutual TLS to the port. */
   readonly identity?: MeshIdentity | undefined;
 }
 
-export interface InboundListener {
-  /** `host:port` as bound. */
-  readonly address: string;
-  /** See `ProxyListener`. */
-  stop(graceMs: number, idleGraceMs?: number): Promise<void>;
-}
-
 /** Opens the port by which callers reach one port of a local program. @throws MeshError */
 export async function openInbound(
   spec: InboundListenerSpec,
-  { pools, identity, takeOver = false }: InboundListenerOptions,
-): Promise<InboundListener> {
+  { pools, identity, ...bind }: InboundListenerOptions,
+): Promise<OpenListener> {
   const { service, handler, mayMove = false } = spec;
   const mesh = identity && new MeshPort(identity, service);
-  const port = { takeOver, mayMove, name: service, flag: "--inbound" };
+  const port = { takeOver: false, mayMove, name: service, flag: "--inbound", ...bind };
   if (!spec.isTcp) {
     const listener = new ProxyListener({ handler, pools, mesh });
     const address = await listener.listen(spec.listen, { ...port, ...secured(mesh, {}) });
     return { address, stop: (...times) => listener.stop(...times) };
   }
   const options = {
+    errorCode: "INVALID_ARGUMENT",
     ...port,
     ...secured(mesh, {
       requiredProtocol: MESH_TCP_PROTOCOL,
       silenceMs: () => SILENCE_MS[spec.isStrict() ? "strict" : "permissive"],
     }),
-    errorCode: "INVALID_ARGUMENT",
     protocols: [TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
   } as const;
   const listener = await listen(spec.listen, options, (socket) => {

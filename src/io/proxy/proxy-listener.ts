@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
+import type { BindOptions } from "../../ports/listener.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
@@ -56,7 +57,8 @@ export class ProxyListener {
   readonly #relays = new Map<Socket, ClientRelay>();
   /** Those of them that speak HTTP in a tunnel. */
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
-  readonly #listeners: Listener[] = [];
+  #listener: Listener | undefined;
+  #allowDialling: (() => void) | undefined;
   #stopSweep: (() => void) | undefined;
 
   constructor({ handler, pools, headTimeoutMs, security = {}, mesh, edge }: ProxyListenerOptions) {
@@ -88,25 +90,28 @@ export class ProxyListener {
     const protocols = this.#mesh === undefined ? PORT.protocols : [MUX_PROTOCOL, ...PORT.protocols];
     const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
     const listener = await listen(address, port, (socket) => this.#accept(socket));
-    this.#listeners.push(listener);
-    this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
-    return listener.bound;
+    return this.#opened(listener);
   }
 
-  /** Opens a further port, whose connections are all for one host. @throws MeshError when it cannot be bound. */
+  /**
+   * Opens a port whose connections are all for one host, in place of `listen`.
+   * @returns the address with the port that was bound.
+   * @throws MeshError when it cannot be bound.
+   */
   async listenFor(
     { listen: address, host }: UpstreamPort,
-    takeOver: boolean,
+    bind: BindOptions,
     log: Log,
-  ): Promise<void> {
-    const port = { name: `the upstream ${host}`, flag: "--upstream", takeOver };
+  ): Promise<string> {
+    const port = { name: `the upstream ${host}`, flag: "--upstream", ...bind };
     const refused = refusalLog(log, address, host);
     const listener = await listen(address, port, (socket) => {
       socket.once("close", () => this.#relays.delete(socket));
       this.#openTunnel(socket, host, undefined, refused);
     });
-    this.#listeners.push(listener);
     neverDial(listener.bound);
+    this.#allowDialling = () => dialAgain(listener.bound);
+    return this.#opened(listener);
   }
 
   /**
@@ -125,10 +130,18 @@ export class ProxyListener {
       this.#context.maxIdleMs = idleGraceMs;
       setImmediate(() => this.#sweep(0));
     }, idleGraceMs);
-    await Promise.all(this.#listeners.map((one) => one.stop(graceMs)));
-    for (const { bound } of this.#listeners) dialAgain(bound);
+    const closed = this.#listener?.stop(graceMs);
+    this.#allowDialling?.();
+    this.#allowDialling = undefined;
+    await closed;
     clearTimeout(idle);
     this.#stopSweep?.();
+  }
+
+  #opened(listener: Listener): string {
+    this.#listener = listener;
+    this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));
+    return listener.bound;
   }
 
   #accept(socket: Socket): void {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { IDLE_GRACE_MS } from "../../../src/apps/agent/runtime/io/request-ports.ts";
+import { IDLE_GRACE_MS } from "../../../src/apps/agent/runtime/listener-set.ts";
 import { Load } from "../../support/load.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
-import { runAgent } from "../../../src/apps/agent/main.ts";
+import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
+import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { anInstance } from "../../support/builders.ts";
@@ -17,9 +17,9 @@ import { scratchFolder } from "../../support/scratch-folder.ts";
 async function aGateway(controlPlane: string, settings: object) {
   const own = { controlPlane: [controlPlane], admin: "127.0.0.1:0", stateDir: scratchFolder() };
   const fileText = JSON.stringify({ ...own, ...settings });
-  const gateway = await runAgent(gatewayConfigFrom({ flags: {}, env: {}, fileText }), "test");
+  const gateway = await runGateway(gatewayConfigFrom({ flags: {}, env: {}, fileText }), "test");
   onTestFinished(() => gateway.stop());
-  return (gateway.publicUrls ?? []).map((url) => Number(new URL(url).port));
+  return gateway.publicUrls.map((url) => Number(new URL(url).port));
 }
 
 test("each port has its own Route, whose backends name ports and statuses", async () => {

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
 import { AcmeFolder } from "../../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
-import { runAgent } from "../../../src/apps/agent/main.ts";
+import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
+import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { proxyHeader } from "../../../src/io/proxy/tcp/proxy-protocol.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -31,9 +31,9 @@ async function aGateway(settings: object, stateDir = scratchFolder()) {
   const own = { ...any, route: "edge", controlPlane: [mesh.address], stateDir };
   const config = (more: object) =>
     gatewayConfigFrom({ flags: {}, env: {}, fileText: JSON.stringify({ ...own, ...more }) });
-  const gateway = await runAgent(config(settings), "test");
+  const gateway = await runGateway(config(settings), "test");
   onTestFinished(() => gateway.stop());
-  const [https = 0, http = 0] = (gateway.publicUrls ?? []).map((url) => Number(new URL(url).port));
+  const [https = 0, http = 0] = gateway.publicUrls.map((url) => Number(new URL(url).port));
   return {
     ...{ mesh, https, http },
     reload: (more: object) => gateway.reload(config({ ...settings, ...more })),

@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
-import { runAgent } from "../../../src/apps/agent/main.ts";
+import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
+import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { TestCa } from "../../support/certificates.ts";
 import { aTerminal } from "../../support/commands.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -51,9 +51,9 @@ async function aGateway(more: object = {}) {
   const fileText = JSON.stringify({ ...settings, ...any, certificates, ...more });
   const config = gatewayConfigFrom({ flags: {}, env: {}, fileText });
   const identity = await mesh.identity("edge");
-  const gateway = await runAgent(config, "test", { identity });
+  const gateway = await runGateway(config, "test", { identity });
   onTestFinished(() => gateway.stop());
-  const [https = 0, http = 0] = (gateway.publicUrls ?? []).map((url) => Number(new URL(url).port));
+  const [https = 0, http = 0] = gateway.publicUrls.map((url) => Number(new URL(url).port));
   const secure = (servername = HOST, ALPNProtocols = ["http/1.1"]) =>
     clientSocket(
       connectTls({ host: "127.0.0.1", port: https, servername, ca: ca.pem, ALPNProtocols }),

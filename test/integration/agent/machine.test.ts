@@ -122,10 +122,9 @@ test.runIf(IS_LINUX)(
     })();
 
     let said = await machine.reload({ programs: [web, orders, cart] });
-    await expect.poll(said).toContain("not applied: default/cart: there is no certificate for");
-    expect(await machine.page("/ready")).toMatch(/^503 default\/cart: there is no certificate/);
-    expect(await machine.page("/ready?program=default/web")).toBe("200 ready\n");
-    expect(await machine.page("/metrics")).toContain('program_up{program="default/cart"} 0');
+    expect(said()).toMatch(/not reloaded.*default\/cart: there is no certificate for/);
+    expect(await machine.page("/ready")).toBe("200 ready\n");
+    expect(await machine.page("/programs")).not.toContain("cart");
 
     const joined = { ...cart, join: await machine.cluster.token("service", ["default/cart"]) };
     said = await machine.reload({ programs: [web, orders, joined] });
@@ -144,7 +143,7 @@ test.runIf(IS_LINUX)(
 
     const taken = at((await aServer(() => undefined)).port);
     said = await machine.reload({ programs: [...changed, { ...joined, listen: taken }] });
-    await expect.poll(said).toMatch(/not applied: default\/cart: .* is in use/);
+    await expect.poll(said).toMatch(/not reloaded.*default\/cart: .* is in use/);
     expect(await call(cart, "web.weir")).toBe("web for cart");
     expect(await machine.page("/programs")).toMatch(/"notApplied": ?"cannot listen on/);
 
@@ -166,8 +165,16 @@ test("a program whose port is in use starts when that is free, and keeps no othe
   const machine = await aMachine([orders, web]);
   await expect.poll(() => call(web, "web.weir")).toBe("web for web");
   expect(await machine.page("/programs")).toMatch(
-    /"problem": ?"cannot listen on .* its entry of programs"/,
+    /"problem": ?"cannot listen on .* its entry of programs/,
   );
+  expect(await machine.page("/ready")).toMatch(/^503 default\/orders: cannot listen/);
+  expect(await machine.page("/ready?program=default/web")).toBe("200 ready\n");
+  expect(await machine.page("/metrics")).toContain('program_up{program="default/orders"} 0');
+  const said = await machine.reload({
+    programs: [orders, { ...web, metadata: { version: "v2" } }],
+  });
+  expect(said()).toContain("SIGHUP: reloaded; applied: default/web\n");
+  await expect.poll(said).toContain("not applied: default/orders: cannot listen");
   holder.server.close();
   await expect.poll(() => machine.page("/ready")).toBe("200 ready\n");
   expect(await call(orders, "web.weir")).toBe("web for orders");
@@ -195,7 +202,7 @@ test("a port passes from one program to another in one reload, with the identity
   await callerAt(third).toBe("web for web");
 
   const said = await move(at((await aServer(() => undefined)).port), third);
-  await expect.poll(said).toContain(`default/orders: ${third} is still a port of default/web`);
+  await expect.poll(said).toMatch(/not reloaded.*default\/web: .* is in use/);
   await callerAt(third).toBe("web for web");
   await callerAt(second).toBe("web for orders");
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
@@ -229,11 +236,32 @@ test("an open TCP connection of a removed program delays no other change, and en
 
   const said = await machine.reload({ programs: [db] });
   expect(said()).toContain("applied: the removal of default/web");
-  expect(said()).toContain("for at most 8s (--close-timeout)");
+  await expect.poll(said).toContain("for at most 8s (--close-timeout)");
   await machine.reload({ programs: [web, db] });
   await expect.poll(() => call(web, "web.weir")).toBe("web for web");
   socket.write("b");
   await expect.poll(() => heard).toBe("ab");
   await expect.poll(() => socket.destroyed, { timeout: 15_000 }).toBe(true);
   expect(await call(web, "web.weir")).toBe("web for web");
+});
+
+test("a new join token gives a running entry new certificates, and keeps its registration [full]", async () => {
+  const [web, { listen: _, ...orders }] = [await anEntry("web"), await anEntry("orders")];
+  const machine = await aMachine([web, orders]);
+  await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
+  const expiry = async () =>
+    /expiry_timestamp_seconds\{program="default\/orders".*/.exec(
+      await machine.page("/metrics"),
+    )?.[0];
+  const before = await expiry();
+  // Certificates that are issued within the same second have the same expiry.
+  const issuedAt = Date.now();
+  await expect.poll(() => Date.now() - issuedAt).toBeGreaterThan(1_000);
+  const join = await machine.cluster.token("service", ["default/orders"]);
+  expect((await machine.reload({ programs: [web, { ...orders, join }] }))()).toContain(
+    "applied: default/orders\n",
+  );
+  expect(await expiry()).not.toBe(before);
+  expect(await call(web, "orders.weir")).toBe("orders for web");
+  expect((await machine.reload({ programs: [web, orders] }))()).toContain("SIGHUP: reloaded\n");
 });

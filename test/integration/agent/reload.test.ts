@@ -1,6 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { anAgent } from "../../support/agent.ts";
 import { freePort } from "../../support/free-port.ts";
 import { aServer } from "../../support/mesh.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
@@ -104,3 +106,15 @@ test("a server reads its file and its alarms again, and names what needs a resta
   expect(await reload(next)).toMatch(/not reloaded.*alarms.yaml:1: webhook.url/s);
   expect(await page("/alarms")).toMatchObject({ channels: [{ name: "webhook" }] });
 }, 120_000);
+
+test("an agent that reopened its Watch for a reload does not delay drains after it has stopped", async () => {
+  const { listen: controlPlane, page } = await aControlPlane();
+  const agent = await anAgent(controlPlane, "subscribe: [app]", { id: "caller" });
+  const listed = async () => JSON.stringify(await page("/agents"));
+  await expect.poll(listed).toContain(agent.adminAddress);
+  const flags = { controlPlane, id: "caller", listen: "127.0.0.1:0", admin: await anAddress() };
+  await agent.reload(agentConfigFrom({ flags, env: {}, fileText: "subscribe: [app]" }));
+  await expect.poll(listed).toContain(flags.admin);
+  await agent.stop();
+  await expect.poll(listed).not.toContain("caller");
+});

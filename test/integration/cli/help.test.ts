@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { describe, expect, test } from "vitest";
-import { agentConfigFrom, gatewayConfigFrom } from "../../../src/apps/agent/config.ts";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { EXAMPLES } from "../../../src/apps/cli/help/examples.ts";
 import { commandPath } from "../../../src/apps/cli/help/help.ts";
 import type { Flags } from "../../../src/apps/cli/programs/programs.ts";

@@ -59,7 +59,10 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   await mesh.instance("o-1");
   const web = await anAgent(mesh.address, "subscribe: [orders]", { id: "web" });
   const batch = await anAgent(mesh.address, "", { id: "batch" });
-  await expect.poll(() => web.readiness().isReady && batch.isConnected()).toBe(true);
+  await expect.poll(() => web.whyNotReady()).toEqual([]);
+  await expect
+    .poll(async () => (await fetch(`http://${batch.adminAddress}/endpoints`)).json())
+    .toMatchObject({ controlPlane: { isConnected: true } });
 
   const tap = weir("tap", "orders", "--server", mesh.address);
   await tap.line(/requests to default\/orders that pass the agent web:/);

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { A, B, EPOCH, snapshot } from "../../../../test/support/endpoint-updates.ts";
 import { upstreamOf, watching } from "../../../../test/support/watching.ts";
+import { formatMetrics } from "../../../core/model/metrics-text.ts";
 import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import { agentMetrics } from "./metrics.ts";
 import { adminPages } from "./pages.ts";
@@ -33,7 +34,7 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
     watch: () => watch.state,
     nowMs: () => clock.nowMs(),
     tap: new RequestTap(clock),
-    inboundServices: new Set(),
+    inboundServices: () => [],
   });
   expect(pages["/endpoints"]?.({ path: "/endpoints", query: new Map() }).body).toMatchObject({
     services: [
@@ -50,6 +51,10 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
       },
     ],
   });
-  expect(metrics).toContain('weir_agent_ejected_endpoints{service="default/orders"} 1');
-  expect(metrics).toContain('weir_agent_ejections_total{service="default/orders"} 1');
+  expect(formatMetrics(metrics)).toContain(
+    'weir_agent_ejected_endpoints{service="default/orders"} 1',
+  );
+  expect(formatMetrics(metrics)).toContain(
+    'weir_agent_ejections_total{service="default/orders"} 1',
+  );
 });

@@ -1,26 +1,30 @@
 import { expect, test } from "vitest";
+import type { MetricFamily } from "../../../core/model/metrics-text.ts";
 import { mergedMetrics } from "./merged-metrics.ts";
 
-const family = (name: string, type: string, ...samples: string[]) =>
-  [`# HELP ${name} text`, `# TYPE ${name} ${type}`, ...samples.map((one) => name + one), ""].join(
-    "\n",
-  );
+const family = (name: string, type: MetricFamily["type"], values: Record<string, number>) => ({
+  name,
+  type,
+  help: "text",
+  series: Object.entries(values).map(([service, value]) => ({ name, labels: { service }, value })),
+});
 
 test.each([
   ["weir_agent_requests_total", "counter", 5],
   ["weir_agent_in_flight", "gauge", 5],
   ["weir_agent_ejected_endpoints", "gauge", 3],
   ["weir_agent_endpoints", "gauge", 2],
-])("2 and 3 of %s, a %s, make %i", (name, type, merged) => {
-  const of = (value: number) => family(name, type, `{service="a b"} ${value}`);
-  expect(mergedMetrics([of(2), of(3)])).toBe(of(merged));
+] as const)("2 and 3 of %s, a %s, make %i", (name, type, merged) => {
+  const of = (value: number) => [family(name, type, { "a b": value })];
+  expect(mergedMetrics([of(2), of(3)])).toEqual(of(merged));
 });
 
 test("an ended worker leaves its counts, but neither its gauges nor series that are gone", () => {
-  const counts = (...samples: string[]) => family("n_total", "counter", ...samples);
-  const inFlight = (value: number) => family("weir_agent_in_flight", "gauge", ` ${value}`);
-  const ended = counts('{s="a"} 7', '{s="gone"} 1') + inFlight(9);
-  expect(mergedMetrics([counts('{s="a"} 1') + inFlight(1)], [ended])).toBe(
-    counts('{s="a"} 8') + inFlight(1),
-  );
+  const counts = (values: Record<string, number>) => family("n_total", "counter", values);
+  const inFlight = (a: number) => family("weir_agent_in_flight", "gauge", { a });
+  const ended = [counts({ a: 7, gone: 1 }), inFlight(9)];
+  expect(mergedMetrics([[counts({ a: 1 }), inFlight(1)]], ended)).toEqual([
+    counts({ a: 8 }),
+    inFlight(1),
+  ]);
 });

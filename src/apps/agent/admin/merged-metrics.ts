@@ -1,66 +1,44 @@
-/** The gauges that are parts of a whole. Of the others, the primary's value stands for the agent. */
-const SUMMED_GAUGES = /^(weir_agent_in_flight|process_resident_memory_bytes)\b/;
+import {
+  type MetricFamily,
+  type MetricSeries,
+  seriesId,
+} from "../../../core/model/metrics-text.ts";
 
-/** A worker that leaves an endpoint out, or is short of files, matters as much as the primary. */
-const LARGEST_GAUGES = /^(weir_agent_ejected_endpoints|process_open_fds)\b/;
+/** Gauges to which each process contributes a part. For other gauges, the first source's value applies. */
+const SUMMED_GAUGES = new Set(["weir_agent_in_flight", "process_resident_memory_bytes"]);
 
-interface Family {
-  readonly head: string;
-  isGauge: boolean;
-  readonly values: Map<string, number>;
-}
+/** A worker that has ejected an endpoint, or is short of files, matters as much as the primary. */
+const LARGEST_GAUGES = new Set(["weir_agent_ejected_endpoints", "process_open_fds"]);
+
+type Metrics = readonly MetricFamily[];
 
 /**
- * The metrics of several processes as those of one, in the text format of Prometheus.
- * @param texts the primary's first
- * @param ended the last metrics of workers that have ended: their counts stay, so that no counter falls
+ * Combines the metrics of several proxies into one set of families.
+ * @param sources the primary process first
+ * @param ended the last metrics of workers that have exited. Their counts remain, so that no counter decreases.
  */
-export function mergedMetrics(texts: readonly string[], ended: readonly string[] = []): string {
-  const families = new Map<string, Family>();
-  for (const [index, text] of [...texts, ...ended].entries()) {
-    for (const { head, isGauge, values } of familiesIn(text)) {
-      const family = families.get(head) ?? { head, isGauge, values: new Map() };
-      families.set(head, family);
-      for (const [series, value] of values) {
-        const known = family.values.get(series);
-        const isGone = index >= texts.length && (isGauge || known === undefined);
-        if (!isGone) family.values.set(series, combined(series, isGauge, known, value));
-      }
+export function mergedMetrics(sources: readonly Metrics[], ended: Metrics = []): MetricFamily[] {
+  const merged = new Map<string, { family: MetricFamily; byId: Map<string, MetricSeries> }>();
+  const add = (family: MetricFamily, addsSeries: boolean): void => {
+    const entry = merged.get(family.name) ?? { family, byId: new Map<string, MetricSeries>() };
+    merged.set(family.name, entry);
+    for (const series of family.series) {
+      const id = seriesId(series);
+      const known = entry.byId.get(id);
+      if (known)
+        entry.byId.set(id, { ...known, value: combine(family, known.value, series.value) });
+      else if (addsSeries) entry.byId.set(id, series);
     }
-  }
-  const lines = [...families.values()].flatMap(({ head, values }) => [
-    head,
-    ...Array.from(values, ([series, value]) => `${series} ${value}`),
-  ]);
-  return `${lines.join("\n")}\n`;
+  };
+  for (const family of sources.flat()) add(family, true);
+  for (const family of ended) if (family.type !== "gauge") add(family, false);
+  return Array.from(merged.values(), ({ family, byId }) => ({
+    ...family,
+    series: [...byId.values()],
+  }));
 }
 
-function combined(
-  series: string,
-  isGauge: boolean,
-  known: number | undefined,
-  value: number,
-): number {
-  if (known === undefined) return value;
-  if (!isGauge || SUMMED_GAUGES.test(series)) return known + value;
-  return LARGEST_GAUGES.test(series) ? Math.max(known, value) : known;
-}
-
-/** Reads what `MetricsText` writes. */
-function familiesIn(text: string): Family[] {
-  return text
-    .split(/^(?=# HELP )/m)
-    .filter((part) => part !== "")
-    .map((part) => {
-      const [help = "", type = "", ...lines] = part.trimEnd().split("\n");
-      const samples = lines.map((line) => {
-        const at = line.lastIndexOf(" ");
-        return [line.slice(0, at), Number(line.slice(at + 1))] as const;
-      });
-      return {
-        head: `${help}\n${type}`,
-        isGauge: type.endsWith(" gauge"),
-        values: new Map(samples),
-      };
-    });
+function combine({ name, type }: MetricFamily, known: number, value: number): number {
+  if (type !== "gauge" || SUMMED_GAUGES.has(name)) return known + value;
+  return LARGEST_GAUGES.has(name) ? Math.max(known, value) : known;
 }

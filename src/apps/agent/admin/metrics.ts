@@ -1,5 +1,5 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
-import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
+import { type MetricFamily, MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
 import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
@@ -42,8 +42,8 @@ const CODE_CLASSES = [
   ["cancelled", (stats: AttemptStats) => stats.cancelled],
 ] as const;
 
-/** The agent's metrics in the text format of Prometheus. */
-export function agentMetrics(input: MetricsInput): string {
+/** The metrics of one proxy and of its process. */
+export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsText();
   const services = [...input.services];
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
@@ -81,7 +81,7 @@ export function agentMetrics(input: MetricsInput): string {
     "Maximum number of open files, or 0 if unknown.",
     one(openFilesLimit),
   );
-  return text.toString();
+  return text.families;
 }
 
 function controlPlane(text: MetricsText, input: MetricsInput, services: ServiceEntry[]): void {

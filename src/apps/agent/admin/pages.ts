@@ -3,7 +3,11 @@ import type { RegistrationView } from "../../../client/local-registration.ts";
 import type { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
 import { whyNoCandidate } from "../../../core/balancing/reason.ts";
 import { formatAddress } from "../../../core/model/instance.ts";
-import { METRICS_CONTENT_TYPE } from "../../../core/model/metrics-text.ts";
+import {
+  formatMetrics,
+  METRICS_CONTENT_TYPE,
+  type MetricFamily,
+} from "../../../core/model/metrics-text.ts";
 import { splitServiceKey } from "../../../core/model/names.ts";
 import { readinessText } from "../../../core/model/readiness-check.ts";
 import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
@@ -25,14 +29,14 @@ export interface AdminInput {
   readonly config: () => unknown;
   /** What the agent still waits for; empty when it is ready. */
   readonly whyNotReady: () => readonly string[];
-  readonly metrics: () => string;
+  readonly metrics: () => readonly MetricFamily[];
   readonly services: () => Iterable<ServiceEntry>;
   readonly instances: () => readonly RegistrationView[];
   readonly watch: () => ConnectionState;
   readonly nowMs: () => number;
   readonly tap: RequestTap;
   /** Services whose requests this agent takes for its own instances. */
-  readonly inboundServices: ReadonlySet<string>;
+  readonly inboundServices: () => readonly string[];
 }
 
 /** The agent's admin pages. */
@@ -46,7 +50,7 @@ export function adminPages(input: AdminInput): PlainRoutes {
       const missing = [...input.whyNotReady(), ...whyNotServing(input.instances())];
       return missing.length === 0 ? text(200, "serving") : text(503, missing.join("\n"));
     },
-    "/metrics": () => ({ status: 200, contentType: METRICS_CONTENT_TYPE, body: input.metrics() }),
+    "/metrics": () => metricsPage(input.metrics()),
     "/endpoints": ({ query }) => json(endpointsPage(input, query.get("service"))),
     "/explain": ({ query }) => {
       const entry = knownService(input.services(), query.get("service"));
@@ -64,6 +68,11 @@ export function adminPages(input: AdminInput): PlainRoutes {
     "/config": () => json(input.config()),
     "/version": () => json({ name: "weir agent", id: input.agentId(), version: input.version }),
   };
+}
+
+/** The response to `/metrics`. */
+export function metricsPage(families: readonly MetricFamily[]): HttpAnswer {
+  return { status: 200, contentType: METRICS_CONTENT_TYPE, body: formatMetrics(families) };
 }
 
 function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {

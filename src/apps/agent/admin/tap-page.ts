@@ -8,7 +8,7 @@ import { knownService } from "./known-service.ts";
 interface Tapped {
   readonly tap: RequestTap;
   readonly services: () => Iterable<ServiceEntry>;
-  readonly inboundServices: ReadonlySet<string>;
+  readonly inboundServices: () => readonly string[];
 }
 
 /**
@@ -22,7 +22,7 @@ export function tapPage(
   query: ReadonlyMap<string, string>,
 ): TappedRequests {
   const name = query.get("service") ?? "";
-  const service = inboundServices.has(name)
+  const service = inboundServices().includes(name)
     ? (name as ServiceKey)
     : knownService(services(), name).key;
   return tap.poll({ service, onlyFailed: query.has("failed") }, sequenceIn(query.get("after")));

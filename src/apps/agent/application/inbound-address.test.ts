@@ -1,7 +1,15 @@
 import { expect, test } from "vitest";
 import { fakeNetwork } from "../../../../test/support/fake-network.ts";
-import { agentConfigFrom } from "../config.ts";
-import { withInboundAddresses } from "./inbound-auto.ts";
+import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
+import type { LocalNetwork } from "../../../ports/local-network.ts";
+import { type AgentConfig, agentConfigFrom } from "../config.ts";
+
+async function withInboundAddresses(config: AgentConfig, network: LocalNetwork, isJoined = false) {
+  const context = { controlPlanes: config.controlPlane, network, isJoined };
+  return {
+    instances: await Promise.all(config.instances.map((one) => withInboundAddress(one, context))),
+  };
+}
 
 async function instanceOf(flags: object) {
   const joined = { service: "orders", port: "8081", inbound: "auto", ...flags };

@@ -28,8 +28,8 @@ const podProbe = probeSchema.omit({ none: true }).extend({
 });
 
 /** The same after a restart, and unique among the instances of all hosts. */
-export function defaultId(port: number): string {
-  return `${hostPartOfId(hostname(), "host")}:${port}`;
+export function defaultId(suffix: number | string, fallbackHost = "host"): string {
+  return `${hostPartOfId(hostname(), fallbackHost)}:${suffix}`;
 }
 
 /** An entry of `instances`. One without a port is on a unix socket, and needs an id. */
@@ -53,10 +53,12 @@ export const proxyShape = {
   admin: setting(
     address.default("127.0.0.1:15000"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+    LIVE,
   ),
   metrics: setting(
     inboundField.default("auto"),
     "<auto|none|host:port> listen address for serving metrics over mutual TLS, after joining a secured cluster",
+    LIVE,
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/agent"),
@@ -102,6 +104,9 @@ export const proxyShape = {
   ),
 };
 
+/** The shared settings, with defaults filled in. */
+export type ProxySettings = z.infer<z.ZodObject<typeof proxyShape>>;
+
 /** For the command of `weir agent -- COMMAND`. */
 export const commandShape = {
   // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
@@ -130,6 +135,7 @@ export const agentSchema = z.strictObject({
   listen: setting(
     address.default("127.0.0.1:15001"),
     "<host:port> listen address of the proxy to which applications send their outgoing requests",
+    LIVE,
   ),
   ...proxyShape,
   ...commandShape,
@@ -208,7 +214,7 @@ export const agentSchema = z.strictObject({
   upstream: setting(
     z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
     "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name; repeatable",
-    { isRepeatable: true },
+    { isRepeatable: true, ...LIVE },
   ),
   capture: setting(
     flag.default(false),
@@ -217,6 +223,7 @@ export const agentSchema = z.strictObject({
   captureAllow: setting(
     networks.default([]),
     "<networks> networks that may connect directly to the application's ports despite --capture, for example for health checks",
+    LIVE,
   ),
   tcp: setting(
     z
@@ -230,6 +237,7 @@ export const agentSchema = z.strictObject({
       )
       .default([]),
     "TCP listeners that each forward connections to a service; the listeners can accept remote clients and use the PROXY protocol",
+    LIVE,
   ),
   instances: setting(
     z.array(agentInstanceSchema).default([]),

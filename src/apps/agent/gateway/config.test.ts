@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { gatewayConfigFrom } from "../config.ts";
+import { gatewayConfigFrom, gatewaySettings } from "./config.ts";
 
 const PORTS = { route: "edge", http: "127.0.0.1:80", https: "127.0.0.1:443" };
 
@@ -10,7 +10,7 @@ test.each([
   ["https://ca.example.com/acme", "https://ca.example.com/acme"],
   ["http://[::1]:14000/dir", "http://[::1]:14000/dir"],
 ])("--acme %s takes the place of a certificate", (acme, directory) => {
-  expect(read({ acme }).gateway?.acme?.directory).toBe(directory);
+  expect(gatewaySettings(read({ acme })).acme?.directory).toBe(directory);
 });
 
 test.each([

@@ -1,14 +1,18 @@
 import { z } from "zod";
 import { address, duration, flag } from "../../../config/fields.ts";
-import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { withTokenAddresses } from "../../../config/identity-fields.ts";
+import { type SettingViolation, settingsError } from "../../../config/parse-settings.ts";
 import { hostPattern } from "../../../config/route-schema.ts";
-import { filePath } from "../../../config/security-fields.ts";
+import { filePath, securityViolations } from "../../../config/security-fields.ts";
 import { LIVE, setting } from "../../../config/setting.ts";
 import { serviceField, wholeNumber } from "../../../config/word-fields.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
-import { splitServiceName } from "../../../data-plane/settings.ts";
+import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
 import type { GatewaySettings } from "../../../ports/gateway.ts";
-import { proxyShape } from "../config/schema.ts";
+import { type AgentConfigInput, exposedToken, parseInput } from "../config/input.ts";
+import { agentSchema, proxyShape } from "../config/schema.ts";
+import { spansTarget } from "../config/traces.ts";
+import type { ProxyConfig } from "../runtime/settings.ts";
 
 // Chosen by the name that a client asks for; the first is for all others.
 const certificateList = z
@@ -35,6 +39,7 @@ export const gatewaySchema = z.strictObject({
   admin: setting(
     address.default("127.0.0.1:15002"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
+    LIVE,
   ),
   stateDir: setting(
     z.string().min(1).default(".weir/gateway"),
@@ -53,10 +58,12 @@ export const gatewaySchema = z.strictObject({
   http: setting(
     address.optional(),
     "<host:port> public listen address for HTTP, for example 0.0.0.0:80",
+    LIVE,
   ),
   https: setting(
     address.optional(),
     "<host:port> public listen address for HTTPS, for example 0.0.0.0:443",
+    LIVE,
   ),
   httpsCert: setting(
     filePath.optional(),
@@ -95,18 +102,21 @@ export const gatewaySchema = z.strictObject({
       )
       .default([]),
     "additional public listeners, each with its own Route resource",
+    LIVE,
   ),
   redirect: setting(flag.optional(), "redirect HTTP requests to HTTPS", {
     default: "on if the gateway has an HTTPS listener",
+    ...LIVE,
   }),
   redirectPort: setting(
     wholeNumber(1, 65_535).optional(),
     "<n> port number to use in redirects to HTTPS",
-    { default: "the port of the HTTPS listener" },
+    { default: "the port of the HTTPS listener", ...LIVE },
   ),
   probes: setting(
     address.optional(),
     "<host:port> additional plaintext listen address that serves only /ready and /metrics, so that the admin port can stay private",
+    LIVE,
   ),
   maxConnections: setting(
     wholeNumber(1, 1_000_000).default(10_000),
@@ -122,7 +132,34 @@ export const gatewaySchema = z.strictObject({
   ),
 });
 
-type Settings = z.infer<typeof gatewaySchema>;
+type Settings = Omit<z.infer<typeof gatewaySchema>, "subscribe" | "services" | "traces">;
+
+/** The configuration of `weir gateway`. `gatewaySettings` derives its public ports. */
+export interface GatewayConfig extends Settings, ProxyConfig {
+  readonly role: "gateway";
+}
+
+/** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix */
+export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
+  const { placeOf, sources, settings: parsed } = parseInput(gatewaySchema, input);
+  const settings = withTokenAddresses(parsed, placeOf(["controlPlane"]) === "default");
+  const violations = [
+    ...gatewayViolations(settings),
+    ...securityViolations(settings, { admin: settings.admin }),
+    ...exposedToken(settings),
+  ];
+  if (violations.length > 0) throw settingsError(violations, placeOf);
+  return {
+    ...settings,
+    ...watchPlan(settings),
+    role: "gateway",
+    traces: spansTarget(settings.traces, input.env)?.url,
+    // A gateway has no instances to drain, and no setting for the time that it waits for open connections.
+    drainDeadline: 0,
+    closeTimeout: agentSchema.shape.closeTimeout.parse(undefined),
+    sources,
+  };
+}
 
 type Problem = readonly [isWrong: boolean, name: string, description: string];
 
@@ -140,6 +177,7 @@ function acmeProblems({ acme, acmeEmail, acmeCa, http, https }: Settings): Probl
   ];
 }
 
+/** Finds combinations of public ports and certificates that cannot work. */
 export function gatewayViolations(settings: Settings): SettingViolation[] {
   const { route, http, https, httpsCert, httpsKey, certificates, redirectPort } = settings;
   const hasCertificate = certificates.length > 0 || httpsCert !== undefined;

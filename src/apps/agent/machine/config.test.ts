@@ -4,10 +4,15 @@ import { agentConfigFrom } from "../config.ts";
 const read = (fileText: string, flags = {}) =>
   agentConfigFrom({ flags, env: {}, fileText, filePath: "agent.yaml" });
 
+function programsOf(fileText: string) {
+  const config = read(fileText);
+  return config.role === "machine" ? config.programs : [];
+}
+
 const WEB = "service: web, listen: '127.0.0.1:15011'";
 
 test("a program has the machine's settings, and a namespace, a folder and an id of its own", () => {
-  const { programs = [] } = read(
+  const programs = programsOf(
     `id: m1\nstateDir: /s\ntimeouts: { request: 3s }\nprograms:\n` +
       `  - { ${WEB}, port: 8080, upstream: [orders:8080] }\n` +
       `  - { service: shop/cart, listen: '127.0.0.1:15012', upstream: [orders:8080] }`,
@@ -23,7 +28,32 @@ test("a program has the machine's settings, and a namespace, a folder and an id 
   expect(programs.map(({ timeouts }) => timeouts.request)).toEqual([3_000, 3_000]);
 });
 
+test("nested instances take the service and metadata of their entry, which needs no listen", () => {
+  const [web] = programsOf(`programs:
+  - service: shop/web
+    port: 8080
+    metadata: { version: 1.10, team: a }
+    instances: [{ port: 8081, metadata: { version: v2 } }]`);
+  expect(web).toMatchObject({ listen: "", id: expect.stringMatching(/:web\.shop$/) });
+  expect(
+    web?.instances.map(({ instance }) => [
+      instance.namespace,
+      instance.service,
+      ...instance.metadata.values(),
+    ]),
+  ).toEqual([
+    ["shop", "web", "v2", "a"],
+    ["shop", "web", "1.10", "a"],
+  ]);
+});
+
 test.each([
+  [
+    `programs: [{ service: web, routes: [{ pathPrefix: /, service: a }] }]`,
+    "routes: has no effect without listen",
+  ],
+  [`programs: [{ ${WEB}, metadata: { a: b } }]`, "metadata: has no effect without port"],
+  [`programs: [{ ${WEB}, port: 80, metadata: { "": b } }]`, "programs[0].metadata"],
   [`upstream: [a:1]\nprograms: []`, "agent.yaml:1: upstream: belongs to one program"],
   [`workers: 2\nprograms: []`, "workers: needs an agent of its own"],
   [`programs:\n  - { ${WEB}, health: /up }`, "agent.yaml:2: programs[0].health: has no effect"],

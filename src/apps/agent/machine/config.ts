@@ -1,16 +1,23 @@
 import { join } from "node:path";
 import { z } from "zod";
 import { address } from "../../../config/fields.ts";
-import { identityShape } from "../../../config/identity-fields.ts";
-import type { SettingViolation } from "../../../config/parse-settings.ts";
+import { identityShape, withTokenAddresses } from "../../../config/identity-fields.ts";
+import { type SettingViolation, settingsError } from "../../../config/parse-settings.ts";
 import { LIVE, setting } from "../../../config/setting.ts";
+import { withoutSecrets } from "../../../config/without-secrets.ts";
 import { serviceField } from "../../../config/word-fields.ts";
+import { hash64 } from "../../../core/model/hash.ts";
 import { joinHostPort, overlaps } from "../../../core/model/host-port.ts";
-import { isInstanceId, type ServiceKey, serviceKey } from "../../../core/model/names.ts";
-import type { Upstream } from "../../../core/routing/upstream.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import {
+  isInstanceId,
+  type ServiceKey,
+  serviceKey,
+  splitServiceKey,
+} from "../../../core/model/names.ts";
 import { splitServiceName } from "../../../data-plane/settings.ts";
-import { type AgentSettings, agentSchema } from "../config/schema.ts";
+import { instanceSchema } from "../../../data-plane/settings-schema.ts";
+import { type ApplicationConfig, applicationConfig, type Origin } from "../application/config.ts";
+import { type AgentSettings, agentSchema, defaultId } from "../config/schema.ts";
 import { joinedInstance, joinSchema } from "../config/service-flags.ts";
 
 /** Each has two streams to the control plane, and some ten sockets. */
@@ -20,16 +27,42 @@ const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
 const { port, protocol, health, address: ownAddress, inbound } = joinSchema.shape;
 const SHORTHAND = { port, protocol, health, address: ownAddress, inbound };
 
-const programSchema = z.strictObject({
+const entrySchema = z.strictObject({
   service: serviceField,
-  listen: address,
+  listen: address.optional(),
   ...SHORTHAND,
-  ...{ instances, upstream, tcp, routes, metrics },
+  metadata: instanceSchema.shape.metadata,
+  instances,
+  upstream,
+  tcp,
+  routes,
+  metrics,
   admin: address.default("127.0.0.1:0"),
   join: identityShape.join,
 });
 
-export type ProgramEntry = z.infer<typeof programSchema>;
+/** Nested instances belong to the entry's service unless they name one. */
+const programSchema = z.preprocess((entry) => {
+  const { service, instances: nested } = Object(entry);
+  if (!serviceField.safeParse(service).success || !Array.isArray(nested)) return entry;
+  const withService = (one: unknown): unknown =>
+    one?.constructor === Object ? { service, ...one } : one;
+  return { ...Object(entry), instances: nested.map(withService) };
+}, entrySchema);
+
+/** One entry of `programs`, with the settings of its machine. */
+export interface ProgramConfig extends ApplicationConfig {
+  /** The service that the application calls others as. */
+  readonly program: ServiceKey;
+}
+
+/** The configuration of the agent for all applications of a machine. Its other fields are the defaults for the entries. */
+export interface MachineConfig extends ApplicationConfig {
+  readonly role: "machine";
+  readonly programs: readonly ProgramConfig[];
+}
+
+type ProgramEntry = z.infer<typeof programSchema>;
 
 /** All that `weir agent` reads. */
 export const machineSchema = agentSchema.extend({
@@ -46,7 +79,71 @@ export const machineSchema = agentSchema.extend({
 /** Settings that say nothing of a whole machine. */
 const OF_ONE_PROGRAM = ["listen", "instances", "upstream", "tcp", "routes"] as const;
 
-export function machineViolations(
+/** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix */
+export function machineConfig(
+  settings: AgentSettings,
+  entries: readonly ProgramEntry[],
+  origin: Origin,
+  hasJoinedInstance: boolean,
+): MachineConfig {
+  const isDefault = (name: string): boolean => origin.placeOf([name]) === "default";
+  const violations = [
+    ...machineViolations(settings, isDefault, hasJoinedInstance),
+    ...entries.flatMap((entry, i) =>
+      entryViolations(entry, settings).map((one) => ({
+        ...one,
+        path: ["programs", i, ...one.path],
+      })),
+    ),
+  ];
+  if (violations.length > 0) throw settingsError(violations, origin.placeOf);
+  const programs = entries.map((entry, i) => programConfig(entry, i, settings, origin));
+  const clashing = clashes(programs, settings.admin);
+  if (clashing.length > 0) throw settingsError(clashing, origin.placeOf);
+  return { ...applicationConfig({ ...settings, listen: "" }, origin), role: "machine", programs };
+}
+
+function programConfig(
+  entry: ProgramEntry,
+  index: number,
+  machine: AgentSettings,
+  origin: Origin,
+): ProgramConfig {
+  const { program, own } = programSettings(entry, machine);
+  const inFile = (path: readonly PropertyKey[]): readonly PropertyKey[] => {
+    if (path[0] === "instances" && path[1] === entry.instances.length)
+      return ["programs", index, ...path.slice(2)];
+    return String(path[0]) in own ? ["programs", index, ...path] : path;
+  };
+  const placeOf: Origin["placeOf"] = (path) => origin.placeOf(inFile(path));
+  const errorOf: Origin["errorOf"] = (violations) =>
+    settingsError(
+      violations.map((one) => ({ ...one, path: inFile(one.path) })),
+      origin.placeOf,
+    );
+  const sources = origin.sources.flatMap((one) => {
+    if (!(one.name in own)) return one.name === "programs" ? [] : one;
+    const value = withoutSecrets(own[one.name as keyof typeof own]);
+    return { name: one.name, value, source: placeOf([one.name]) };
+  });
+  const isDefault = origin.placeOf(["controlPlane"]) === "default";
+  const settings = withTokenAddresses({ ...machine, ...own }, isDefault);
+  return { ...applicationConfig(settings, { ...origin, placeOf, sources, errorOf }), program };
+}
+
+/** The agent id of an entry that has no request port of its own to derive one from. */
+export function idOfProgram(program: ServiceKey): string {
+  const id = defaultId(directoryOf(program), "agent");
+  return isInstanceId(id) ? id : defaultId(hash64(program).toString(16), "agent");
+}
+
+/** The name of an entry's directory below `programs`. */
+export function directoryOf(program: ServiceKey): string {
+  const { namespace, service } = splitServiceKey(program);
+  return `${service}.${namespace}`;
+}
+
+function machineViolations(
   settings: AgentSettings,
   isDefault: (name: string) => boolean,
   hasJoinedInstance: boolean,
@@ -69,27 +166,37 @@ export function machineViolations(
 }
 
 /** What one entry changes in the settings of its machine. */
-export function programSettings(entry: ProgramEntry, machine: AgentSettings) {
-  const { service: name, listen, upstream, tcp, routes, admin, join: token } = entry;
+function programSettings(entry: ProgramEntry, machine: AgentSettings) {
+  const { service: name, listen = "", metadata, upstream, tcp, routes, admin, join: token } = entry;
   const { namespace, service } = splitServiceName(name, machine.namespace);
   const flags = Object.keys(SHORTHAND).map((key) => [key, entry[key as keyof typeof SHORTHAND]]);
   const short =
     entry.port === undefined
       ? undefined
       : joinedInstance({ ...Object.fromEntries(flags), service });
+  const program = serviceKey(namespace, service);
+  const idWithoutMachine = listen === "" ? idOfProgram(program) : "";
+  const all = [...entry.instances, ...(short === undefined ? [] : [short])];
   return {
-    program: serviceKey(namespace, service),
+    program,
     own: {
-      ...{ namespace, listen, upstream, tcp, routes, admin, join: token, identity: undefined },
-      id: machine.id && `${machine.id}:${service}.${namespace}`,
-      stateDir: join(machine.stateDir, "programs", `${service}.${namespace}`),
-      instances: [...entry.instances, ...(short === undefined ? [] : [short])],
+      namespace,
+      listen,
+      upstream,
+      tcp,
+      routes,
+      admin,
+      join: token,
+      identity: undefined,
+      id: machine.id === "" ? idWithoutMachine : `${machine.id}:${directoryOf(program)}`,
+      stateDir: join(machine.stateDir, "programs", directoryOf(program)),
+      instances: all.map((one) => ({ ...one, metadata: { ...metadata, ...one.metadata } })),
       metrics: entry.metrics === "auto" ? machine.metrics : entry.metrics,
     },
   };
 }
 
-export function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingViolation[] {
+function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingViolation[] {
   const { program, own } = programSettings(entry, machine);
   const idle = Object.keys(SHORTHAND).filter(
     (key) => entry.port === undefined && entry[key as keyof typeof SHORTHAND] !== undefined,
@@ -101,26 +208,32 @@ export function entryViolations(entry: ProgramEntry, machine: AgentSettings): Se
       ? []
       : { path: ["instances", i, "service"], description };
   });
+  const serves = own.instances.length > 0;
+  const unused = [
+    [
+      entry.routes.length > 0 && entry.listen === undefined,
+      "routes",
+      "has no effect without listen",
+    ],
+    [
+      Object.keys(entry.metadata).length > 0 && !serves,
+      "metadata",
+      "has no effect without port or instances",
+    ],
+  ] as const;
   const isLong = own.id !== "" && !isInstanceId(own.id);
   return [
     ...idle.map((key) => ({ path: [key], description: "has no effect without port" })),
     ...foreign,
+    ...unused.flatMap(([isUnused, key, description]) =>
+      isUnused ? { path: [key], description } : [],
+    ),
     ...(isLong ? [{ path: ["service"], description: `makes too long an id: ${own.id}` }] : []),
   ];
 }
 
-interface Ports {
-  readonly program: ServiceKey;
-  readonly listen: string;
-  readonly admin: string;
-  readonly metrics: string;
-  readonly tcp: readonly { readonly listen: string }[];
-  readonly upstream: readonly Upstream[];
-  readonly instances: readonly InboundInstance[];
-}
-
 /** The addresses that its settings name. */
-export function fixedAddresses(of: Ports): string[] {
+function fixedAddresses(of: ProgramConfig): string[] {
   const local = of.upstream.filter(({ names }) => names.length === 0);
   return [
     ...[of.listen, of.admin, of.metrics],
@@ -130,12 +243,8 @@ export function fixedAddresses(of: Ports): string[] {
   ].filter((one) => /:[1-9]\d*$/.test(one));
 }
 
-export function holds(program: Ports, address: string): boolean {
-  return fixedAddresses(program).some((own) => overlaps(own, address));
-}
-
-/** Ports can be shared for a takeover, and then one program's requests would get another's identity. */
-export function clashes(programs: readonly Ports[], admin: string): SettingViolation[] {
+/** A port that two entries shared would give one application's requests the identity of the other. */
+function clashes(programs: readonly ProgramConfig[], admin: string): SettingViolation[] {
   const owners = new Map([[admin, "the agent's admin port"]]);
   return programs.flatMap((one, i) => {
     const path = ["programs", i];

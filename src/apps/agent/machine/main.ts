@@ -1,32 +1,33 @@
-/** The agent of a machine: an agent for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
-import { END_ADVICE } from "../../../client/local-registration.ts";
-import { planReload, type Reloaded } from "../../../config/reload.ts";
-import { MeshError } from "../../../core/model/mesh-error.ts";
+/** The agent of a machine: one proxy for each entry of `programs`, all in this process. See docs/internals/adr/0016-programs-in-one-process.md. */
+import { join } from "node:path";
+import type { Reloaded } from "../../../config/reload.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
-import { isTransient } from "../../../core/model/transient-error.ts";
-import { startAdmin } from "../../../io/http/admin-listener.ts";
-import { type JoinedIdentity, joinedIdentity } from "../../../io/joined-identity.ts";
-import { CAN_SHARE_PORTS } from "../../../io/listener/bound-port.ts";
-import { listen } from "../../../io/listener/listen.ts";
-import { openListenerSecurity } from "../../../io/listener-security.ts";
-import { reserveOpenFiles } from "../../../io/open-files.ts";
-import { limitHeapGrowth, releaseStartMemory } from "../../../io/release-memory.ts";
+import { joinedIdentity } from "../../../io/joined-identity.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
-import { refuseOtherForm } from "../application/reload-plan.ts";
-import type { AgentConfig, ProgramConfig } from "../config.ts";
-import { settingsForCommand } from "../config.ts";
-import { agentLog, JOIN_PATIENCE_MS, type Membership, runAgent } from "../main.ts";
-import { changePrograms, refuseHeldPorts } from "./change-programs.ts";
-import { fixedAddresses, holds } from "./config.ts";
-import { machinePages, programView } from "./pages.ts";
-import { Program } from "./program.ts";
-import { serviceIdentity } from "./service-identity.ts";
+import { settingsForCommand } from "../application/config.ts";
+import { openApplication } from "../application/main.ts";
+import { planApplicationReload } from "../application/reload-plan.ts";
+import { refuseOtherRole } from "../application/running-agent.ts";
+import type { AgentConfig } from "../config.ts";
+import { adminListener } from "../runtime/io/admin-listeners.ts";
+import { finishStart } from "../runtime/io/process-limits.ts";
+import { ListenerSet } from "../runtime/listener-set.ts";
+import {
+  openRuntime,
+  type Runtime,
+  type StartOptions,
+  withKnownReplicas,
+} from "../runtime/main.ts";
+import type { Change } from "../runtime/ports/change.ts";
+import { isDefault } from "../runtime/settings.ts";
+import { directoryOf, type MachineConfig, type ProgramConfig } from "./config.ts";
+import { machinePages, type ProgramView, programView } from "./pages.ts";
+import { type OpenProgram, Programs } from "./programs.ts";
+import { requireSvid, ServiceIdentity } from "./service-identity.ts";
 
-/** Read once, by the machine alone. */
-const FIXED: readonly string[] = ["admin", "join", "joinPin", "identity"];
-
-/** Read once by the machine, and also by each program, which must not differ from it. */
+/** The process reads these settings once. An entry that was added with other values would not fit the running process. */
 const FIXED_FOR_ALL: readonly string[] = [
   "controlPlane",
   "stateDir",
@@ -36,187 +37,178 @@ const FIXED_FOR_ALL: readonly string[] = [
   "logFormat",
 ];
 
+/** A machine agent that has started. */
 export interface RunningMachine {
   readonly adminAddress: string;
   readonly isTls: boolean;
-  programs(): ReturnType<typeof programView>[];
-  /** One call at a time. Resolves when removed programs have drained. */
+  programs(): ProgramView[];
+  /**
+   * Resolves when removed instances have drained.
+   * @param read reads the settings, so that the metrics also report an invalid file
+   * @throws MeshError if an entry cannot take its settings; no entry has changed then
+   */
   reload(read: () => AgentConfig): Promise<Reloaded>;
   stop(): Promise<void>;
 }
 
-/** @throws MeshError when the admin port or the machine's identity cannot be opened, or no program can start. */
-export async function runMachine(
-  first: AgentConfig,
-  version: string,
-  movable: ReadonlySet<string> = new Set(),
-  signal?: AbortSignal,
+/** Starts a machine agent. @throws MeshError if its admin port or identity cannot be opened, or no entry can start */
+export function runMachine(
+  config: MachineConfig,
+  softwareVersion: string,
+  options: StartOptions = {},
 ): Promise<RunningMachine> {
-  const log = agentLog(first);
-  const unused = settingsForCommand(first);
-  if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
-  let [sources, isFileInForce] = [first.sources, true];
-  const programs = new Map<ServiceKey, Program>();
-  const all = (): Program[] => [...programs.values()];
-  const security = openListenerSecurity(first, clock, log);
-  const closers: (() => unknown)[] = [security.stop];
-  const stopping = new Set<Promise<void>>();
-  const stop = async (): Promise<void> => {
-    // A program's last requests may go to another one.
-    await Promise.all(all().map((one) => one.leave()));
-    await Promise.all(all().map((one) => one.stop()));
-    await Promise.all(stopping);
-    for (const close of closers.splice(0).reverse()) await close();
-  };
-  try {
-    const shared = await joinedIdentity(first, log, JOIN_PATIENCE_MS, signal);
-    if (shared) closers.push(shared.stop);
-    const newProgram = programMaker({ version, log, shared, all, stopping });
-    for (const one of first.programs ?? []) programs.set(one.program, newProgram(one));
-    const pages = machinePages({
-      version,
-      config: () => sources,
-      programs: all,
-      isFileInForce: () => isFileInForce,
-    });
-    const options = { takeOver: first.takeOver, mayMove: movable.has("admin"), security };
-    const admin = await startAdmin(first.admin, pages, options);
-    closers.push(admin.stop);
-    await startAll(all());
-    releaseStartMemory();
-    limitHeapGrowth();
-    reserveOpenFiles(log);
-    return {
-      adminAddress: admin.address,
-      isTls: security.certificates !== undefined,
-      programs: () => all().map(programView),
-      stop,
-      async reload(read) {
-        isFileInForce = false;
-        const wanted = read();
-        refuseOtherForm(first, wanted);
-        security.reload();
-        const fixed = fixedChanges(first, wanted);
-        if (fixed.some((name) => FIXED_FOR_ALL.includes(name)))
-          return { applied: [], needRestart: [...fixed, "programs"] };
-        isFileInForce = fixed.length === 0;
-        const before = sources.filter(({ name }) => FIXED.includes(name));
-        sources = wanted.sources.map((one) => before.find(({ name }) => name === one.name) ?? one);
-        return {
-          ...(await changePrograms(programs, wanted.programs ?? [], newProgram)),
-          needRestart: fixed,
-        };
-      },
-    };
-  } catch (error) {
-    await stop();
-    throw error;
-  }
-}
-
-function fixedChanges(running: AgentConfig, wanted: AgentConfig): string[] {
-  // Addresses that a token gave are kept with its identity.
-  const isFound = running.isControlPlaneDefault && wanted.isControlPlaneDefault;
-  return planReload(running, wanted, isFound ? ["controlPlane"] : []).needRestart.filter((name) =>
-    [...FIXED, ...FIXED_FOR_ALL].includes(name),
+  return startWithCleanup(options.signal, (cleanup) =>
+    startMachine(config, softwareVersion, options, cleanup),
   );
 }
 
-/** @throws MeshError when every start fails for a lasting cause */
-async function startAll(programs: readonly Program[]): Promise<void> {
-  await Promise.allSettled(programs.map((one) => one.apply(one.config)));
-  const hasHope = ({ agent, problem }: Program): boolean =>
-    agent !== undefined || (problem instanceof MeshError && isTransient(problem));
-  if (programs[0] !== undefined && !programs.some(hasHope)) throw programs[0].problem;
-}
-
-interface Machine {
-  readonly version: string;
-  readonly log: Log;
-  readonly shared: JoinedIdentity | undefined;
-  readonly all: () => readonly Program[];
-  /** Former agents whose connections are still open. */
-  readonly stopping: Set<Promise<void>>;
-}
-
-function programMaker({ version, log: machineLog, shared, all, stopping: stops }: Machine) {
-  // One at a time, so that no two find the same port free.
-  let opening: Promise<unknown> = Promise.resolve();
-  return (first: ProgramConfig): Program => {
-    const service = first.program;
-    const log = logOf(service, machineLog);
-    let newest = 0;
-    const start = async (config: ProgramConfig, former?: ProgramConfig) => {
-      refuseHeldPorts(config, all());
-      if (former !== undefined || !config.takeOver) await checkFree(config, former);
-      const joined = await membership(config, log, shared);
-      const own = ++newest;
-      const program = { service, joined, log: replaceableLog(log, () => own < newest) };
-      const takeOver = config.takeOver || former !== undefined;
-      const started = opening.then(() => runAgent({ ...config, takeOver }, version, { program }));
-      opening = started.catch(() => undefined);
-      const agent = await started.catch((error: unknown) => {
-        newest--;
-        throw error;
-      });
-      return {
-        ...agent,
-        reload: (wanted: AgentConfig) => agent.reload({ ...wanted, takeOver }),
-        needsRestart: (wanted: AgentConfig) => agent.needsRestart({ ...wanted, takeOver }),
-      };
+async function startMachine(
+  first: MachineConfig,
+  version: string,
+  { movesDefaultPorts = false, signal }: StartOptions,
+  cleanup: CleanupStack,
+): Promise<RunningMachine> {
+  const runtime = await openRuntime(first, version, first.id || first.admin, cleanup);
+  const { log, security, changes } = runtime;
+  const unused = settingsForCommand(first);
+  if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
+  let current = first;
+  let isFileInForce = true;
+  const open = (config: ProgramConfig, own: CleanupStack) => openProgram(config, runtime, own);
+  const programs = new Programs(first.programs, { clock, random: Math.random, log, changes, open });
+  const pages = machinePages({
+    version,
+    config: () => current.sources,
+    programs: () => programs.all,
+    isFileInForce: () => isFileInForce,
+  });
+  const admin = new ListenerSet();
+  const prepareAdmin = (config: MachineConfig, change: Change): void => {
+    const mayMove = movesDefaultPorts && isDefault(config, "admin");
+    admin.prepare(
+      [adminListener(config.admin, pages, { security, mayMove, isAnnounced: false })],
+      change,
+    );
+    change.onCommit(() => {
+      current = config;
+    });
+  };
+  const prepare = async (wanted: AgentConfig, change: Change): Promise<Reloaded> => {
+    refuseOtherRole(first.role, wanted.role);
+    security.reload();
+    const { programs: entries, sources } = wanted as MachineConfig;
+    const plan = planApplicationReload(current, {
+      ...wanted,
+      programs: current.programs,
+    } as MachineConfig);
+    if (plan.needRestart.some((name) => FIXED_FOR_ALL.includes(name)))
+      return { applied: [], needRestart: [...plan.needRestart, "programs"] };
+    const shown = plan.settings.sources.map(
+      (one) => (one.name === "programs" && sources.find(({ name }) => name === one.name)) || one,
+    );
+    prepareAdmin({ ...plan.settings, role: "machine", programs: entries, sources: shown }, change);
+    const changed = await programs.prepare(entries, change);
+    return {
+      applied: [...plan.applied.filter((name) => name === "admin"), ...changed.applied],
+      needRestart: [...new Set([...plan.needRestart, ...changed.needRestart])],
     };
-    const stopping = (stopped: Promise<void>): void => {
-      const ended: Promise<void> = stopped
-        .catch((error: unknown) => log.error({ err: error }, "a former agent did not stop cleanly"))
-        .finally(() => stops.delete(ended));
-      stops.add(ended);
-    };
-    const canSharePorts = CAN_SHARE_PORTS;
-    return new Program(first, { clock, random: Math.random, log, canSharePorts, start, stopping });
+  };
+
+  await cleanup.open(
+    () =>
+      changes.apply((change) => prepareAdmin(first, change), { takeOver: first.takeOver, signal }),
+    () => admin.close(),
+  );
+  cleanup.defer(() => programs.stop());
+  await programs.start(signal);
+  finishStart(log);
+  return {
+    get adminAddress() {
+      return admin.addresses.get("admin") ?? "";
+    },
+    isTls: security.certificates !== undefined,
+    programs: () => programs.all.map(programView),
+    async reload(read) {
+      const { applied, needRestart } = await changes
+        .apply((change) => prepare(read(), change))
+        .catch((error: unknown) => {
+          isFileInForce = false;
+          throw error;
+        });
+      isFileInForce = needRestart.length === 0;
+      const retried = await programs.startWaiting();
+      return { applied: [...applied, ...retried.applied], needRestart, failed: retried.failed };
+    },
+    stop: cleanup.close,
   };
 }
 
-/** A takeover would share a new port with any agent that holds it. @throws MeshError */
-async function checkFree(wanted: ProgramConfig, former: ProgramConfig | undefined): Promise<void> {
-  for (const address of fixedAddresses(wanted).filter((one) => !(former && holds(former, one)))) {
-    const key = (["listen", "admin", "metrics"] as const).find((one) => wanted[one] === address);
-    const port = { name: wanted.program, flag: `${key ? `${key} in ` : ""}its entry of programs` };
-    await (await listen(address, port, (socket) => socket.destroy())).stop();
-  }
+/** Opens the proxy of one entry. The entry's own identity takes precedence over the machine's. @throws MeshError */
+async function openProgram(
+  given: ProgramConfig,
+  machine: Runtime,
+  cleanup: CleanupStack,
+): Promise<OpenProgram> {
+  const { program } = given;
+  const log = logOf(program, machine.log);
+  let own = await joinedIdentity(given, log, 0);
+  let token = given.join;
+  cleanup.defer(() => own?.stop());
+  const joined = own ?? machine.joined;
+  const member = joined && new ServiceIdentity(joined.identity, program);
+  cleanup.defer(() => member?.stop());
+  const cache = {
+    ...machine.cache,
+    path: join(machine.cache.path, "programs", directoryOf(program)),
+  };
+  const options = { traits: {}, member, caller: program };
+  const application = await openApplication(
+    withKnownReplicas(given, joined),
+    { ...machine, log, cache },
+    options,
+    cleanup,
+  );
+
+  /** A new token replaces the certificates of a running entry, for example after a revocation. */
+  const prepareJoin = async (
+    wanted: ProgramConfig,
+    identity: ServiceIdentity,
+    change: Change,
+  ): Promise<void> => {
+    const [former, next] = [own, await joinedIdentity(wanted, log, 0)];
+    if (next === undefined) return;
+    change.onRollback(() => next.stop());
+    requireSvid(next.identity, program);
+    change.onCommit(() => {
+      [own, token] = [next, wanted.join];
+      identity.use(next.identity);
+    });
+    change.onRetire(() => former?.stop());
+  };
+
+  return {
+    application,
+    async reload(wanted, change) {
+      if (member === undefined) return application.reload(wanted, change);
+      const hasNewToken = wanted.join !== undefined && wanted.join !== token;
+      if (hasNewToken) await prepareJoin(wanted, member, change);
+      const reloaded = await application.reload({ ...wanted, join: given.join }, change);
+      return hasNewToken ? { ...reloaded, applied: [...reloaded.applied, "join"] } : reloaded;
+    },
+  };
 }
 
-/** A program's own identity comes before that of its machine. @throws MeshError */
-async function membership(
-  config: ProgramConfig,
-  log: Log,
-  shared: JoinedIdentity | undefined,
-): Promise<Membership | undefined> {
-  const own = await joinedIdentity(config, log, 0);
-  const joined = own ?? (shared && { ...shared, stop: () => Promise.resolve() });
-  try {
-    return joined && { ...joined, identity: serviceIdentity(joined.identity, config.program) };
-  } catch (error) {
-    await joined?.stop();
-    throw error;
-  }
-}
-
-/** The access log names the caller by itself. */
+/** Adds the entry's name to every log line. The access log names the caller by itself. */
 function logOf(program: ServiceKey, log: Log): Log {
   const at =
     (level: "debug" | "info" | "warn" | "error"): Log["info"] =>
     (fields, message) =>
       log[level]({ program, ...fields }, message);
   return {
-    ...{ debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") },
+    debug: at("debug"),
+    info: at("info"),
+    warn: at("warn"),
+    error: at("error"),
     ...(log.request && { request: log.request.bind(log) }),
   };
-}
-
-/** It is no error that a successor takes the instances over. */
-function replaceableLog(log: Log, isReplaced: () => boolean): Log {
-  const error: Log["error"] = (fields, message) => {
-    if (message !== END_ADVICE.superseded || !isReplaced()) log.error(fields, message);
-  };
-  return { ...log, error };
 }

@@ -1,101 +1,107 @@
 import { errorMessage } from "../../../core/model/mesh-error.ts";
-import { METRICS_CONTENT_TYPE, MetricsText } from "../../../core/model/metrics-text.ts";
+import { type MetricFamily, MetricsText } from "../../../core/model/metrics-text.ts";
 import type { PlainRoutes } from "../../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import { mergedMetrics } from "../workers/core/merged-metrics.ts";
-import type { Program } from "./program.ts";
+import { mergedMetrics } from "../admin/merged-metrics.ts";
+import { metricsPage } from "../admin/pages.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import type { Program } from "./programs.ts";
 
 const OF_PROGRAMS = ["/endpoints", "/explain", "/instances", "/resources", "/tap", "/traffic"];
 
+/** The state of the machine that the pages show. */
 export interface MachinePagesInput {
   readonly version: string;
   readonly config: () => unknown;
   readonly programs: () => readonly Program[];
-  /** False after a reload that was refused, or that needs a restart. */
+  /** False after a reload that failed, or that needs a restart. */
   readonly isFileInForce: () => boolean;
 }
 
-/** The admin pages for all programs together. Each program has the others at a port of its own. */
+/** One entry of `/programs`. */
+export interface ProgramView {
+  readonly service: string;
+  /** `""` for an entry without a request port. */
+  readonly listen: string;
+  readonly admin?: string;
+  readonly problem?: string;
+  readonly notApplied?: string;
+}
+
+/** The admin pages for all programs together. Each program serves the other pages on its own admin port. */
 export function machinePages(input: MachinePagesInput): PlainRoutes {
   const { version, config, programs } = input;
-  const all =
-    (word: string): PlainRoutes[string] =>
-    (request) => {
-      const only = request.query.get("program");
-      const asked = programs().filter(({ config }) => (only ?? config.program) === config.program);
-      const missing = asked.flatMap((one) => whyNot(one, request.path));
+  const check =
+    (word: string, whyNot: (proxy: MeshProxy) => readonly string[]): PlainRoutes[string] =>
+    ({ query }) => {
+      const only = query.get("program");
+      const asked = programs().filter((one) => (only ?? one.config.program) === one.config.program);
+      const missing = asked.flatMap(({ config: { program }, running, problem }) => {
+        const causes = running ? whyNot(running.application.proxy) : [errorMessage(problem)];
+        return causes.map((cause) => `${program}: ${cause}`);
+      });
       if (only !== undefined && asked.length === 0)
         missing.push("there is no such program; write NAMESPACE/SERVICE");
-      const status = missing.length === 0 ? 200 : 503;
-      return { status, body: `${missing.join("\n") || word}\n` };
+      return { status: missing.length === 0 ? 200 : 503, body: `${missing.join("\n") || word}\n` };
     };
   const elsewhere = (): HttpAnswer => {
-    const ports = programs().flatMap(({ config, agent }) =>
-      agent ? `${agent.adminAddress} for ${config.program}` : [],
-    );
+    const ports = programs()
+      .map(programView)
+      .flatMap(({ service, admin }) => (admin ? `${admin} for ${service}` : []));
     return { status: 400, body: `ask the admin port of one program: ${ports.join(", ")}\n` };
   };
+  const ready = check("ready", (proxy) => proxy.whyNotReady());
   return {
     ...Object.fromEntries(OF_PROGRAMS.map((path) => [path, elsewhere])),
     "/healthz": () => ({ status: 200, body: "ok\n" }),
-    "/ready": all("ready"),
-    "/readyz": all("ready"),
-    "/serving": all("serving"),
-    "/metrics": () => ({
-      status: 200,
-      contentType: METRICS_CONTENT_TYPE,
-      body: metricsOf(programs(), input.isFileInForce()),
-    }),
+    "/ready": ready,
+    "/readyz": ready,
+    "/serving": check("serving", (proxy) => [...proxy.whyNotReady(), ...proxy.whyNotServing()]),
+    "/metrics": () => metricsPage(metricsOf(programs(), input.isFileInForce())),
     "/programs": () => ({ status: 200, body: { programs: programs().map(programView) } }),
     "/config": () => ({ status: 200, body: config() }),
     "/version": () => ({ status: 200, body: { name: "weir agent", version } }),
   };
 }
 
-export function programView({ config, agent, problem, notApplied }: Program) {
+/** Describes an entry for `/programs` and the start-up banner. */
+export function programView({ config, running, problem, notApplied }: Program): ProgramView {
   return {
     service: config.program,
-    listen: agent?.listenAddress ?? config.listen,
-    ...(agent ? { admin: agent.adminAddress } : { problem: errorMessage(problem) }),
+    listen: running?.application.listenAddress ?? config.listen,
+    ...(running
+      ? { admin: running.application.proxy.adminAddress }
+      : { problem: errorMessage(problem) }),
     ...(notApplied !== undefined && { notApplied: errorMessage(notApplied) }),
   };
 }
 
-function pageOf({ agent }: Program, path: string): HttpAnswer | undefined {
-  return agent?.pages[path]?.({ path, query: new Map() });
-}
-
-function whyNot(program: Program, path: string): string[] {
-  const page = pageOf(program, path);
-  if (page?.status === 200) return [];
-  const text = page === undefined ? errorMessage(program.problem) : String(page.body).trimEnd();
-  return text.split("\n").map((line) => `${program.config.program}: ${line}`);
-}
-
-function metricsOf(programs: readonly Program[], isFileInForce: boolean): string {
+function metricsOf(programs: readonly Program[], isFileInForce: boolean): MetricFamily[] {
   const own = new MetricsText();
-  const isApplied = isFileInForce && programs.every(({ notApplied }) => notApplied === undefined);
   own.gauge(
     "weir_agent_programs_reload_applied",
     "0 if the last reload was not fully applied, so some previous settings remain in effect. Applies to agents that use the programs setting.",
-    [{ labels: {}, value: isApplied ? 1 : 0 }],
+    [{ value: isFileInForce ? 1 : 0 }],
   );
   own.gauge(
     "weir_agent_program_up",
     "1 while the listeners are open for this entry of the programs setting.",
-    programs.map(({ config, agent }) => ({
+    programs.map(({ config, running }) => ({
       labels: { program: config.program },
-      value: agent === undefined ? 0 : 1,
+      value: running ? 1 : 0,
     })),
   );
-  const running = programs.filter(({ agent }) => agent !== undefined);
-  const texts = running.map((one, i) => {
-    const label = `program="${one.config.program}"`;
-    const text = String(pageOf(one, "/metrics")?.body).replace(
-      /^(weir_\w+)(\{?)/gm,
-      (_, name: string, brace: string) => `${name}{${label}${brace ? "," : "}"}`,
-    );
-    return i === 0 ? text : text.replace(/^process_.*\n/gm, "");
-  });
-  return mergedMetrics([own.toString(), ...texts]);
+  const sources = programs.flatMap(({ config: { program }, running }) =>
+    running ? [{ program, families: running.application.proxy.metrics() }] : [],
+  );
+  const isOfProcess = ({ name }: MetricFamily): boolean => name.startsWith("process_");
+  const labelled = sources.map(({ program, families }) =>
+    families
+      .filter((family) => !isOfProcess(family))
+      .map((family) => ({
+        ...family,
+        series: family.series.map((one) => ({ ...one, labels: { program, ...one.labels } })),
+      })),
+  );
+  return mergedMetrics([own.families, ...labelled, sources[0]?.families.filter(isOfProcess) ?? []]);
 }

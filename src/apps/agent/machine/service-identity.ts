@@ -1,31 +1,81 @@
 import { parseSpiffeId } from "../../../core/identity/spiffe-id.ts";
+import type { Trust } from "../../../core/identity/trust.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { MeshIdentity, Svid } from "../../../ports/mesh-identity.ts";
 
-/** One of the identities that a token gave, without the others. @throws MeshError PERMISSION_DENIED */
-export function serviceIdentity(all: MeshIdentity, service: ServiceKey): MeshIdentity {
-  const find = (): Svid | undefined =>
-    all.svids().find(({ id }) => {
-      const named = parseSpiffeId(id);
-      return named?.role === "service" && named.name === service;
-    });
-  const first = find();
-  if (first === undefined) {
-    const ids = all.svids().map(({ id }) => id);
-    throw new MeshError(
-      "PERMISSION_DENIED",
-      `there is no certificate for ${service}, only for ${ids.join(", ")}: give its entry a join token (weir token create --service ${service})`,
-    );
+/** The identity of one service, taken from a join that may cover several. A new join can replace the source. */
+export class ServiceIdentity implements MeshIdentity {
+  readonly #service: ServiceKey;
+  readonly #listeners = new Set<() => void>();
+  #source: MeshIdentity;
+  #unsubscribe: () => void = () => undefined;
+  /** The source's certificates from which `#own` was taken. */
+  #known: readonly Svid[];
+  #own: readonly [Svid];
+
+  /** @throws MeshError PERMISSION_DENIED if the source has no certificate for the service */
+  constructor(source: MeshIdentity, service: ServiceKey) {
+    this.#service = service;
+    this.#source = source;
+    this.#known = source.svids();
+    this.#own = [requireSvid(source, service)];
+    this.use(source);
   }
-  let [known, own]: [readonly Svid[], readonly [Svid]] = [all.svids(), [first]];
-  return {
-    svids() {
-      if (all.svids() !== known) [known, own] = [all.svids(), [find() ?? own[0]]];
-      return own;
-    },
-    trust: () => all.trust(),
-    whyUnusable: () => all.whyUnusable?.(),
-    onChange: (listener) => all.onChange(listener),
-  };
+
+  svids(): readonly [Svid] {
+    const all = this.#source.svids();
+    if (all !== this.#known) {
+      this.#known = all;
+      this.#own = [findSvid(this.#source, this.#service) ?? this.#own[0]];
+    }
+    return this.#own;
+  }
+
+  trust(): Trust {
+    return this.#source.trust();
+  }
+
+  whyUnusable(): string | undefined {
+    return this.#source.whyUnusable?.();
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Switches to another source, which the listeners see as a renewal. */
+  use(source: MeshIdentity): void {
+    const notify = (): void => {
+      for (const listener of [...this.#listeners]) listener();
+    };
+    this.#unsubscribe();
+    this.#source = source;
+    this.#unsubscribe = source.onChange(notify);
+    notify();
+  }
+
+  /** Stops following the source, which other services may still use. */
+  stop(): void {
+    this.#unsubscribe();
+  }
+}
+
+/** @throws MeshError PERMISSION_DENIED if the identity has no certificate for the service */
+export function requireSvid(identity: MeshIdentity, service: ServiceKey): Svid {
+  const svid = findSvid(identity, service);
+  if (svid !== undefined) return svid;
+  const ids = identity.svids().map(({ id }) => id);
+  throw new MeshError(
+    "PERMISSION_DENIED",
+    `there is no certificate for ${service}, only for ${ids.join(", ")}: give its entry a join token (weir token create --service ${service})`,
+  );
+}
+
+function findSvid(identity: MeshIdentity, service: ServiceKey): Svid | undefined {
+  return identity.svids().find(({ id }) => {
+    const named = parseSpiffeId(id);
+    return named?.role === "service" && named.name === service;
+  });
 }

@@ -1,17 +1,42 @@
 import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
 import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
+import type { ApplicationConfig } from "../application/config.ts";
 import type { AgentSettings } from "../config/schema.ts";
+import { isDefault } from "../runtime/settings.ts";
 
-/** Such a probe reads what the agent already knows of its pod, which has applied the thresholds. */
+type PodSettings = NonNullable<AgentSettings["sidecar"]>;
+
+/** The configuration of an agent that was injected into a Kubernetes pod. */
+export interface SidecarConfig extends ApplicationConfig {
+  readonly role: "sidecar";
+  readonly sidecar: PodSettings;
+}
+
+/** A probe that follows the pod reads a state to which the kubelet has already applied its thresholds. */
 const FOLLOWING = { intervalMs: 250, thresholds: { rise: 1, fall: 1 } };
 
-/** In a pod, the program may listen on the pod's address only, and an instance without a probe of its own is as ready as the pod. */
-export function inPod(
+/** @param entries the settings of `config.instances`, in the same order */
+export function sidecarConfig(
+  config: ApplicationConfig,
+  sidecar: PodSettings,
+  entries: readonly InboundInstanceSettings[],
+): SidecarConfig {
+  const instances = isDebugCopy(sidecar) ? [] : config.instances;
+  return {
+    ...config,
+    role: "sidecar",
+    sidecar,
+    sparesUndeclared: isDefault(config, "timeouts.request"),
+    instances: instances.map((local, i) => inPod(local, entries[i], sidecar)),
+  };
+}
+
+/** The application may listen only on the pod's address. An instance without its own probe follows the pod's readiness. */
+function inPod(
   local: InboundInstance,
   entry: InboundInstanceSettings | undefined,
-  { sidecar }: AgentSettings,
+  sidecar: PodSettings,
 ): InboundInstance {
-  if (sidecar === undefined) return local;
   const { probe } = local;
   const found = { ...local, otherProgramHost: sidecar.host };
   if (sidecar.probes === undefined || entry?.probe !== undefined || probe?.target.kind !== "tcp")
@@ -20,7 +45,7 @@ export function inPod(
   return { ...found, probe: { ...probe, ...FOLLOWING, target } };
 }
 
-/** `kubectl debug --copy-to` drops the labels, so that the copy gets no requests. A runtime that fills in no metadata proves none. */
-export function isDebugCopy(sidecar: AgentSettings["sidecar"]): boolean {
-  return Boolean(sidecar?.uid) && sidecar?.label === "";
+/** `kubectl debug --copy-to` drops the labels, so that the copy gets no requests. Without a UID, a missing label proves nothing. */
+export function isDebugCopy({ uid, label }: PodSettings): boolean {
+  return Boolean(uid) && label === "";
 }

@@ -1,41 +1,80 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { LocalInstance } from "../../../client/local-instance.ts";
+import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { AGENT_LABEL } from "../../../core/kubernetes/pod-readiness.ts";
 import { joinHostPort } from "../../../core/model/host-port.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
 import type { KeptIdentity } from "../../../io/member/kept-identity.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { Prober } from "../../../ports/prober.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import type { AgentConfig } from "../config.ts";
-import { isDebugCopy } from "./config.ts";
+import { openApplication } from "../application/main.ts";
+import { type RunningAgent, startApplication } from "../application/running-agent.ts";
+import { PROBERS } from "../runtime/io/request-dependencies.ts";
+import { openRuntime, withKnownReplicas } from "../runtime/main.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { openWorkloads } from "../workload/main.ts";
+import { isDebugCopy, type SidecarConfig } from "./config.ts";
 import { followPod } from "./io/follow-pod.ts";
 import { PodHealth } from "./pod-health.ts";
 import type { SidecarSettings } from "./pod-probes.ts";
-import { followSelection, type Reload } from "./selection.ts";
+import { followSelection } from "./selection.ts";
 import { type SidecarOptions, startSidecar } from "./sidecar.ts";
 
 /** A replica of an earlier release gives a pod only the name of its account. */
 const REJOIN_MS = 30_000;
 
-interface OpenPod {
-  readonly health: PodHealth;
-  /** Call it once the agent runs. @returns the reload to use from then on */
-  reloading(first: AgentConfig, reload: Reload): Reload;
-  stop(): void;
+/** The other containers of the pod were given these addresses when the pod was created. */
+const IN_POD_SPEC = ["listen", "admin", "upstream"];
+
+/** Starts the agent of a pod. @throws MeshError */
+export async function startPodAgent(
+  given: SidecarConfig,
+  softwareVersion: string,
+  cleanup: CleanupStack,
+): Promise<RunningAgent> {
+  const runtime = await openRuntime(given, softwareVersion, given.id || given.listen, cleanup);
+  const { log, joined } = runtime;
+  const config = withKnownReplicas(given, joined);
+  const identity = joined?.identity;
+  await openWorkloads(config, identity, log, cleanup);
+  const health = followPodHealth(config, identity, log, cleanup);
+  // The kubelet's port opens first and closes last, so that it still answers the hooks that wait for the drain.
+  let proxy: MeshProxy | undefined;
+  const started = Promise.withResolvers<RunningAgent>();
+  const isConnected = (): boolean => proxy?.plane.connection.isConnected === true;
+  const state = {
+    isConnected,
+    isReady: () => proxy?.whyNotReady().length === 0,
+    isServing: () => proxy?.whyNotServing().length === 0 || (health.isHeldBack && isConnected()),
+    leave: () => started.promise.then((agent) => agent.leave()),
+  };
+  await openKubeletPort(config.sidecar, state, cleanup);
+  const traits = { passesOutside: true, isInPod: true };
+  const options = { traits, member: identity, prober: health, fixed: IN_POD_SPEC };
+  const application = await openApplication(config, runtime, options, cleanup);
+  const agent = await startApplication(config.role, application, runtime, cleanup);
+  ({ proxy } = application);
+  started.resolve(agent);
+  return { ...agent, reload: followSelection(health, config, agent.reload, log) };
 }
 
-/** Follows the readiness of the agent's pod. @param prober for all else */
-export function openPodHealth(
-  { sidecar, controlPlane, instances }: AgentConfig & { readonly sidecar: SidecarSettings },
+/** Follows the readiness of the agent's pod. */
+function followPodHealth(
+  { sidecar, controlPlane, instances }: SidecarConfig,
   identity: KeptIdentity | undefined,
-  prober: Prober,
   log: Log,
-): OpenPod {
-  const health = new PodHealth(sidecar, { clock, random: Math.random, prober, log });
-  const stops = [(): void => health.stop()];
+  cleanup: CleanupStack,
+): PodHealth {
+  const health = new PodHealth(sidecar, {
+    clock,
+    random: Math.random,
+    prober: proberByKind(PROBERS),
+    log,
+  });
+  cleanup.defer(() => health.stop());
   if (isDebugCopy(sidecar))
     log.warn(
       {},
@@ -43,25 +82,22 @@ export function openPodHealth(
     );
   const isFollowed = sidecar.probes !== undefined && instances.length > 0;
   if (identity !== undefined && isFollowed)
-    stops.push(followPod(identity, controlPlane, clock, (readiness) => health.hear(readiness)));
+    cleanup.defer(followPod(identity, controlPlane, clock, (readiness) => health.hear(readiness)));
   else if (isFollowed)
     health.hear({ state: "unavailable", detail: "the agent has no identity", current: false });
   const lacksName = ({ instance: { namespace, service } }: LocalInstance): boolean =>
     !identity?.svids().some(({ id }) => id.endsWith(`/ns/${namespace}/svc/${service}`));
   const rejoin = (): void => void (instances.some(lacksName) && identity?.refused());
-  if (isFollowed) stops.push(repeat(clock, REJOIN_MS, rejoin));
-  return {
-    health,
-    reloading: (first, reload) => followSelection(health, first, reload, log),
-    stop: () => void stops.map((one) => one()),
-  };
+  if (isFollowed) cleanup.defer(repeat(clock, REJOIN_MS, rejoin));
+  return health;
 }
 
-/** Opens the port for the kubelet. @returns closes it. @throws MeshError LISTEN_FAILED */
-export async function openSidecar(
+/** Opens the port for the kubelet's probes and hooks. @throws MeshError LISTEN_FAILED */
+async function openKubeletPort(
   { host, port, leaveFile }: SidecarSettings,
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,
-): Promise<() => Promise<void>> {
+  cleanup: CleanupStack,
+): Promise<void> {
   // The volume outlives a restart of the container.
   rmSync(leaveFile, { force: true });
   const fileOf = (step: string): string => join(dirname(leaveFile), step);
@@ -71,14 +107,9 @@ export async function openSidecar(
   };
   const isAskedToLeave = () => existsSync(leaveFile);
   const sidecar = startSidecar({ ...agent, clock, steps, isAskedToLeave });
-  const listener = await startAdmin(joinHostPort(host, port), sidecar.pages).catch(
-    (error: unknown) => {
-      sidecar.stop();
-      throw error;
-    },
+  cleanup.defer(sidecar.stop);
+  await cleanup.open(
+    () => startAdmin(joinHostPort(host, port), sidecar.pages),
+    (listener) => listener.stop(),
   );
-  return () => {
-    sidecar.stop();
-    return listener.stop();
-  };
 }

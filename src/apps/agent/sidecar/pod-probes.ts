@@ -6,9 +6,9 @@ import type { Random } from "../../../core/model/random.ts";
 import { probePlan } from "../../../data-plane/local-instances.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
-import type { AgentConfig } from "../config.ts";
+import type { SidecarConfig } from "./config.ts";
 
-export type SidecarSettings = NonNullable<AgentConfig["sidecar"]>;
+export type SidecarSettings = SidecarConfig["sidecar"];
 
 type PodProbe = NonNullable<SidecarSettings["probes"]>[number];
 

@@ -1,11 +1,11 @@
-import type { Reloaded } from "../../../config/reload.ts";
 import { CONDITION_KEY, UNSELECTED } from "../../../core/model/kubernetes-metadata.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { AgentConfig } from "../config.ts";
+import type { RunningAgent } from "../application/running-agent.ts";
 import type { PodHealth } from "./pod-health.ts";
 
-export type Reload = (wanted: AgentConfig) => Promise<Reloaded>;
+type Reload = RunningAgent["reload"];
+type AgentConfig = Parameters<Reload>[0];
 
 /**
  * Marks the pod's instances while its Service selects other pods, so that callers can turn to those through Kubernetes.

@@ -1,10 +1,10 @@
 import { isUpstreamAddress } from "../../../core/routing/upstream.ts";
 import type { LocalNetwork } from "../../../ports/local-network.ts";
-import type { AgentConfig } from "../config.ts";
+import type { ApplicationConfig } from "../application/config.ts";
 
 /** Warnings for the ports of a program that another agent holds for an upstream, which the program's own error does not say. */
 export async function takenPorts(
-  { instances }: AgentConfig,
+  { instances }: ApplicationConfig,
   network: LocalNetwork,
 ): Promise<string[]> {
   const warnings: string[] = [];

@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
-import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
+import { isDeepStrictEqual } from "node:util";
+import { splitHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import {
   hostsOf,
@@ -10,23 +11,22 @@ import {
 } from "../../../core/routing/upstream-places.ts";
 import { errorParts } from "../../../io/error-text.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
+import { storageFailed } from "../../../io/file/storage-error.ts";
 import { listen } from "../../../io/listener/listen.ts";
-import type { UpstreamPort } from "../../../io/proxy/proxy-listener.ts";
 import type { Log } from "../../../ports/log.ts";
-import type { AgentConfig } from "../config.ts";
+import type { ApplicationConfig } from "../application/config.ts";
+import type { CacheDirectory } from "../runtime/io/state-directory.ts";
+import type { Change } from "../runtime/ports/change.ts";
 import { type CaptureRules, captureRules, tableOf } from "./core/capture-rules.ts";
-import { accepts, capture, defaultGateways, keepCaptured } from "./io/capture.ts";
-import { type OwnHosts, ownHosts, systemHosts, writeHosts } from "./io/hosts-file.ts";
+import { accepts, capture, defaultGateways, KeptCapture } from "./io/capture.ts";
+import { type OwnHosts, ownHosts, restorerOf, systemHosts, writeHosts } from "./io/hosts-file.ts";
 
-/** The declared upstreams of a running agent. */
-export interface OpenUpstreams {
-  readonly placed: readonly PlacedUpstream[];
-  readonly ports: readonly UpstreamPort[];
-  /** Set when the command needs a hosts file of its own, and can have one. */
-  readonly hosts: OwnHosts | undefined;
-  /** The names that lead the command to a listener. */
-  readonly direct: readonly string[];
-  stop(): void;
+/** What a role decides about upstreams. */
+export interface UpstreamOptions {
+  readonly hasCommand: boolean;
+  readonly isInPod: boolean;
+  readonly cache: CacheDirectory;
+  readonly log: Log;
 }
 
 /** Other systems have no `--capture`, and by default no loopback address except 127.0.0.1. */
@@ -37,90 +37,145 @@ const USE_LOCAL_PORT = "Give the upstream a local port: --upstream SERVICE=127.0
 const OWN_NAME =
   "an upstream has this machine's name, which leads the program to its agent now: let it listen on 0.0.0.0 or an IP address, not on that name";
 
-/** Finds the place of each upstream, sets the rules of capture, and says what cannot work. @throws MeshError */
-export async function openUpstreams(
-  config: AgentConfig,
-  hasCommand: boolean,
-  log: Log,
-): Promise<OpenUpstreams> {
-  const placing = placingOf(config, hasCommand);
-  const refusals = await refusalsOf(
-    placeUpstreams(config.upstream, placing),
-    config.takeOver,
-    placing,
-  );
-  const placed = placeUpstreams(config.upstream, { ...placing, refusals });
-  const unresolved = placed.filter(
-    ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
-  );
-  const own =
-    hasCommand && unresolved.length > 0 ? ownHosts(hostsOf(placed), placing.ownPorts) : undefined;
-  const hosts = typeof own === "object" ? own : undefined;
-  try {
-    if (hosts === undefined)
-      reportUnresolved(
-        unresolved,
-        placing,
-        hasCommand ? String(own) : savedHosts(config, placed),
-        log,
+/** Gives each declared upstream an address, and keeps the hosts file and the rules of `--capture` in line with them. */
+export class Upstreams {
+  placed: readonly PlacedUpstream[] = [];
+  /** Set when the command needs a hosts file of its own, and can have one. */
+  hosts: OwnHosts | undefined;
+  /** The names that lead the command to a listener. */
+  direct: readonly string[] = [];
+  readonly #options: UpstreamOptions;
+  /** Comes from the first configuration, because running applications keep the addresses that they have resolved. */
+  readonly #salt: string;
+  readonly #capture: KeptCapture;
+
+  constructor(first: ApplicationConfig, options: UpstreamOptions) {
+    this.#options = options;
+    this.#salt = saltOf(first, options.hasCommand, options.isInPod);
+    this.#capture = new KeptCapture(options.log);
+  }
+
+  /** Finds the address of each upstream, without changing anything. @throws MeshError */
+  async place(config: ApplicationConfig, change: Change): Promise<PlacedUpstream[]> {
+    const placing = placingOf(config, this.#salt);
+    const own = new Set(this.placed.map(({ listen }) => listen));
+    const untried = placeUpstreams(config.upstream, placing).filter(
+      ({ listen }) => !own.has(listen),
+    );
+    const refusals = await refusalsOf(untried, change.bind.takeOver === true, placing);
+    const placed = placeUpstreams(config.upstream, { ...placing, refusals });
+    const lost = placed.find(
+      ({ host, port, listen }) =>
+        listen === undefined &&
+        this.placed.some((one) => one.host === host && one.port === port && one.listen),
+    );
+    if (lost !== undefined)
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        `the upstream ${lost.host}:${lost.port} would lose its listener, because ${lost.problem}. ${USE_LOCAL_PORT}`,
       );
+    return placed;
+  }
+
+  /** Prepares the hosts file and the rules. Call it after the listeners, so that a port in use leaves both untouched. */
+  prepare(config: ApplicationConfig, placed: readonly PlacedUpstream[], change: Change): void {
+    const placing = placingOf(config, this.#salt);
+    if (!isDeepStrictEqual(placed, this.placed))
+      change.onPrepare(() => this.#prepareNames(placed, placing, change));
+    if (config.capture)
+      change.onPrepare(() =>
+        this.#capture.prepare(rulesOf(config, placing, this.#options.isInPod), change),
+      );
+    change.onCommit(() => {
+      this.placed = placed;
+      const direct = placed.flatMap(({ listen, names, address }) =>
+        names.filter(
+          (name) => listen && (this.hosts !== undefined || placing.hosts.get(name) === address),
+        ),
+      );
+      this.direct = [...new Set(direct)];
+    });
+  }
+
+  stop(): void {
+    this.hosts?.remove();
+    this.#capture.stop();
+  }
+
+  #prepareNames(placed: readonly PlacedUpstream[], placing: SystemPlacing, change: Change): void {
+    const { hasCommand, log } = this.#options;
+    const unresolved = placed.filter(
+      ({ names, host, address }) => names.length > 0 && placing.hosts.get(host) !== address,
+    );
+    if (!hasCommand) reportUnresolved(unresolved, placing, this.#saveHosts(placed, change), log);
+    else if (unresolved.length > 0 && this.hosts === undefined) {
+      const own = ownHosts(hostsOf(placed), placing.ownPorts);
+      if (typeof own === "string") reportUnresolved(unresolved, placing, own, log);
+      else this.hosts = own;
+    }
     for (const { host, port, problem } of placed)
       if (problem !== undefined) log.warn({}, proxyOnly(`${host}:${port}`, problem));
     if (placed.some(({ names }) => names.includes(hostname().toLowerCase())))
       log.warn({}, OWN_NAME);
-    const release = config.capture ? await keepCaptured(rulesOf(config), log) : undefined;
-    const ports = placed.flatMap(({ listen, host, port }) =>
-      listen === undefined ? [] : { listen, host: joinHostPort(host, port) },
-    );
-    const stop = (): void => {
-      hosts?.remove();
-      release?.();
-    };
-    const direct = placed.flatMap(({ listen, names, address }) =>
-      names.filter(
-        (name) => listen && (hosts !== undefined || placing.hosts.get(name) === address),
-      ),
-    );
-    return { placed, ports, hosts, direct: [...new Set(direct)], stop };
-  } catch (error) {
-    hosts?.remove();
-    throw error;
+  }
+
+  /** Writes the hosts file for an application that a supervisor starts. @returns how the application gets the file */
+  #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
+    const { cache } = this.#options;
+    const path = resolve(join(cache.path, "hosts"));
+    const [former, wanted] = [hostsOf(this.placed), hostsOf(placed)];
+    if (!cache.mayWrite()) return "another agent uses its state directory";
+    if (former.size + wanted.size === 0) return "";
+    // A takeover that fails must leave the file of the running agent as it was.
+    change.onRollback(restorerOf(path));
+    try {
+      makeFolder(cache.path);
+      writeHosts(path, wanted);
+    } catch (error) {
+      throw storageFailed("write", path, error);
+    }
+    return `it does not start the program; with systemd, give that BindReadOnlyPaths=${path}:/etc/hosts`;
   }
 }
 
-/** Sets the rules of `--capture`, and leaves them. @throws MeshError */
-export async function captureFor(config: AgentConfig): Promise<void> {
-  await capture(rulesOf(config));
+/** Sets the rules of `--capture`, and leaves them in place. @throws MeshError */
+export async function captureFor(config: ApplicationConfig, isInPod: boolean): Promise<void> {
+  await capture(rulesOf(config, placingOf(config, saltOf(config, false, isInPod)), isInPod));
 }
 
-function rulesOf(config: AgentConfig): CaptureRules {
-  const placing = placingOf(config, false);
+type SystemPlacing = Placing & { readonly hosts: ReadonlyMap<string, string> };
+
+function rulesOf(config: ApplicationConfig, placing: Placing, isInPod: boolean): CaptureRules {
   const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
   return captureRules({
     salt: placing.salt,
     upstreams: placeUpstreams(config.upstream, placing),
     closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
-    allowed: [...config.captureAllow, ...(config.sidecar ? defaultGateways() : [])],
+    allowed: [...config.captureAllow, ...(isInPod ? defaultGateways() : [])],
   });
 }
 
-function placingOf(
-  config: AgentConfig,
-  hasCommand: boolean,
-): Placing & { hosts: Map<string, string> } {
-  const { id, listen, sidecar, capture: isCaptured, instances } = config;
-  // Jobs without an id may run side by side, and nothing but their own hosts file has their addresses.
-  const ownPorts = instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port));
-  // With capture it must outlast a crash, and differ between agents that all have the default `listen`.
-  const own = ownPorts.length > 0 ? ownPorts : config.upstream.map((one) => JSON.stringify(one));
-  const lasting = isCaptured ? [listen, ...own].join() : listen;
-  const unnamed = hasCommand && !isCaptured ? String(process.pid) : lasting;
-  return {
-    salt: sidecar === undefined ? id || unnamed : "",
-    ownPorts,
-    isCaptured,
-    hosts: systemHosts(),
-  };
+function placingOf(config: ApplicationConfig, salt: string): SystemPlacing {
+  return { salt, ownPorts: ownPortsOf(config), isCaptured: config.capture, hosts: systemHosts() };
+}
+
+function ownPortsOf({ instances }: ApplicationConfig): number[] {
+  return instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port));
+}
+
+/** The value that keeps the upstream addresses of the agents on one machine apart. */
+function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean): string {
+  const { id, listen, capture: isCaptured, upstream } = config;
+  if (isInPod) return "";
+  if (id !== "") return id;
+  // Jobs without an id may run side by side, and only their own hosts file contains their addresses.
+  if (!isCaptured) return hasCommand ? String(process.pid) : listen;
+  // Capture rules outlast a crash, and must differ between agents that all have the default `listen`.
+  const ownPorts = ownPortsOf(config);
+  return [
+    listen,
+    ...(ownPorts.length > 0 ? ownPorts : upstream.map((one) => JSON.stringify(one))),
+  ].join();
 }
 
 async function refusalsOf(
@@ -149,15 +204,6 @@ async function refusalsOf(
     );
   }
   return refusals;
-}
-
-/** In place, because a mount does not follow a file that is replaced. @returns how a program gets it */
-function savedHosts({ stateDir }: AgentConfig, placed: readonly PlacedUpstream[]): string {
-  const path = resolve(join(stateDir, "hosts"));
-  if (hostsOf(placed).size === 0) return "";
-  makeFolder(stateDir);
-  writeHosts(path, hostsOf(placed));
-  return `it does not start the program; with systemd, give that BindReadOnlyPaths=${path}:/etc/hosts`;
 }
 
 /** @throws MeshError when a name leads to the program itself */

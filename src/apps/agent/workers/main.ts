@@ -6,16 +6,26 @@ import { newFastRandom } from "../../../core/model/fast-random.ts";
 import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
-import { reserveOpenFiles } from "../../../io/open-files.ts";
 import { programLog } from "../../../io/program-log.ts";
-import { limitHeapGrowth, releaseStartMemory } from "../../../io/release-memory.ts";
+import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Issued } from "../../../ports/gateway.ts";
+import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { ApplicationConfig } from "../application/config.ts";
+import { outboundListeners } from "../application/io/outbound-listeners.ts";
+import type { GatewayConfig } from "../gateway/config.ts";
+import { ChangeQueue } from "../runtime/change-queue.ts";
+import { finishStart } from "../runtime/io/process-limits.ts";
 import { PROBERS, requestDependencies } from "../runtime/io/request-dependencies.ts";
-import { closeRequestPorts, openRequestPorts } from "../runtime/io/request-ports.ts";
-import { type AgentDependencies, assembleAgent } from "../runtime/mesh-proxy.ts";
+import { MeshProxy } from "../runtime/mesh-proxy.ts";
+import type { Change } from "../runtime/ports/change.ts";
+import type { ProxyConfig, ProxyPlan } from "../runtime/settings.ts";
 import { ForwardedTap } from "./forwarded-tap.ts";
 import { GivenIdentity } from "./given-identity.ts";
-import type { ToPrimary, ToWorker } from "./ports/messages.ts";
+import type { Answers, Question, ToPrimary, ToWorker } from "./ports/messages.ts";
 import { PrimaryLink } from "./primary-link.ts";
 import { forWorker, sourceOf, type WorkerSettings } from "./settings.ts";
 
@@ -34,67 +44,138 @@ const ALONE = {
   watchSource: { open: noControlPlane },
   attachSource: { open: noControlPlane },
   openApi: noControlPlane,
+  placeInstance: noControlPlane,
   lastKnownGood: { load: () => undefined, save: () => Promise.resolve() },
   prober: proberByKind(PROBERS),
   nameResolver: systemNameResolver,
 };
 
-/** @returns takes all later messages */
-async function start({ settings, credentials, issued }: Extract<Message, { type: "start" }>) {
-  const { softwareVersion, hasCommand } = settings;
-  let { config } = settings;
+/** How a worker builds the request listeners of its role. */
+interface WorkerRole {
+  listeners(plan: ProxyPlan, change: Change): ListenerSpec[];
+  useIssued?(issued: Issued): void;
+}
+
+async function roleOf(
+  { config }: ProxyPlan,
+  proxy: MeshProxy,
+  deps: { readonly pools: EndpointPools; readonly log: Log; readonly security: ListenerSecurity },
+): Promise<WorkerRole> {
+  if (!isGateway(config)) {
+    const options = { ...deps, handler: proxy.plane.path };
+    return {
+      listeners({ config: wanted, upstreams = [] }) {
+        const { listen, tcp } = wanted as ApplicationConfig;
+        return outboundListeners({ listen, mayMove: false, tcp, upstreams }, options);
+      },
+    };
+  }
+  const [{ publicListenersOf }, { gatewaySettings }] = await Promise.all([
+    import("../gateway/main.ts"),
+    import("../gateway/config.ts"),
+  ]);
+  const listeners = publicListenersOf(config, proxy, deps.pools, deps.log);
+  return {
+    // The primary has already rejected or reported certificates that cannot be used.
+    listeners: (plan, change) =>
+      listeners.prepare(gatewaySettings(plan.config as GatewayConfig), "none", change),
+    useIssued: (issued) => listeners.certificates.useIssued(issued),
+  };
+}
+
+function isGateway(config: ProxyConfig): config is GatewayConfig {
+  return "role" in config && config.role === "gateway";
+}
+
+/** @returns the handler for all later messages */
+async function start({
+  settings: first,
+  credentials,
+  issued,
+}: Extract<Message, { type: "start" }>): Promise<(message: Message) => void> {
+  const { softwareVersion, traits } = first;
+  const { config } = forWorker(first);
+  const cleanup = new CleanupStack();
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new GivenIdentity(credentials);
-  const { pools, ...sending } = await requestDependencies(config, {
-    softwareVersion,
-    log,
-    identity,
-  });
+  const { pools, ...sending } = await requestDependencies(
+    config,
+    { softwareVersion, log, identity },
+    cleanup,
+  );
   const tap = new ForwardedTap(clock, (records) => send({ type: "tapped", records }));
   let link: PrimaryLink | undefined;
-  const deps: AgentDependencies = {
-    ...{ ...ALONE, ...sending, softwareVersion, log, tap, source: () => sourceOf(config) },
+  let source = "";
+  const proxy = new MeshProxy(config, traits, {
+    ...ALONE,
+    ...sending,
+    softwareVersion,
+    log,
+    tap,
+    source: () => source,
     openUplink(options) {
       link = new PrimaryLink(options, send);
       return link;
     },
+  });
+  const changes = new ChangeQueue();
+  cleanup.defer(() => proxy.plane.stop());
+  cleanup.defer(() => proxy.closeListeners());
+  cleanup.defer(() => changes.close());
+  const role = await roleOf(first.plan, proxy, { pools, log, security });
+  if (issued) role.useIssued?.(issued);
+
+  const prepare = async (settings: WorkerSettings, change: Change): Promise<void> => {
+    const { plan, addresses } = settings;
+    const specs = role
+      .listeners(plan, change)
+      .map((spec) => ({ ...spec, address: addresses.get(spec.key) ?? spec.address }));
+    await proxy.prepare(forWorker(settings), specs, change);
+    change.onCommit(() => {
+      source = sourceOf(plan);
+      for (const { instance } of plan.instances ?? []) proxy.plane.allowSocket(instance.address);
+    });
   };
-  const agent = assembleAgent(forWorker(config), hasCommand, deps);
-  agent.start(config.id, { admin: "", inbound: [] });
-  const { handler, edge } = agent;
-  const shared = { handler, edge, inbound: [], pools, log, security, identity, issued };
-  const ports = await openRequestPorts({ ...config, ...shared, takeOver: true, isWorker: true });
-  releaseStartMemory();
-  limitHeapGrowth();
-  reserveOpenFiles(log);
+  // Every port of a worker is shared with the primary.
+  const apply = (settings: WorkerSettings): Promise<void> =>
+    changes.apply((change) => prepare(settings, change), { takeOver: true });
+  const exit = (code: number): Promise<void> => cleanup.close().finally(() => process.exit(code));
+
+  let applied = apply(first);
+  await applied;
+  finishStart(log);
   send({ type: "listening" });
+  const answers: { [Asked in Question]: () => Answers[Asked] | Promise<Answers[Asked]> } = {
+    metrics: () => proxy.metrics(),
+    traffic: () => proxy.traffic(),
+    reloaded: () => applied.then(() => true),
+  };
   const handlers: {
     [Type in Message["type"]]?: (message: Extract<Message, { type: Type }>) => unknown;
   } = {
     service: (change) => link?.changed(change),
     shares: ({ shares }) => link?.options.limits.apply({ shares, toWatch: [] }),
     credentials: (message) => identity?.replace(message.credentials),
-    issued: (message) => ports.certificates?.useIssued(message.issued),
+    issued: (message) => role.useIssued?.(message.issued),
     tap: ({ service }) => tap.open(service),
-    page: ({ id, path }) =>
-      send({ type: "page", id, body: agent.pages[path]?.({ path, query: new Map() }).body }),
-    async reload(message) {
-      ({ config } = message.settings);
-      ports.certificates?.use(config.gateway?.ports ?? [], "none");
-      await agent.reload(forWorker(config));
-      // The primary has reported a file that cannot be used.
-      await Promise.resolve()
-        .then(security.reload)
-        .catch(() => undefined);
+    ask: async ({ id, question }) =>
+      send({ type: "answer", id, answer: await answers[question]() }),
+    reload({ settings }) {
+      try {
+        security.reload();
+      } catch {
+        // The primary has reported the file that cannot be used.
+      }
+      applied = apply(settings).catch((err: unknown) => {
+        // The primary starts a replacement with the new settings.
+        log.error({ err }, "a worker cannot apply the new settings, and exits");
+        void exit(1);
+      });
     },
-    async stop() {
-      await closeRequestPorts(ports, config, log);
-      await agent.stop();
-      process.exit(0);
-    },
+    stop: () => exit(0),
   };
-  return (message: Message) => void handlers[message.type]?.(message as never);
+  return (message) => void handlers[message.type]?.(message as never);
 }
 
 keepNextTickFast();

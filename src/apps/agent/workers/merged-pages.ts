@@ -1,115 +1,81 @@
-import { MetricsText } from "../../../core/model/metrics-text.ts";
+import { type MetricFamily, MetricsText } from "../../../core/model/metrics-text.ts";
 import { addedTo } from "../../../core/tap/counter-sums.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import type { AccessRecord } from "../../../data-plane/telemetry/access-record.ts";
-import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
-import type { HttpAnswer } from "../../../ports/http-answer.ts";
-import { mergedMetrics } from "./core/merged-metrics.ts";
+import type { AdminRoutes } from "../../../ports/admin-http.ts";
+import { knownService } from "../admin/known-service.ts";
+import { mergedMetrics } from "../admin/merged-metrics.ts";
+import { metricsPage } from "../admin/pages.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { ToPrimary, WorkerProcess } from "./ports/messages.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
-type Worker = Pick<WorkerProcess<never>, "send">;
-
 /** The admin pages that count requests, for all processes of an agent. */
 export class MergedPages<Settings> {
-  readonly #tap: Pick<RequestTap, "record">;
-  readonly #asked = new Map<
-    number,
-    { readonly worker: Worker; readonly resolve: (body: unknown) => void }
-  >();
-  readonly #lastMetrics = new Map<Worker, string>();
-  /** What workers that have ended had counted at their last scrape. */
-  #ended: string[] = [];
-  #lastId = 0;
+  readonly #proxy: MeshProxy;
+  readonly #pool: () => WorkerPool<Settings> | undefined;
+  readonly #lastMetrics = new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
+  /** What the workers that have exited had counted at their last scrape. */
+  #ended: readonly MetricFamily[] = [];
 
-  constructor(tap: Pick<RequestTap, "record">) {
-    this.#tap = tap;
+  constructor(proxy: MeshProxy, pool: () => WorkerPool<Settings> | undefined) {
+    this.#proxy = proxy;
+    this.#pool = pool;
   }
 
-  routes(own: PlainRoutes, pool: () => WorkerPool<Settings> | undefined): AdminRoutes {
-    const page = (request: Parameters<PlainRoutes[string]>[0]) =>
-      own[request.path]?.(request) as HttpAnswer;
+  routes(): AdminRoutes {
+    const own = this.#proxy.pages();
     return {
       ...own,
-      "/metrics": async (request) => {
-        const theirs = await this.#ask<string>(pool(), "/metrics");
-        const answer = page(request);
-        const texts = [String(answer.body) + poolMetrics(pool()), ...theirs.values()];
-        const body = mergedMetrics(texts, this.#ended);
-        for (const [worker, text] of theirs) this.#lastMetrics.set(worker, text);
-        return { ...answer, body };
+      "/metrics": async () => metricsPage(await this.#metrics()),
+      "/traffic": async ({ query }) => {
+        const name = query.get("service");
+        const only =
+          name === undefined ? undefined : [knownService(this.#proxy.plane.table.entries(), name)];
+        return { status: 200, body: await this.counters(() => this.#proxy.traffic(only)) };
       },
-      "/traffic": async (request) => ({
-        status: 200,
-        body: await this.counters(pool(), () => page(request).body as TrafficCounters),
-      }),
       "/tap": (request) => {
-        const answer = page(request);
-        pool()?.broadcast({ type: "tap", service: request.query.get("service") ?? "" });
+        const answer = own["/tap"]?.(request) ?? { status: 404, body: "" };
+        this.#pool()?.broadcast({ type: "tap", service: request.query.get("service") ?? "" });
         return answer;
       },
     };
   }
 
-  /** The primary knows every service and endpoint that a worker knows. */
-  async counters(
-    pool: WorkerPool<Settings> | undefined,
-    own: () => TrafficCounters,
-  ): Promise<TrafficCounters> {
-    const theirs = await this.#ask<TrafficCounters>(pool, "/traffic");
+  /** Adds the workers' counters to the primary's, which cover every service and endpoint that a worker knows. */
+  async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
+    const theirs = (await this.#pool()?.ask("traffic"))?.values() ?? [];
     const primary = own();
-    const more = [...theirs.values()].flatMap(({ services }) => services);
+    const more = [...theirs].flatMap(({ services }) => services);
     return { ...primary, services: addedTo(primary.services, more) };
   }
 
-  /** @param message `undefined` when the worker has ended */
-  received(worker: Worker, message: ToPrimary | undefined): void {
-    if (message?.type === "page") this.#asked.get(message.id)?.resolve(message.body);
+  /** @param message `undefined` when the worker has exited */
+  received(worker: WorkerProcess<Settings>, message: ToPrimary | undefined): void {
     if (message?.type === "tapped")
-      for (const one of message.records) this.#tap.record(one as AccessRecord);
+      for (const one of message.records) this.#proxy.tap.record(one as AccessRecord);
     if (message !== undefined) return;
-    for (const asked of this.#asked.values()) if (asked.worker === worker) asked.resolve(undefined);
     const last = this.#lastMetrics.get(worker);
-    if (last !== undefined) this.#ended = [mergedMetrics([last], this.#ended)];
+    if (last !== undefined) this.#ended = mergedMetrics([last], this.#ended);
     this.#lastMetrics.delete(worker);
   }
 
-  async #ask<Body>(
-    pool: WorkerPool<Settings> | undefined,
-    path: string,
-  ): Promise<Map<Worker, Body>> {
-    const bodies = new Map<Worker, Body>();
-    const asking = [...(pool?.listening ?? [])].map(async (worker) => {
-      const id = ++this.#lastId;
-      const body = await new Promise((resolve) => {
-        this.#asked.set(id, { worker, resolve });
-        worker.send({ type: "page", id, path });
-      });
-      this.#asked.delete(id);
-      if (body !== undefined) bodies.set(worker, body as Body);
-    });
-    await Promise.all(asking);
-    return bodies;
+  async #metrics(): Promise<MetricFamily[]> {
+    const pool = this.#pool();
+    const theirs =
+      (await pool?.ask("metrics")) ?? new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
+    for (const [worker, metrics] of theirs) this.#lastMetrics.set(worker, metrics);
+    const own = new MetricsText();
+    own.gauge(
+      "weir_agent_workers",
+      "Processes that handle requests, including the primary process.",
+      [{ value: 1 + (pool?.listening.size ?? 0) }],
+    );
+    own.counter(
+      "weir_agent_worker_restarts_total",
+      "Worker processes that exited and were replaced.",
+      [{ value: pool?.restartCount ?? 0 }],
+    );
+    return mergedMetrics([this.#proxy.metrics(), own.families, ...theirs.values()], this.#ended);
   }
-}
-
-function poolMetrics(
-  pool:
-    | (Pick<WorkerPool<never>, "restartCount"> & { readonly listening: ReadonlySet<unknown> })
-    | undefined,
-): string {
-  const text = new MetricsText();
-  const value = 1 + (pool?.listening.size ?? 0);
-  text.gauge(
-    "weir_agent_workers",
-    "Processes that handle requests, including the primary process.",
-    [{ value }],
-  );
-  text.counter(
-    "weir_agent_worker_restarts_total",
-    "Worker processes that exited and were replaced.",
-    [{ value: pool?.restartCount ?? 0 }],
-  );
-  return text.toString();
 }

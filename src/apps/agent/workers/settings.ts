@@ -1,40 +1,26 @@
-import type { AgentConfig } from "../config.ts";
+import type { ProxyPlan, ProxyTraits } from "../runtime/settings.ts";
 
-/** What a worker is started with. */
-export interface WorkerSettings {
-  /** With the ports as the primary has bound them. */
-  readonly config: AgentConfig;
+/** What the primary has committed. */
+export interface CommittedPlan {
+  readonly plan: ProxyPlan;
+  readonly id: string;
+  /** The addresses that the primary has bound, by listener key. */
+  readonly addresses: ReadonlyMap<string, string>;
+}
+
+/** What a worker is started or reloaded with. */
+export interface WorkerSettings extends CommittedPlan {
   readonly softwareVersion: string;
-  readonly hasCommand: boolean;
+  readonly traits: ProxyTraits;
 }
 
-/** One process's part of the limits of the whole agent. */
-export function perProcess(config: AgentConfig): AgentConfig {
-  const { workers, pool, retries } = config;
-  if (workers === 1) return config;
-  const maxConnectionsPerEndpoint = Math.ceil(pool.maxConnectionsPerEndpoint / workers);
-  return {
-    ...config,
-    pool: { ...pool, maxConnectionsPerEndpoint },
-    retries: { ...retries, minPerSecond: retries.minPerSecond / workers },
-  };
+/** A worker's part of the plan. Instances, their inbound ports and the watch of all services stay with the primary. */
+export function forWorker({ plan, id }: CommittedPlan): ProxyPlan {
+  return { ...plan, instances: [], config: { ...plan.config, id, subscribeAll: false } };
 }
 
-/** Instances, their inbound ports and the watch of all services stay with the primary. */
-export function forWorker(config: AgentConfig): AgentConfig {
-  const own = config.instances.flatMap(({ instance: { address } }) =>
-    address.kind === "unix" ? address.value : [],
-  );
-  return {
-    ...config,
-    instances: [],
-    subscribeAll: false,
-    unixSockets: [...config.unixSockets, ...own],
-  };
-}
-
-/** The service that requests come from, if the instances are all of one. */
-export function sourceOf({ instances }: AgentConfig): string {
+/** The service that requests come from, if all instances belong to one service. */
+export function sourceOf({ instances = [] }: ProxyPlan): string {
   const [first = "", ...others] = new Set(
     instances.map(({ instance }) => `${instance.namespace}/${instance.service}`),
   );

@@ -3,7 +3,14 @@ import { Backoff, NO_JITTER } from "../../../core/resilience/backoff.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 import { repeat } from "../../../timing/repeat.ts";
-import type { StartWorker, ToPrimary, ToWorker, WorkerProcess } from "./ports/messages.ts";
+import type {
+  Answers,
+  Question,
+  StartWorker,
+  ToPrimary,
+  ToWorker,
+  WorkerProcess,
+} from "./ports/messages.ts";
 import type { SharedWatch } from "./shared-watch.ts";
 
 /** A worker writes every second. One that hangs holds up every acknowledgement, and its share of new connections. */
@@ -31,6 +38,12 @@ export class WorkerPool<Settings> {
   readonly #options: WorkerPoolOptions<Settings>;
   readonly #running = new Set<WorkerProcess<Settings>>();
   readonly #restarts = new Set<() => void>();
+  /** The open questions by id. Each gets `undefined` if its worker exits first. */
+  readonly #asked = new Map<
+    number,
+    { readonly worker: WorkerProcess<Settings>; readonly resolve: (answer: unknown) => void }
+  >();
+  #lastQuestionId = 0;
   restartCount = 0;
   #isStopped = false;
 
@@ -57,11 +70,31 @@ export class WorkerPool<Settings> {
     for (const worker of this.#running) worker.send(message);
   }
 
+  /** Asks every worker that has opened its ports. A worker that exits before it answers is left out. */
+  async ask<Asked extends Question>(
+    question: Asked,
+  ): Promise<Map<WorkerProcess<Settings>, Answers[Asked]>> {
+    const answers = new Map<WorkerProcess<Settings>, Answers[Asked]>();
+    const asking = Array.from(this.listening, async (worker) => {
+      const id = ++this.#lastQuestionId;
+      const answer = await new Promise((resolve) => {
+        this.#asked.set(id, { worker, resolve });
+        worker.send({ type: "ask", id, question });
+      });
+      this.#asked.delete(id);
+      if (answer !== undefined) answers.set(worker, answer as Answers[Asked]);
+    });
+    await Promise.all(asking);
+    return answers;
+  }
+
   /** Resolves when all have completed their requests and ended. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const cancel of this.#restarts) cancel();
     this.broadcast({ type: "stop" });
+    // A worker that is still starting has no requests to complete, and would delay the stop.
+    for (const worker of this.#running) if (!this.listening.has(worker)) worker.kill();
     await Promise.all([...this.#running].map(({ ended }) => ended));
   }
 
@@ -78,6 +111,7 @@ export class WorkerPool<Settings> {
         this.listening.add(worker);
         ready.resolve(undefined);
       }
+      if (message.type === "answer") this.#asked.get(message.id)?.resolve(message.answer);
       watching.received(message);
       received(worker, message);
     });
@@ -92,6 +126,8 @@ export class WorkerPool<Settings> {
       stopWatchdog();
       this.#running.delete(worker);
       this.listening.delete(worker);
+      for (const asked of this.#asked.values())
+        if (asked.worker === worker) asked.resolve(undefined);
       watching.ended();
       received(worker, undefined);
       ready.resolve(end);

@@ -1,20 +1,19 @@
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
-import type { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import type { OpenUplink } from "../../../data-plane/uplink.ts";
-import type { AdminRoutes, PlainRoutes } from "../../../ports/admin-http.ts";
+import type { AdminRoutes } from "../../../ports/admin-http.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Issued } from "../../../ports/gateway.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { TappedWorkers } from "../admin/tap-answers.ts";
-import type { AgentConfig } from "../config.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { MergedPages } from "./merged-pages.ts";
 import type { Credentials, StartWorker } from "./ports/messages.ts";
-import type { WorkerSettings } from "./settings.ts";
+import type { CommittedPlan, WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
 import { WorkerPool } from "./worker-pool.ts";
 
-export interface WorkersOptions extends Omit<WorkerSettings, "config"> {
+export interface WorkersOptions extends Omit<WorkerSettings, keyof CommittedPlan> {
   readonly startWorker: StartWorker<WorkerSettings>;
   readonly identity: MeshIdentity | undefined;
   readonly clock: Clock;
@@ -27,9 +26,9 @@ export class Workers implements TappedWorkers {
   readonly #watch = new SharedWatch();
   #pages: MergedPages<WorkerSettings> | undefined;
   #pool: WorkerPool<WorkerSettings> | undefined;
-  #settings: () => WorkerSettings = () => {
-    throw new Error("the workers have not started");
-  };
+  #committed: CommittedPlan | undefined;
+  #issued: Issued | undefined;
+  #stopFollowing: (() => void) | undefined;
 
   readonly openUplink: OpenUplink = this.#watch.open;
 
@@ -37,9 +36,10 @@ export class Workers implements TappedWorkers {
     this.#options = options;
   }
 
-  pages(own: PlainRoutes, tap: RequestTap): AdminRoutes {
-    this.#pages = new MergedPages(tap);
-    return this.#pages.routes(own, () => this.#pool);
+  /** The admin pages of `proxy`, with the counts of all workers added. */
+  pages(proxy: MeshProxy): AdminRoutes {
+    this.#pages = new MergedPages(proxy, () => this.#pool);
+    return this.#pages.routes();
   }
 
   openTap(service: string): void {
@@ -47,42 +47,52 @@ export class Workers implements TappedWorkers {
   }
 
   async counters(own: () => TrafficCounters): Promise<TrafficCounters> {
-    return (await this.#pages?.counters(this.#pool, own)) ?? own();
+    return (await this.#pages?.counters(own)) ?? own();
   }
 
-  /** @param config gives the settings in force, with the ports as bound. @throws MeshError */
-  async start(config: () => AgentConfig, issued?: () => Issued | undefined): Promise<void> {
-    const { softwareVersion, hasCommand, identity } = this.#options;
-    this.#settings = () => ({ config: config(), softwareVersion, hasCommand });
+  /** Resolves when all workers have opened their ports. @throws MeshError */
+  async start(first: CommittedPlan): Promise<void> {
+    const { identity } = this.#options;
     const pool = new WorkerPool<WorkerSettings>({
       ...this.#options,
-      count: config().workers - 1,
+      count: first.plan.config.workers - 1,
       watch: this.#watch,
       greeting: () => ({
         type: "start",
-        settings: this.#settings(),
+        settings: this.#settingsOf(this.#committed ?? first),
         credentials: identity && credentialsOf(identity),
-        issued: issued?.(),
+        issued: this.#issued,
       }),
       received: (worker, message) => this.#pages?.received(worker, message),
     });
     this.#pool = pool;
-    identity?.onChange(() =>
+    this.#stopFollowing = identity?.onChange(() =>
       pool.broadcast({ type: "credentials", credentials: credentialsOf(identity) }),
     );
     await pool.start();
   }
 
+  /** Gives the certificates and challenges of ACME to all current and future workers. */
   serve(issued: Issued): void {
+    this.#issued = issued;
     this.#pool?.broadcast({ type: "issued", issued });
   }
 
-  reload(): void {
-    this.#pool?.broadcast({ type: "reload", settings: this.#settings() });
+  /** Resolves when all workers have applied the plan. */
+  async reload(committed: CommittedPlan): Promise<void> {
+    this.#committed = committed;
+    this.#pool?.broadcast({ type: "reload", settings: this.#settingsOf(committed) });
+    await this.#pool?.ask("reloaded");
   }
 
   async stop(): Promise<void> {
+    this.#stopFollowing?.();
     await this.#pool?.stop();
+  }
+
+  #settingsOf(committed: CommittedPlan): WorkerSettings {
+    const { softwareVersion, traits } = this.#options;
+    return { ...committed, softwareVersion, traits };
   }
 }
 

@@ -86,9 +86,9 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     async dev(flags) {
       const { devConfigFrom } = await import("../../dev/config.ts");
       const config = devConfigFrom(inputOf(flags));
-      return configured(config.sources, context.env, async () => {
+      return configured(config.sources, context.env, async (signal) => {
         const { runDev } = await import("../../dev/main.ts");
-        const dev = await runDev(config, context.version);
+        const dev = await runDev(config, context.version, signal);
         return {
           lines: devLines(dev),
           stop: () => dev.stop(),
@@ -135,19 +135,16 @@ function loadableAgent(
 ): Configured {
   const config = read();
   const hasCommand = command.length > 0;
-  if (config.programs !== undefined) return loadableMachine(config, read, hasCommand, context);
+  if (config.role === "machine") return loadableMachine(config, read, hasCommand, context);
   const startAgent = async (signal: AbortSignal) => {
     const { runAgent } = await import("../../agent/main.ts");
-    const { settingsForCommand } = await import("../../agent/config.ts");
-    const isProxy = hasCommand || config.sidecar !== undefined;
-    // The other containers of a pod know the default ports only.
-    const movable = movablePorts(config.sidecar ? [] : config.sources, hasCommand);
-    const agent = await runAgent(config, context.version, { movable, signal, hasCommand: isProxy });
-    const unused = hasCommand ? [] : settingsForCommand(config);
-    if (unused.length > 0)
-      agent.log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
+    const agent = await runAgent(config, context.version, {
+      movesDefaultPorts: true,
+      signal,
+      command,
+    });
     const running = {
-      lines: agentLines(agent, config, isProxy),
+      lines: agentLines(agent, hasCommand || config.role === "sidecar"),
       stop: () => agent.stop(),
       reload: async () => agent.reload(read()),
     };
@@ -163,7 +160,7 @@ function loadableAgent(
 }
 
 function loadableMachine(
-  config: AgentConfig,
+  config: Extract<AgentConfig, { role: "machine" }>,
   read: () => AgentConfig,
   hasCommand: boolean,
   { env, version }: CliContext,
@@ -172,7 +169,7 @@ function loadableMachine(
     throw new MeshError("INVALID_ARGUMENT", "an agent with programs starts no command");
   return configured(config.sources, env, async (signal) => {
     const { runMachine } = await import("../../agent/machine/main.ts");
-    const machine = await runMachine(config, version, movablePorts(config.sources, false), signal);
+    const machine = await runMachine(config, version, { movesDefaultPorts: true, signal });
     return {
       lines: machineLines(machine),
       stop: () => machine.stop(),
@@ -182,16 +179,15 @@ function loadableMachine(
 }
 
 async function loadableGateway(inputOf: () => Input, context: CliContext): Promise<Configured> {
-  const { gatewayConfigFrom } = await import("../../agent/config.ts");
+  const { gatewayConfigFrom } = await import("../../agent/gateway/config.ts");
   const read = () => {
     const { file, ...input } = inputOf();
     return gatewayConfigFrom({ ...input, fileText: file?.text, filePath: file?.path });
   };
   const config = read();
   return configured(config.sources, context.env, async (signal) => {
-    const { runAgent } = await import("../../agent/main.ts");
-    const movable = movablePorts(config.sources, false);
-    const gateway = await runAgent(config, context.version, { movable, signal });
+    const { runGateway } = await import("../../agent/gateway/main.ts");
+    const gateway = await runGateway(config, context.version, { movesDefaultPorts: true, signal });
     return {
       lines: gatewayLines(gateway),
       stop: () => gateway.stop(),
@@ -266,18 +262,6 @@ async function loadableMigration(
     if (!config.isRemoval) return running;
     return { ...running, ended: migration.removed().then(() => EXIT.ok) };
   });
-}
-
-/**
- * The ports that an agent may replace by free ones when they are in use. Ports from a flag or a file are fixed, because
- * other programs rely on them. Defaults are not, and neither are `WEIR_*` variables for an agent with a command: they
- * often apply to a whole machine, and the command finds its agent through its own environment.
- */
-function movablePorts(sources: readonly SettingSource[], hasCommand: boolean) {
-  const isFree = ({ source }: SettingSource): boolean =>
-    source === "default" || (hasCommand && source.startsWith("WEIR_"));
-  const free = new Set(sources.filter(isFree).map(({ name }) => name));
-  return new Set((["listen", "admin"] as const).filter((name) => free.has(name)));
 }
 
 function configured(

@@ -1,7 +1,7 @@
 /** What a program prints once it is up: its addresses, and what to try next. */
 
 import type { CompatListenerAddresses } from "../../../core/model/compat-listeners.ts";
-import { joinHostPort, portOf, splitHostPort } from "../../../core/model/host-port.ts";
+import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 
 export interface ServerAddresses {
@@ -56,22 +56,25 @@ function firstSteps(grpcAddress: string, isTls: boolean): string[] {
 
 /**
  * For `weir agent`.
- * @param wanted the configured addresses; a port that was in use has been replaced by a free one
  * @param hasCommand whether the agent starts a program; then nothing else is suggested
  */
 export function agentLines(
-  addresses: AgentAddresses,
-  wanted: { readonly listen: string; readonly admin: string },
+  addresses: AgentAddresses & {
+    readonly movedPorts: {
+      readonly listen: string | undefined;
+      readonly admin: string | undefined;
+    };
+  },
   hasCommand: boolean,
 ): string[] {
-  const moved = (from: string, to: string): string =>
-    portOf(from) === portOf(to) || portOf(from) === 0 ? "" : `   (another program uses ${from})`;
+  const moved = (from: string | undefined): string =>
+    from ? `   (another program uses ${from})` : "";
   const listen = `${scheme(addresses)}://${addresses.listenAddress}`;
   const admin = `${scheme(addresses)}://${addresses.adminAddress}`;
   const curl = addresses.isTls ? "curl --cacert CA_FILE" : "curl";
   const ports = [
-    `requests to services   ${listen}${moved(wanted.listen, addresses.listenAddress)}`,
-    `readiness, metrics     ${admin}${moved(wanted.admin, addresses.adminAddress)}`,
+    `requests to services   ${listen}${moved(addresses.movedPorts.listen)}`,
+    `readiness, metrics     ${admin}${moved(addresses.movedPorts.admin)}`,
   ];
   if (hasCommand) return ports;
   return [
@@ -93,6 +96,7 @@ export function machineLines(machine: {
   return [
     ...machine
       .programs()
+      .filter(({ listen }) => listen !== "")
       .map(({ service, listen }) => `${`requests of ${service}`.padEnd(22)} ${url(listen)}`),
     `readiness, metrics     ${url(machine.adminAddress)}`,
   ];
@@ -100,10 +104,10 @@ export function machineLines(machine: {
 
 /** For `weir gateway`. */
 export function gatewayLines(
-  gateway: AgentAddresses & { readonly publicUrls?: readonly string[] },
+  gateway: Omit<AgentAddresses, "listenAddress"> & { readonly publicUrls: readonly string[] },
 ): string[] {
   return [
-    ...(gateway.publicUrls ?? []).map((url) => `public requests        ${url}`),
+    ...gateway.publicUrls.map((url) => `public requests        ${url}`),
     `readiness, metrics     ${scheme(gateway)}://${gateway.adminAddress}`,
   ];
 }

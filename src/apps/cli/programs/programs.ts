@@ -138,11 +138,12 @@ export async function runProgram(
   if (configured === undefined) return;
   // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
   const stopped = context.signals.stop(configured.stopSignals);
-  let running: RunningProgram | undefined;
+  let running: RunningProgram;
+  // A SIGHUP during the start is applied afterwards, because the file may have changed since it was read.
+  const started = Promise.withResolvers<RunningProgram>();
   let reloading = Promise.resolve();
   context.signals.onHangup(() => {
-    const program = running;
-    if (program !== undefined) reloading = reloading.then(() => reload(context, program));
+    reloading = reloading.then(async () => reload(context, await started.promise));
   });
   const starting = new AbortController();
   void stopped.then(() => starting.abort());
@@ -156,6 +157,7 @@ export async function runProgram(
   const banner = asInstalled(running.lines.join("\n"), context);
   if (configured.hasCommand) context.terminal.say(banner);
   else context.terminal.out(`${banner}\n`);
+  started.resolve(running);
   const end = await Promise.race([stopped, running.ended ?? stopped]);
   const [signal, exitCode] = typeof end === "number" ? [undefined, end] : [end, EXIT.ok];
   verdict.exitCode = (await running.stop(signal)) ?? exitCode;

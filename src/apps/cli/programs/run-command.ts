@@ -106,11 +106,13 @@ async function untilReady(
   for (let pauseMs = 0; ; pauseMs = READY_POLL_MS) {
     await pause(clock, pauseMs);
     if (stopped.aborted) return false;
-    const { isReady, text } = agent.readiness();
-    if (isReady) return true;
+    const missing = agent.whyNotReady();
+    if (missing.length === 0) return true;
     if (!hasSaid && clock.nowMs() - startedAtMs > SAY_WAITING_AFTER_MS) {
       hasSaid = true;
-      terminal.say(`the command starts when the agent is ready; still waiting: ${text.trim()}`);
+      terminal.say(
+        `the command starts when the agent is ready; still waiting: ${missing.join("\n")}`,
+      );
     }
   }
 }

@@ -1,6 +1,7 @@
 import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
-import { type InboundListener, openInbound } from "../../../io/proxy/inbound-listener.ts";
+import { openInbound } from "../../../io/proxy/inbound-listener.ts";
 import type { InboundListenerSpec, OpenListeners } from "../../../ports/inbound-listener-spec.ts";
+import type { OpenListener } from "../../../ports/listener.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 
 /** After a drain no caller is about to use an idle connection. */
@@ -12,7 +13,7 @@ export async function openListeners(
   identity: MeshIdentity | undefined,
 ): Promise<OpenListeners> {
   const pools = new EndpointPools();
-  const open: InboundListener[] = [];
+  const open: OpenListener[] = [];
   const stop = async (graceMs: number): Promise<void> => {
     await Promise.all(open.map((listener) => listener.stop(graceMs, IDLE_GRACE_MS)));
     pools.destroy();

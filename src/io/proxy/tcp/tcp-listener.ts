@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { ExchangeHandler } from "../../../ports/exchange.ts";
+import type { BindOptions } from "../../../ports/listener.ts";
 import type { Log } from "../../../ports/log.ts";
 import { dialAgain, neverDial } from "../../listener/dial.ts";
 import { type Listener, listen } from "../../listener/listen.ts";
@@ -46,13 +47,13 @@ export class TcpListener {
   }
 
   /** @returns the address with the port that was bound. @throws MeshError when it cannot be bound. */
-  async listen(takeOver: boolean): Promise<string> {
+  async listen(bind: BindOptions): Promise<string> {
     const { listen: address, host } = this.#spec;
     const port = {
       name: host,
       flag: "the setting tcp",
       errorCode: "INVALID_ARGUMENT",
-      takeOver,
+      ...bind,
     } as const;
     this.#listener = await listen(address, port, (socket) => this.#accept(socket));
     const { bound } = this.#listener;
@@ -63,8 +64,9 @@ export class TcpListener {
 
   /** Stops accepting connections. Resolves when all are closed. @param graceMs closes the rest after this time. */
   async stop(graceMs: number): Promise<void> {
-    await this.#listener?.stop(graceMs);
+    const closed = this.#listener?.stop(graceMs);
     dialAgain(this.#listener?.bound ?? "");
+    await closed;
   }
 
   #accept(socket: Socket): void {

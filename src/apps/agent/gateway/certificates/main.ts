@@ -23,6 +23,7 @@ export interface CertificatesOptions {
   readonly isJoined: boolean;
   readonly plane: Pick<DataPlane, "table" | "connection">;
   readonly openApi: (address: string) => ControlPlaneApi;
+  readonly served: PublicCertificates;
   /** Tells the workers. */
   readonly onIssued: (issued: Issued) => void;
   readonly log: Log;
@@ -30,29 +31,30 @@ export interface CertificatesOptions {
 
 /** All that the primary process of a gateway does for its certificates. */
 export interface KeptCertificates {
-  issued(): Issued | undefined;
   /** Call it once the ports are open. */
-  start(served: PublicCertificates): void;
+  start(): void;
   states(): CertificateState[];
   whyNotReady(): string[];
-  /** @throws MeshError when a new file cannot be used; nothing has changed then */
-  reload(gateway: GatewaySettings): void;
+  /** Repeats failed orders without waiting for their backoff. */
+  retryNow(): void;
   stop(): Promise<void>;
 }
 
 /** Reads the saved certificates, so that the ports have them from their first connection on. @throws MeshError */
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
-  const { gateway, plane, log } = options;
+  const { gateway, plane, served, log } = options;
   const runId = randomUUID();
   const manager = gateway.acme && (await newCertificateManager(gateway.acme, runId, options));
   const route = gateway.ports[0]?.route;
-  let served: PublicCertificates | undefined;
+  const serve = (issued: Issued): void => {
+    served.useIssued(issued);
+    options.onIssued(issued);
+  };
+  if (manager) serve(manager.issued);
   let stopRounds: (() => Promise<void>) | undefined;
-  const states = () => [...(served?.states() ?? []), ...(manager?.states() ?? [])];
+  const states = () => [...served.states(), ...(manager?.states() ?? [])];
   return {
-    issued: () => manager?.issued,
-    start(ports) {
-      served = ports;
+    start() {
       if (route === undefined) return;
       manager?.start({
         hosts() {
@@ -60,11 +62,8 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
           if (entry === undefined || entry.origin === "waiting") return undefined;
           return hostsOf(entry.upstream.rules?.spec ?? {});
         },
-        hasFileFor: (host, wallMs) => ports.hasFileFor(host, wallMs),
-        serve(issued) {
-          ports.useIssued(issued);
-          options.onIssued(issued);
-        },
+        hasFileFor: (host, wallMs) => served.hasFileFor(host, wallMs),
+        serve,
       });
       const { report, close } = reporter(runId, route, options);
       const stop = startRounds({ manager, states, report, clock, log });
@@ -72,10 +71,7 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
     },
     states,
     whyNotReady: () => manager?.whyNotReady() ?? [],
-    reload({ ports }) {
-      served?.use(ports, "new");
-      manager?.hurry();
-    },
+    retryNow: () => manager?.hurry(),
     async stop() {
       await Promise.all([stopRounds?.(), manager?.stop()]);
     },

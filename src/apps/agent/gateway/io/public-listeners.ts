@@ -1,78 +1,107 @@
-import { splitHostPort } from "../../../../core/model/host-port.ts";
+import { portOf } from "../../../../core/model/host-port.ts";
 import { ACME_PREFIX } from "../../../../core/routing/request-target.ts";
+import type { ListenOptions } from "../../../../io/listener/listen.ts";
 import type { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
 import { ProxyListener } from "../../../../io/proxy/proxy-listener.ts";
 import { refusalLog } from "../../../../io/proxy/tcp/tcp-listener.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { ExchangeHandler } from "../../../../ports/exchange.ts";
-import type { Edge, GatewaySettings, Issued, PublicPort } from "../../../../ports/gateway.ts";
+import type { Edge, GatewaySettings, PublicPort } from "../../../../ports/gateway.ts";
+import type { ListenerSpec } from "../../../../ports/listener.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
+import type { Change } from "../../runtime/ports/change.ts";
 import { publicAcceptor } from "./acceptor.ts";
-import { GatewayCertificates } from "./served-certificates.ts";
+import { GatewayCertificates, type NeededFiles } from "./served-certificates.ts";
 
-export interface GatewayPortsOptions {
+const HTTPS_PORT = 443;
+
+/** What the public listeners of one process use. */
+export interface PublicListenersOptions {
   readonly edge: Edge;
   readonly pools: EndpointPools;
   readonly clock: Clock;
   readonly log: Log;
-  readonly takeOver: boolean;
-  /** What is served from the first connection on. */
-  readonly issued?: Issued | undefined;
-  /** A worker serves whatever its primary has started with. */
-  readonly isWorker?: boolean | undefined;
+  /** The number of processes that share each port's connection limit. */
+  readonly workers: number;
+  /** The bound address of a listener that the current change has opened or kept. */
+  readonly addressOf: (key: string) => string | undefined;
 }
 
-/**
- * Opens the public ports of a gateway, in place of `openAgentPorts`.
- * @throws MeshError when none of its certificates can be read, or a port cannot be bound; the others are closed again
- */
-export async function openGatewayPorts(settings: GatewaySettings, options: GatewayPortsOptions) {
-  const { edge, pools, clock, log, takeOver, issued } = options;
-  const { maxConnections, headTimeoutMs, idleTimeoutMs, acme } = settings;
-  const certificates = new GatewayCertificates(clock, log);
-  certificates.use(settings.ports, acme || options.isWorker ? "none" : "some");
-  if (issued) certificates.useIssued(issued);
-  const listeners: ProxyListener[] = [];
-  const stop = async (graceMs: number, idleGraceMs?: number): Promise<void> => {
-    await Promise.all(listeners.map((listener) => listener.stop(graceMs, idleGraceMs)));
-    certificates.stop();
-  };
-  const open = async (port: PublicPort, index: number, httpsPort: number) => {
-    const { scheme, flag } = port;
-    const handler = edge.handler(port.route, port.redirects ? httpsPort : undefined);
+/** The public ports of one gateway process, with their certificates. */
+export class PublicListeners {
+  readonly certificates: GatewayCertificates;
+  readonly #options: PublicListenersOptions;
+  /** The listener keys of the configured ports, in their order. */
+  #keys: readonly string[] = [];
+
+  constructor(options: PublicListenersOptions) {
+    this.#options = options;
+    this.certificates = new GatewayCertificates(options.clock, options.log);
+  }
+
+  /** Prepares the certificates, and describes the listeners. Certificates change without replacing a listener. @throws MeshError */
+  prepare(settings: GatewaySettings, needed: NeededFiles, change: Change): ListenerSpec[] {
+    const { ports, redirectPort } = settings;
+    this.certificates.prepare(ports, needed, change);
+    const secure = ports.findIndex(({ flag }) => flag === "--https");
+    const keys = uniqueKeys(
+      ports.map(({ flag, listen, scheme, route, redirects }) => [
+        flag,
+        listen,
+        scheme,
+        route,
+        redirects && (redirectPort ?? ports[secure]?.listen ?? HTTPS_PORT),
+      ]),
+    );
+    change.onCommit(() => {
+      this.#keys = keys;
+    });
+    const httpsPort = (): number =>
+      redirectPort ?? portOf(this.#options.addressOf(keys[secure] ?? "") ?? "") ?? HTTPS_PORT;
+    return ports.map((port, i) => {
+      const key = keys[i] ?? "";
+      return {
+        key,
+        address: port.listen,
+        open: async (address, bind) => {
+          const { listener, options } = this.#listenerFor(key, port, settings, httpsPort());
+          const bound = await listener.listen(address, { ...options, ...bind });
+          return {
+            address: bound,
+            stop: (graceMs, idleGraceMs) => listener.stop(graceMs, idleGraceMs),
+          };
+        },
+      };
+    });
+  }
+
+  #listenerFor(
+    key: string,
+    { listen, route, redirects, scheme, flag }: PublicPort,
+    { acme, headTimeoutMs, idleTimeoutMs, maxConnections }: GatewaySettings,
+    httpsPort: number,
+  ): { listener: ProxyListener; options: Partial<ListenOptions> } {
+    const { edge, pools, log, workers } = this.#options;
+    const handler = edge.handler(route, redirects ? httpsPort : undefined);
     const listener = new ProxyListener({
-      handler: acme ? withChallenges(handler, certificates) : handler,
-      ...{ pools, headTimeoutMs },
+      handler: acme ? withChallenges(handler, this.certificates) : handler,
+      pools,
+      headTimeoutMs,
       edge: { trusts: edge.trusts, idleTimeoutMs, scheme },
     });
-    listeners.push(listener);
+    const certificatesFor = (name: string) =>
+      this.certificates.chosen(this.#keys.indexOf(key), name);
     const acceptor = publicAcceptor({
       isBalancer: edge.isBalancer ?? (() => false),
-      refused: refusalLog(log, port.listen, port.route.service),
-      certificatesFor: scheme === "https" ? (name) => certificates.chosen(index, name) : undefined,
+      refused: refusalLog(log, listen, route.service),
+      certificatesFor: scheme === "https" ? certificatesFor : undefined,
     });
     const name = scheme.toUpperCase();
-    return listener.listen(port.listen, { name, flag, takeOver, maxConnections, acceptor });
-  };
-  try {
-    const ports: PublicPort[] = [];
-    for (const [index, port] of settings.ports.entries()) {
-      const secure = ports.find(({ scheme }) => scheme === "https");
-      const httpsPort = settings.redirectPort ?? (secure ? splitHostPort(secure.listen).port : 443);
-      ports.push({ ...port, listen: await open(port, index, httpsPort) });
-    }
     return {
-      listenAddress: ports[0]?.listen ?? "",
-      publicUrls: ports.map(({ scheme, listen }) => `${scheme}://${listen}`),
-      ports,
-      certificates,
-      tcpAddresses: [],
-      inboundAddresses: [],
-      stop,
+      listener,
+      options: { name, flag, acceptor, maxConnections: Math.ceil(maxConnections / workers) },
     };
-  } catch (error) {
-    await stop(0);
-    throw error;
   }
 }
 

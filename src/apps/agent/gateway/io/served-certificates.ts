@@ -10,6 +10,10 @@ import { SiteFiles } from "../../../../io/tls/site-files.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Issued, PublicCertificates, PublicPort } from "../../../../ports/gateway.ts";
 import type { Log } from "../../../../ports/log.ts";
+import type { Change } from "../../runtime/ports/change.ts";
+
+/** Which certificate files must be usable. */
+export type NeededFiles = "some" | "new" | "none";
 
 /** The certificates of all public ports of one process. A port is known by its place in the settings. */
 export class GatewayCertificates implements PublicCertificates {
@@ -24,7 +28,12 @@ export class GatewayCertificates implements PublicCertificates {
     [this.#clock, this.#log] = [clock, log];
   }
 
-  use(ports: readonly PublicPort[], needed: "some" | "new" | "none"): void {
+  /**
+   * Reads the files that are new in `ports`, and serves them from the commit on.
+   * @param needed the files that must be usable: `some` of them, all that are `new`, or `none`
+   * @throws MeshError INVALID_ARGUMENT
+   */
+  prepare(ports: readonly PublicPort[], needed: NeededFiles, change: Change): void {
     const keyOf = ({ cert, key, host }: SiteFiles["paths"]) => JSON.stringify([cert, key, host]);
     const known = new Map(this.#files.flat().map((one) => [keyOf(one.paths), one]));
     const added: SiteFiles[] = [];
@@ -32,6 +41,7 @@ export class GatewayCertificates implements PublicCertificates {
       const one = new SiteFiles(paths, this.#clock, this.#log);
       known.set(keyOf(paths), one);
       added.push(one);
+      change.onRollback(() => one.stop());
       return one;
     };
     const files = ports.map(({ certificates }) =>
@@ -39,13 +49,12 @@ export class GatewayCertificates implements PublicCertificates {
     );
     const broken = added.filter(({ current }) => current === undefined);
     const isRefused = needed === "new" || (needed === "some" && broken.length === added.length);
-    if (broken[0] !== undefined && isRefused) {
-      for (const one of added) one.stop();
-      throw broken[0].error;
-    }
-    const kept = new Set(files.flat());
-    for (const one of known.values()) if (!kept.has(one)) one.stop();
-    [this.#ports, this.#files] = [ports, files];
+    if (broken[0] !== undefined && isRefused) throw broken[0].error;
+    change.onCommit(() => {
+      const kept = new Set(files.flat());
+      for (const one of known.values()) if (!kept.has(one)) one.stop();
+      [this.#ports, this.#files] = [ports, files];
+    });
   }
 
   useIssued({ certificates, challenges }: Issued): void {

@@ -4,10 +4,14 @@ import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
 import { httpProber } from "../../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
+import { openInbound } from "../../../../io/proxy/inbound-listener.ts";
 import { ownExchange } from "../../../../io/proxy/own-exchange.ts";
 import { sessionSigner } from "../../../../io/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../../../io/traces/otlp-span-writer.ts";
+import type { CleanupStack } from "../../../../lifecycle/cleanup-stack.ts";
 import type { FilterDependencies } from "../../../../ports/filter-dependencies.ts";
+import type { InboundListenerSpec } from "../../../../ports/inbound-listener-spec.ts";
+import type { BindOptions } from "../../../../ports/listener.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 
@@ -25,15 +29,25 @@ export async function requestDependencies(
     readonly log: Log;
     readonly identity: MeshIdentity | undefined;
   },
+  cleanup: CleanupStack,
 ) {
   const { softwareVersion, log, identity } = deps;
-  const pools = new EndpointPools(identity);
+  const pools = await cleanup.open(
+    () => new EndpointPools(identity),
+    (open) => open.destroy(),
+  );
+  const spans = await cleanup.open(
+    () => openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
+    (writer) => writer?.stop(),
+  );
   return {
     pools,
     identity,
     network: systemNetwork,
     signer: sessionSigner(settings.sessionKeyFile),
-    spans: await openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
+    spans,
+    openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
+      openInbound(spec, { ...bind, pools, identity }),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),

@@ -6,6 +6,7 @@ import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import { listen } from "../../../../io/listener/listen.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import type { Log } from "../../../../ports/log.ts";
+import type { Change } from "../../runtime/ports/change.ts";
 import { type CaptureRules, PROOF_PORT } from "../core/capture-rules.ts";
 
 /** Not on the path of ordinary users. */
@@ -19,42 +20,85 @@ const CHECK_MS = 1_000;
 const GONE =
   "the rules of --capture are gone, as after a reload of the firewall: the program's ports are open, and it may call itself. Run `weir capture` again";
 
-/**
- * Sets the rules, and sets them again when a firewall has flushed them.
- * @returns ends that, and removes them @throws MeshError
- */
-export async function keepCaptured(rules: CaptureRules, log: Log): Promise<() => void> {
-  let release = await capture(rules);
-  let timer: NodeJS.Timeout | undefined;
-  let [isStopped, isGone] = [false, false];
-  const check = async (): Promise<void> => {
-    if (!(await isInForce(rules)) && !isStopped && !isGone) {
-      release = await capture(rules);
-      log.warn({}, "the rules of --capture were removed, and are set again");
-      if (isStopped) release();
+const NO_PRIVILEGES =
+  "this change needs other --capture rules, and the agent lacks the privileges to set them. Run `weir capture` with the new settings as root, and restart the agent";
+
+/** Keeps the rules of one proxy in force: sets them, replaces them on a reload, and restores them after a firewall flush. */
+export class KeptCapture {
+  readonly #log: Log;
+  #rules: CaptureRules | undefined;
+  /** `undefined` while the rules are those of `weir capture`. */
+  #remove: (() => void) | undefined;
+  /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
+  #work: Promise<unknown> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+  #isGone = false;
+  #isStopped = false;
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Replaces the rules atomically, and restores the previous ones if the change fails. @throws MeshError */
+  async prepare(rules: CaptureRules, change: Change): Promise<void> {
+    const former = this.#rules;
+    if (former?.script === rules.script) return;
+    if (former !== undefined && this.#remove === undefined)
+      throw new MeshError("INVALID_ARGUMENT", NO_PRIVILEGES);
+    if (former !== undefined) change.onRollback(() => this.#inTurn(() => this.#set(former)));
+    await this.#inTurn(() => this.#set(rules));
+    if (former === undefined) this.#checkLater();
+  }
+
+  /** Removes the rules that this process has set. */
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    this.#remove?.();
+  }
+
+  async #set(rules: CaptureRules): Promise<void> {
+    this.#remove = await capture(rules);
+    this.#rules = rules;
+    if (this.#isStopped) this.#remove?.();
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#work.then(work);
+    this.#work = done.catch(() => undefined);
+    return done;
+  }
+
+  #checkLater(): void {
+    if (this.#isStopped) return;
+    const failed = (err: unknown): void => {
+      if (!this.#isGone) this.#log.error({ err }, GONE);
+      this.#isGone = true;
+    };
+    this.#timer = setTimeout(() => {
+      void this.#inTurn(() => this.#check())
+        .catch(failed)
+        .then(() => this.#checkLater());
+    }, CHECK_MS);
+  }
+
+  async #check(): Promise<void> {
+    const rules = this.#rules;
+    if (rules === undefined) return;
+    if (await isInForce(rules)) this.#isGone = false;
+    else if (!this.#isStopped && !this.#isGone) {
+      await this.#set(rules);
+      this.#log.warn({}, "the rules of --capture were removed, and are set again");
     }
-    isGone &&= !(await isInForce(rules));
-  };
-  const failed = (err: unknown): void => {
-    if (!isGone) log.error({ err }, GONE);
-    isGone = true;
-  };
-  const later = (): void => {
-    if (!isStopped) timer = setTimeout(() => void check().catch(failed).then(later), CHECK_MS);
-  };
-  later();
-  return () => {
-    isStopped = true;
-    clearTimeout(timer);
-    release();
-  };
+  }
 }
 
 /**
  * Sets the rules, unless `weir capture` has done so for an agent without privileges.
- * @returns removes what this process has set, unless a successor has replaced it @throws MeshError
+ * @returns removes what this process has set, unless a successor has replaced it; `undefined` if it has set nothing
+ * @throws MeshError
  */
-export async function capture(rules: CaptureRules): Promise<() => void> {
+export async function capture(rules: CaptureRules): Promise<(() => void) | undefined> {
   const { output, problem } = nft(["--echo", "--handle", "--file", "-"], rules.script);
   if (!(await isInForce(rules))) {
     const why = problem ?? "the rules have no effect";
@@ -64,7 +108,7 @@ export async function capture(rules: CaptureRules): Promise<() => void> {
     );
   }
   const handle = [...output.matchAll(/^add table inet \S+ # handle (\d+)/gm)].at(-1)?.[1];
-  return () => void (handle && nft(["delete", "table", "inet", "handle", handle]));
+  return handle ? () => void nft(["delete", "table", "inet", "handle", handle]) : undefined;
 }
 
 function nft(args: readonly string[], input = ""): { output: string; problem: string | undefined } {

@@ -1,5 +1,17 @@
 import { spawnSync } from "node:child_process";
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  ftruncateSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { errorText } from "../../../../io/error-text.ts";
@@ -45,8 +57,27 @@ export function hostsText(entries: ReadonlyMap<string, readonly string[]>): stri
 
 /** Writes a hosts file that every user can read under any umask, because the application may run as another user. */
 export function writeHosts(path: string, entries: ReadonlyMap<string, readonly string[]>): void {
-  writeFileSync(path, hostsText(entries));
+  overwrite(path, Buffer.from(hostsText(entries)));
   chmodSync(path, 0o644);
+}
+
+/** @returns a function that restores the current content of a file, or removes the file if it does not exist now */
+export function restorerOf(path: string): () => void {
+  const content = existsSync(path) ? readFileSync(path) : undefined;
+  return () => (content ? overwrite(path, content) : rmSync(path, { force: true }));
+}
+
+/** Writes in place, because a bind mount does not follow a rename, and truncates last, so that a lookup never finds an empty file. */
+function overwrite(path: string, content: Buffer): void {
+  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT);
+  try {
+    const padded = Buffer.alloc(Math.max(content.length, fstatSync(file).size), "\n");
+    content.copy(padded);
+    writeFileSync(file, padded);
+    ftruncateSync(file, content.length);
+  } finally {
+    closeSync(file);
+  }
 }
 
 function systemText(): string {

@@ -2,7 +2,9 @@ import type { ServiceUpdate } from "../../../../core/discovery/update.ts";
 import type { Trust } from "../../../../core/identity/trust.ts";
 import type { LimitShare } from "../../../../core/limits/limit-spec.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
+import type { MetricFamily } from "../../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { TrafficCounters } from "../../../../core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 import type { Issued } from "../../../../ports/gateway.ts";
 import type { Svid } from "../../../../ports/mesh-identity.ts";
@@ -28,6 +30,16 @@ export interface Credentials {
   readonly trust: Trust;
 }
 
+/** What the primary can ask a worker, with the type of each answer. */
+export interface Answers {
+  readonly metrics: readonly MetricFamily[];
+  readonly traffic: TrafficCounters;
+  /** Answered when all reloads that were sent earlier have been applied. */
+  readonly reloaded: true;
+}
+
+export type Question = keyof Answers;
+
 export type ToWorker<Settings> =
   | ServiceChange
   | {
@@ -40,7 +52,7 @@ export type ToWorker<Settings> =
   | { readonly type: "reload"; readonly settings: Settings }
   | { readonly type: "credentials"; readonly credentials: Credentials }
   | { readonly type: "shares"; readonly shares: readonly LimitShare[] }
-  | { readonly type: "page"; readonly id: number; readonly path: string }
+  | { readonly type: "ask"; readonly id: number; readonly question: Question }
   | { readonly type: "tap"; readonly service: string }
   | { readonly type: "stop" };
 
@@ -60,7 +72,7 @@ export type ToPrimary =
   /** Once a second, also when it is empty. */
   | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
   | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
-  | { readonly type: "page"; readonly id: number; readonly body: unknown }
+  | { readonly type: "answer"; readonly id: number; readonly answer: Answers[Question] }
   | { readonly type: "tapped"; readonly records: readonly unknown[] };
 
 /** One worker, as the primary sees it. Messages arrive in order, until it has ended. */

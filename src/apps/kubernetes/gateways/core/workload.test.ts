@@ -8,7 +8,7 @@ import {
   translated,
 } from "../../../../../test/support/kubernetes/gateway-api.ts";
 import { isName } from "../../../../core/model/names.ts";
-import { gatewayConfigFrom } from "../../../agent/config.ts";
+import { gatewayConfigFrom, gatewaySettings } from "../../../agent/gateway/config.ts";
 import type { GatewayPlan } from "./attachment.ts";
 import { portRoute, workloadName } from "./names.ts";
 import type { Gateway } from "./objects.ts";
@@ -36,8 +36,8 @@ test("the pods get settings that `weir gateway` takes, and the certificates of v
   const fileText = JSON.parse(
     /"--config-text",(".*?}")]/.exec(JSON.stringify(Deployment))?.[1] ?? "",
   );
-  const { gateway } = gatewayConfigFrom({ flags: { id: "pod" }, env: {}, fileText });
-  expect(gateway?.ports).toMatchObject([
+  const gateway = gatewaySettings(gatewayConfigFrom({ flags: { id: "pod" }, env: {}, fileText }));
+  expect(gateway.ports).toMatchObject([
     {
       listen: "0.0.0.0:80",
       route: { namespace: "shop", service: "edge-weir-80" },

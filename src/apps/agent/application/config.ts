@@ -1,0 +1,163 @@
+import { AUTO, LOOPBACK } from "../../../client/own-address.ts";
+import {
+  type ParsedSettings,
+  type SettingSource,
+  type SettingViolation,
+  settingsError,
+} from "../../../config/parse-settings.ts";
+import { securityViolations } from "../../../config/security-fields.ts";
+import { withoutSecrets } from "../../../config/without-secrets.ts";
+import { isLoopback } from "../../../core/model/loopback.ts";
+import type { MeshError } from "../../../core/model/mesh-error.ts";
+import type { PathRoute } from "../../../core/routing/match.ts";
+import type { Upstream } from "../../../core/routing/upstream.ts";
+import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import {
+  advertised,
+  behindInbound,
+  type InboundInstanceSettings,
+  inboundViolations,
+} from "../../../data-plane/inbound-settings.ts";
+import { localInstances } from "../../../data-plane/local-instances.ts";
+import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
+import { type AgentConfigInput, exposedToken } from "../config/input.ts";
+import { type AgentSettings, commandShape } from "../config/schema.ts";
+import { exposedTcpPorts, type TcpPort, tcpPorts } from "../config/tcp.ts";
+import { type SpansTarget, spansTarget } from "../config/traces.ts";
+import { behindCapture, upstreamsOf } from "../config/upstreams.ts";
+import type { ProxyConfig } from "../runtime/settings.ts";
+
+/** The settings of a proxy for local applications. `listen` is `""` if the applications send no requests to it. */
+export type ApplicationSettings = Omit<AgentSettings, "sidecar">;
+
+/** The configuration of a proxy for local applications: a standalone agent, a sidecar or an entry of `programs`. */
+export interface ApplicationConfig
+  extends ProxyConfig,
+    Omit<ApplicationSettings, keyof ProxyConfig | "instances" | "routes" | "tcp" | "upstream"> {
+  readonly instances: readonly InboundInstance[];
+  readonly routes: readonly PathRoute[];
+  readonly tcp: readonly TcpPort[];
+  readonly upstream: readonly Upstream[];
+}
+
+/** Where settings come from. */
+export interface Origin
+  extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
+    Pick<AgentConfigInput, "env"> {
+  /** Builds the error for settings that are nested in the file, such as those of an entry of `programs`. */
+  readonly errorOf?: (violations: readonly SettingViolation[]) => MeshError;
+}
+
+/**
+ * Validates the settings, and resolves their names and defaults.
+ * @param joined the instance of `--service`
+ * @throws MeshError INVALID_ARGUMENT
+ */
+export function applicationConfig(
+  settings: ApplicationSettings,
+  { placeOf, sources, env, errorOf }: Origin,
+  joined?: InboundInstanceSettings,
+): ApplicationConfig {
+  const { namespace, listen, admin } = settings;
+  const exposed = [
+    ...securityViolations(settings, { ...(listen !== "" && { listen }), admin }),
+    ...exposedTcpPorts(settings),
+    ...repeatedPorts(settings),
+    ...exposedToken(settings),
+  ];
+  if (exposed.length > 0) throw errorOf?.(exposed) ?? settingsError(exposed, placeOf);
+  const listed = joined === undefined ? settings.instances : [...settings.instances, joined];
+  const entries = settings.capture ? listed.map(behindCapture) : listed;
+  const { upstreams, violations: ofUpstreams } = upstreamsOf(settings, entries);
+  const of = localInstances(entries.map(advertised), namespace, settings.locality);
+  const violations = [...inboundViolations(entries), ...of.violations, ...ofUpstreams];
+  if (violations.length > 0) {
+    if (errorOf) throw errorOf(violations);
+    const isJoined = (path: readonly PropertyKey[]) =>
+      path[0] === "instances" && path[1] === settings.instances.length;
+    throw settingsError(violations, (path) => (isJoined(path) ? "--service" : placeOf(path)));
+  }
+  const spans = spansTarget(settings.traces, env);
+  return {
+    ...settings,
+    traces: spans?.url,
+    // Subscribed at the start, because database clients do not wait long for their first connection.
+    ...watchPlan({
+      ...settings,
+      subscribe: [...settings.subscribe, ...calledServices(settings, upstreams)],
+    }),
+    tcp: tcpPorts(settings),
+    upstream: upstreams,
+    instances: of.instances.map((local, i) =>
+      behindInbound(local, entries[i]?.inbound, settings.capture),
+    ),
+    routes: settings.routes.map(({ pathPrefix, service, stripPrefix }) => ({
+      pathPrefix,
+      stripPrefix,
+      ...splitServiceName(service, namespace),
+    })),
+    sources: sources.map((source) =>
+      withAddresses(
+        withSpans(joined ? withJoined(source, settings, entries) : source, spans),
+        settings,
+      ),
+    ),
+  };
+}
+
+/** At the start, the second one would fail as if another process held the port. */
+function repeatedPorts({ listen, admin, tcp }: ApplicationSettings): SettingViolation[] {
+  const ports = [
+    { path: ["listen"], address: listen },
+    { path: ["admin"], address: admin },
+    ...tcp.map(({ listen: address }, i) => ({ path: ["tcp", i, "listen"], address })),
+  ];
+  return ports.flatMap(({ path, address }, i) => {
+    const first = ports.slice(0, i).find((other) => other.address === address);
+    if (first === undefined || address.endsWith(":0")) return [];
+    return {
+      path,
+      description: `${address} is also the address of ${first.path[0]}; choose another port`,
+    };
+  });
+}
+
+function calledServices({ tcp }: ApplicationSettings, upstreams: readonly Upstream[]): string[] {
+  const declared = upstreams.map(({ namespace, service }) => `${namespace}/${service}`);
+  return [...tcp.map(({ service }) => service), ...declared];
+}
+
+/** Shows what the `address` of an instance is when it is left out. */
+function withAddresses(of: SettingSource, { controlPlane }: ApplicationSettings): SettingSource {
+  if (of.name !== "instances" || !Array.isArray(of.value)) return of;
+  const isLocal = controlPlane.every(isLoopback);
+  const value = of.value.map((entry: InboundInstanceSettings) => ({
+    ...entry,
+    address: entry.address ?? (isLocal && entry.inbound !== AUTO ? LOOPBACK : AUTO),
+  }));
+  return { ...of, value };
+}
+
+function withSpans(of: SettingSource, spans: SpansTarget | undefined): SettingSource {
+  if (of.name !== "traces" || spans?.variable === undefined) return of;
+  return { ...of, value: withoutSecrets(spans.url), source: spans.variable };
+}
+
+function withJoined(
+  of: SettingSource,
+  { id, stateDir }: ApplicationSettings,
+  entries: readonly unknown[],
+): SettingSource {
+  if (of.name === "id") return { ...of, value: id };
+  if (of.name === "stateDir") return { ...of, value: stateDir };
+  if (of.name !== "instances") return of;
+  const source = of.source === "default" ? "--service" : `${of.source}, --service`;
+  return { ...of, value: withoutSecrets(entries), source };
+}
+
+/** The settings that were given, but have an effect only with a command. */
+export function settingsForCommand({ sources }: ApplicationConfig): string[] {
+  return sources.flatMap(({ name, source }) =>
+    source !== "default" && name in commandShape ? [name] : [],
+  );
+}

@@ -1,0 +1,131 @@
+/** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
+import type { Reloaded } from "../../../config/reload.ts";
+import { portOf, withoutPort } from "../../../core/model/host-port.ts";
+import { ANY_HOST } from "../../../core/routing/match.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import { openProxy, type ProxyOptions, type Runtime } from "../runtime/main.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import type { Change } from "../runtime/ports/change.ts";
+import type { Upstreams } from "../upstreams/main.ts";
+import type { ApplicationConfig } from "./config.ts";
+import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.ts";
+import { planApplicationReload } from "./reload-plan.ts";
+
+/** Where the proxy listens, and which ports may be replaced by free ones when they are in use. */
+export interface PortChoice {
+  readonly listen: string;
+  readonly mayMoveListen: boolean;
+  readonly mayMoveAdmin: boolean;
+}
+
+/** What a role decides about a proxy for applications. */
+export interface ApplicationOptions extends ProxyOptions {
+  /** Whether the agent starts the application, and so can give it a hosts file. */
+  readonly hasCommand?: boolean;
+  /** Reloadable settings that this role cannot change. */
+  readonly fixed?: readonly string[];
+  /** Default: the configured ports, and no others. */
+  readonly choosePorts?: (config: ApplicationConfig) => PortChoice;
+}
+
+/** A proxy for applications that is ready for its first change. */
+export interface Application {
+  readonly proxy: MeshProxy;
+  /** The configuration in effect. */
+  readonly config: ApplicationConfig;
+  /** `host:port` as bound; `""` without that port. */
+  readonly listenAddress: string;
+  /** In the order of the `tcp` setting. */
+  readonly tcpAddresses: readonly string[];
+  /** The configured addresses that were in use, and were replaced with free ports. */
+  readonly movedPorts: { readonly listen: string | undefined; readonly admin: string | undefined };
+  /** `undefined` if the proxy has never had upstreams or capture rules. */
+  readonly upstreams: Upstreams | undefined;
+  /** Prepares the first configuration. */
+  start(change: Change): Promise<void>;
+  /** Prepares the settings that can change without a restart. */
+  reload(wanted: ApplicationConfig, change: Change): Promise<Reloaded>;
+}
+
+/** @throws MeshError */
+export async function openApplication(
+  first: ApplicationConfig,
+  runtime: Runtime,
+  options: ApplicationOptions,
+  cleanup: CleanupStack,
+): Promise<Application> {
+  const { log, security, cache } = runtime;
+  const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
+  let current = first;
+  let upstreams: Upstreams | undefined;
+  // Registered before the proxy, because open connections need the capture rules until they end.
+  cleanup.defer(() => upstreams?.stop());
+  const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
+
+  const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {
+    if (upstreams === undefined && (config.upstream.length > 0 || config.capture)) {
+      const { Upstreams } = await import("../upstreams/main.ts");
+      upstreams = new Upstreams(first, {
+        hasCommand,
+        isInPod: traits.isInPod === true,
+        cache,
+        log,
+      });
+    }
+    const placed = (await upstreams?.place(config, change)) ?? [];
+    const { listen, mayMoveListen: mayMove, mayMoveAdmin } = choosePorts(config);
+    const requests = outboundListeners(
+      { listen, mayMove, tcp: config.tcp, upstreams: placed },
+      { handler: proxy.plane.path, pools, log, security },
+    );
+    const { routes, instances } = config;
+    const plan = { config, routes, routeHosts: routeHostsOf(config), upstreams: placed, instances };
+    await prepareProxy(plan, { requests, mayMoveAdmin }, change);
+    upstreams?.prepare(config, placed, change);
+    change.onCommit(() => {
+      current = config;
+    });
+  };
+
+  const listenAddress = (): string => proxy.listeners.addresses.get(LISTEN_KEY) ?? "";
+  return {
+    proxy,
+    get config() {
+      return current;
+    },
+    get listenAddress() {
+      return listenAddress();
+    },
+    get tcpAddresses() {
+      return tcpKeys(current.tcp).map((key) => proxy.listeners.addresses.get(key) ?? "");
+    },
+    get movedPorts() {
+      return {
+        listen: ifMoved(choosePorts(current).listen, listenAddress()),
+        admin: ifMoved(current.admin, proxy.adminAddress),
+      };
+    },
+    get upstreams() {
+      return upstreams;
+    },
+    start: (change) => prepare(first, change),
+    async reload(wanted, change) {
+      const { settings, ...reloaded } = planApplicationReload(current, wanted, options.fixed);
+      await prepare(settings, change);
+      return reloaded;
+    },
+  };
+}
+
+function ifMoved(wanted: string, bound: string): string | undefined {
+  return [0, portOf(bound)].includes(portOf(wanted)) ? undefined : wanted;
+}
+
+function configuredPorts({ listen }: ApplicationConfig): PortChoice {
+  return { listen, mayMoveListen: false, mayMoveAdmin: false };
+}
+
+/** With TLS any host name is safe, because a browser rejects a certificate for a name other than the page's. */
+function routeHostsOf({ tls, routeHosts, listen }: ApplicationConfig): readonly string[] {
+  return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
+}

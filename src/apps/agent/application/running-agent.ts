@@ -1,0 +1,88 @@
+import type { Reloaded } from "../../../config/reload.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { Runtime } from "../runtime/main.ts";
+import type { Upstreams } from "../upstreams/main.ts";
+import type { ApplicationConfig } from "./config.ts";
+import type { Application } from "./main.ts";
+
+/** A standalone agent or a sidecar that has started. */
+export interface RunningAgent {
+  /** `host:port` as bound. */
+  readonly listenAddress: string;
+  readonly adminAddress: string;
+  /** The addresses of the TCP ports, in the order of the settings. */
+  readonly tcpAddresses: readonly string[];
+  /** The configured addresses that were in use at the start, and were replaced with free ports. */
+  readonly movedPorts: Application["movedPorts"];
+  /** Whether its ports use TLS. */
+  readonly isTls: boolean;
+  /** Whether clients need a token. */
+  readonly needsToken: boolean;
+  readonly log: Log;
+  readonly upstreams: Upstreams | undefined;
+  /** What the agent still needs before it can handle requests; empty when it is ready. */
+  whyNotReady(): string[];
+  /**
+   * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.
+   * @throws MeshError if the settings cannot be applied; the previous ones then stay in effect
+   */
+  reload(wanted: ApplicationConfig & { readonly role: string }): Promise<Reloaded>;
+  /**
+   * Drains and deregisters the local instances, while requests are still served. Only the first call has an effect.
+   * @param drainMs `drainDeadline` when left out; 0 for instances that have already exited
+   */
+  leave(drainMs?: number): Promise<void>;
+  /** Drains the local instances, completes requests in flight, and saves the known endpoints. */
+  stop(): Promise<void>;
+}
+
+/** Starts the only proxy of a process. @throws MeshError */
+export async function startApplication(
+  role: string,
+  application: Application,
+  { changes, security, log }: Runtime,
+  cleanup: CleanupStack,
+): Promise<RunningAgent> {
+  const { proxy, config } = application;
+  const start = { takeOver: config.takeOver, signal: cleanup.signal };
+  await cleanup.open(
+    () => changes.apply(application.start, start),
+    () => changes.close(),
+  );
+  return {
+    get listenAddress() {
+      return application.listenAddress;
+    },
+    get adminAddress() {
+      return proxy.adminAddress;
+    },
+    get tcpAddresses() {
+      return application.tcpAddresses;
+    },
+    movedPorts: application.movedPorts,
+    isTls: security.certificates !== undefined,
+    needsToken: config.tokenFile !== undefined,
+    log,
+    upstreams: application.upstreams,
+    whyNotReady: () => proxy.whyNotReady(),
+    reload: (wanted) =>
+      changes.apply((change) => {
+        refuseOtherRole(role, wanted.role);
+        security.reload();
+        return application.reload(wanted, change);
+      }),
+    leave: (drainMs) => changes.close().then(() => proxy.leave(drainMs)),
+    stop: cleanup.close,
+  };
+}
+
+/** Applying the other settings would remove all instances and start none. @throws MeshError INVALID_ARGUMENT */
+export function refuseOtherRole(running: string, wanted: string): void {
+  if (running === wanted) return;
+  const message = [running, wanted].includes("machine")
+    ? "adding or removing the setting programs needs a restart; `programs: []` stops all of them"
+    : "adding or removing the setting sidecar needs a restart";
+  throw new MeshError("INVALID_ARGUMENT", message);
+}

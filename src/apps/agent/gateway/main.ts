@@ -1,0 +1,172 @@
+/** The gateway: a proxy whose request ports are public, and expose the rules of a Route. */
+import type { Reloaded } from "../../../config/reload.ts";
+import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import { TrustedProxies } from "../../../data-plane/request/client-address.ts";
+import { edgeOf } from "../../../data-plane/request/edge-path.ts";
+import { startAdmin } from "../../../io/http/admin-listener.ts";
+import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
+import { systemClock as clock } from "../../../io/system-clock.ts";
+import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
+import type { AdminRoutes } from "../../../ports/admin-http.ts";
+import type { GatewaySettings } from "../../../ports/gateway.ts";
+import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { Log } from "../../../ports/log.ts";
+import { finishStart } from "../runtime/io/process-limits.ts";
+import { openProxy, openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
+import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import type { Change } from "../runtime/ports/change.ts";
+import { isDefault } from "../runtime/settings.ts";
+import { keepCertificates } from "./certificates/main.ts";
+import { type GatewayConfig, gatewaySettings } from "./config.ts";
+import { PublicListeners } from "./io/public-listeners.ts";
+import { planGatewayReload } from "./reload-plan.ts";
+
+/** A gateway that has started. */
+export interface RunningGateway {
+  /** The public ports as bound, in the order `--https`, `--http`, `listeners`. */
+  readonly publicUrls: readonly string[];
+  readonly adminAddress: string;
+  /** Whether the admin port uses TLS. */
+  readonly isTls: boolean;
+  /** Applies new settings and certificates. @throws MeshError if it cannot; the previous ones then stay in effect */
+  reload(wanted: GatewayConfig): Promise<Reloaded>;
+  /** Closes the public ports, and completes requests in flight. */
+  stop(): Promise<void>;
+}
+
+/** Starts a gateway. @throws MeshError */
+export function runGateway(
+  config: GatewayConfig,
+  softwareVersion = "unknown",
+  options: StartOptions = {},
+): Promise<RunningGateway> {
+  return startWithCleanup(options.signal, (cleanup) =>
+    startGateway(config, softwareVersion, options, cleanup),
+  );
+}
+
+async function startGateway(
+  given: GatewayConfig,
+  softwareVersion: string,
+  { movesDefaultPorts = false, identity }: StartOptions,
+  cleanup: CleanupStack,
+): Promise<RunningGateway> {
+  const first = gatewaySettings(given);
+  const runtime = await openRuntime(
+    given,
+    softwareVersion,
+    given.id || (first.ports[0]?.listen ?? ""),
+    cleanup,
+  );
+  const { log, joined, changes, security } = runtime;
+  let current = withKnownReplicas(given, joined);
+  const member = joined?.identity;
+  const options = {
+    traits: { gatewayRoute: routesOf(first)[0] },
+    member,
+    identity: member ?? identity,
+  };
+  const opened = await openProxy(current, runtime, options, cleanup);
+  const { proxy, pools, workers } = opened;
+  const listeners = publicListenersOf(current, proxy, pools, log);
+  cleanup.defer(() => listeners.certificates.stop());
+  const kept = await cleanup.open(
+    () =>
+      keepCertificates({
+        gateway: first,
+        stateDir: current.stateDir,
+        isJoined: member !== undefined,
+        plane: proxy.plane,
+        openApi: opened.openApi,
+        served: listeners.certificates,
+        onIssued: (issued) => workers?.serve(issued),
+        log,
+      }),
+    (certificates) => certificates.stop(),
+  );
+  proxy.addStatus({ whyNotReady: () => whyNoRoute(proxy, gatewaySettings(current)) });
+  proxy.addStatus({ whyNotReady: kept.whyNotReady, certificates: kept.states });
+
+  const prepare = async (config: GatewayConfig, change: Change): Promise<void> => {
+    const settings = gatewaySettings(config);
+    const neededAtStart = settings.acme ? "none" : "some";
+    const requests = listeners.prepare(settings, change.isStart ? neededAtStart : "new", change);
+    const admin = probesListeners(settings, opened.pages);
+    const mayMoveAdmin = movesDefaultPorts && isDefault(config, "admin");
+    const subscribe = [...config.subscribe, ...settings.ports.map(({ route }) => route)];
+    await opened.prepare(
+      { config: { ...config, subscribe } },
+      { requests, admin, mayMoveAdmin },
+      change,
+    );
+    change.onCommit(() => {
+      current = config;
+      if (change.isStart) kept.start();
+      else kept.retryNow();
+    });
+  };
+
+  const start = { takeOver: current.takeOver, signal: cleanup.signal };
+  await cleanup.open(
+    () => changes.apply((change) => prepare(current, change), start),
+    () => changes.close(),
+  );
+  finishStart(log);
+  return {
+    get publicUrls() {
+      const addresses = [...proxy.listeners.addresses.values()];
+      return gatewaySettings(current).ports.map(({ scheme }, i) => `${scheme}://${addresses[i]}`);
+    },
+    get adminAddress() {
+      return proxy.adminAddress;
+    },
+    isTls: security.certificates !== undefined,
+    reload: (wanted) =>
+      changes.apply(async (change) => {
+        security.reload();
+        const { settings, ...reloaded } = planGatewayReload(current, wanted);
+        await prepare(settings, change);
+        return reloaded;
+      }),
+    stop: cleanup.close,
+  };
+}
+
+/** The public listeners of the primary process or of a worker. */
+export function publicListenersOf(
+  { proxyProtocol, workers }: GatewayConfig,
+  proxy: MeshProxy,
+  pools: EndpointPools,
+  log: Log,
+): PublicListeners {
+  const balancers = new TrustedProxies(proxyProtocol);
+  const isBalancer = (address: string): boolean => address !== "" && balancers.trusts(address);
+  const edge = { ...edgeOf(proxy.plane.path), isBalancer };
+  const addressOf = (key: string): string | undefined => proxy.listeners.preparedAddress(key);
+  return new PublicListeners({ edge, pools, clock, log, workers, addressOf });
+}
+
+/** The port for a load balancer's health checks, which must not reveal the other admin pages. */
+function probesListeners({ probes }: GatewaySettings, pages: AdminRoutes): ListenerSpec[] {
+  const exposed = Object.entries(pages).filter(
+    ([path]) => path === "/ready" || path === "/metrics",
+  );
+  const open: ListenerSpec["open"] = (address, bind) =>
+    startAdmin(address, Object.fromEntries(exposed), { ...bind, flag: "--probes" });
+  return probes === undefined ? [] : [{ key: "probes", address: probes, open }];
+}
+
+/** A gateway without any of its Routes responds to every request with 404. It stays ready while one of several is missing. */
+function whyNoRoute({ plane }: MeshProxy, settings: GatewaySettings): string[] {
+  const keys = [...new Set(routesOf(settings))];
+  const entries = keys.map((key) => plane.table.entry(key));
+  if (entries.some((one) => one?.origin === "waiting" || one?.upstream.rules !== undefined))
+    return [];
+  return keys.map(
+    (key) => `there is no Route ${key}: check --route, or create it with \`weir apply\``,
+  );
+}
+
+function routesOf({ ports }: GatewaySettings): ServiceKey[] {
+  return ports.map(({ route }) => serviceKey(route.namespace, route.service));
+}

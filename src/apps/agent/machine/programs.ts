@@ -1,0 +1,234 @@
+import type { Reloaded } from "../../../config/reload.ts";
+import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { Random } from "../../../core/model/random.ts";
+import { isTransient } from "../../../core/model/transient-error.ts";
+import { Backoff } from "../../../core/resilience/backoff.ts";
+import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { Application } from "../application/main.ts";
+import type { ChangeQueue } from "../runtime/change-queue.ts";
+import type { Change } from "../runtime/ports/change.ts";
+import { idOfProgram, type ProgramConfig } from "./config.ts";
+
+/** One entry of `programs`, and its state. */
+export interface Program {
+  config: ProgramConfig;
+  /** `undefined` while the entry has not started. */
+  running: RunningProgram | undefined;
+  /** Why the entry has not started. */
+  problem: unknown;
+  /** The error with which this entry made the last reload fail. */
+  notApplied: unknown;
+  /** Whether the entry was configured when the process started with `--take-over`. */
+  readonly takeOver: boolean;
+}
+
+/** The proxy of an entry. */
+export interface OpenProgram {
+  readonly application: Application;
+  /** Prepares new settings, including a new join token. */
+  reload(wanted: ProgramConfig, change: Change): Promise<Reloaded>;
+}
+
+interface RunningProgram extends OpenProgram {
+  readonly cleanup: CleanupStack;
+  /** The request port from which the agent id and the upstream addresses were derived. */
+  readonly firstListen: string;
+}
+
+/** The outside world of `Programs`. */
+export interface ProgramsDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly changes: ChangeQueue;
+  /** Opens the identity and the proxy of an entry. */
+  open(config: ProgramConfig, cleanup: CleanupStack): Promise<OpenProgram>;
+}
+
+/**
+ * The entries of a machine. A reload changes all of them together or none. An entry that fails at the start of the process
+ * does not hold up the others: it is retried in the background, and takes no part in reloads until it runs.
+ */
+export class Programs {
+  readonly #deps: ProgramsDependencies;
+  readonly #backoff: Backoff;
+  #programs: readonly Program[] = [];
+  /** Removed entries that are draining, or whose connections are still open. */
+  readonly #closing = new Set<Promise<void>>();
+  #cancelRetry: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(configs: readonly ProgramConfig[], deps: ProgramsDependencies) {
+    this.#deps = deps;
+    this.#backoff = new Backoff(deps.random, { minMs: 200, baseMs: 500, capMs: 10_000 });
+    this.#programs = configs.map((config) => newProgram(config, config.takeOver));
+  }
+
+  /** In the order of the settings. */
+  get all(): readonly Program[] {
+    return this.#programs;
+  }
+
+  /** Starts every entry that can start. @throws MeshError if all entries fail for a lasting cause */
+  async start(signal: AbortSignal | undefined): Promise<void> {
+    await this.startWaiting(signal);
+    const hasHope = ({ running, problem }: Program): boolean =>
+      running !== undefined || isTransient(problem);
+    const [first] = this.#programs;
+    if (first !== undefined && !this.#programs.some(hasHope)) throw first.problem;
+  }
+
+  /** Tries to start the entries that are not running, each in its own change. Schedules a retry for those that fail. */
+  async startWaiting(signal?: AbortSignal): Promise<Required<Omit<Reloaded, "needRestart">>> {
+    const { changes, clock, log } = this.#deps;
+    const [applied, failed]: [string[], string[]] = [[], []];
+    for (const program of this.#programs.filter(({ running }) => running === undefined)) {
+      const start = async (change: Change): Promise<void> => {
+        // A reload or an earlier retry may have run while this change was queued.
+        if (program.running === undefined && this.#programs.includes(program))
+          await this.#prepareStart(program, program.config, change);
+      };
+      const { program: key } = program.config;
+      try {
+        await changes.apply(start, { takeOver: program.takeOver, signal });
+        applied.push(key);
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (!this.#isStopped && errorMessage(error) !== errorMessage(program.problem))
+          log.error(
+            { program: key },
+            `cannot serve the program, and keeps trying: ${errorMessage(error)}`,
+          );
+        program.problem = error;
+        failed.push(`${key}: ${errorMessage(error)}`);
+      }
+    }
+    this.#cancelRetry?.();
+    if (failed.length === 0) this.#backoff.reset();
+    else if (!this.#isStopped)
+      this.#cancelRetry = clock.after(this.#backoff.nextMs(), () => void this.startWaiting());
+    return { applied, failed };
+  }
+
+  /** Prepares added, changed and removed entries. @throws MeshError that names the entry */
+  async prepare(wanted: readonly ProgramConfig[], change: Change): Promise<Reloaded> {
+    const known = new Map(this.#programs.map((one) => [one.config.program, one]));
+    const [applied, needRestart]: [string[], string[]] = [[], []];
+    const next: Program[] = [];
+    for (const one of this.#programs) one.notApplied = undefined;
+    for (const config of wanted) {
+      const program = known.get(config.program) ?? newProgram(config, false);
+      const isNew = !known.delete(config.program);
+      const blame = (error: unknown): never => {
+        program.notApplied = error;
+        throw named(config.program, error);
+      };
+      const onPrepare: Change["onPrepare"] = (step) =>
+        change.onPrepare(() => Promise.resolve().then(step).catch(blame));
+      const result = await this.#prepareEntry(program, config, isNew, {
+        ...change,
+        onPrepare,
+      }).catch(blame);
+      if (result.applied.length > 0) applied.push(config.program);
+      needRestart.push(...result.needRestart);
+      next.push(program);
+    }
+    for (const [key, { running }] of known) {
+      if (running !== undefined) this.#prepareRemoval(running, change);
+      applied.push(`the removal of ${key}`);
+    }
+    change.onCommit(() => {
+      this.#programs = next;
+    });
+    return { applied, needRestart };
+  }
+
+  /** Drains all instances before any port closes, because the last requests of one application may go to another. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelRetry?.();
+    await this.#deps.changes.close();
+    const running = this.#programs.flatMap((one) => one.running ?? []);
+    await Promise.all(running.map(({ application }) => application.proxy.leave()));
+    await Promise.all([...running.map(({ cleanup }) => cleanup.close()), ...this.#closing]);
+  }
+
+  async #prepareEntry(
+    program: Program,
+    config: ProgramConfig,
+    isNew: boolean,
+    change: Change,
+  ): Promise<Reloaded> {
+    change.onCommit(() => {
+      program.config = config;
+    });
+    if (isNew) {
+      await this.#prepareStart(program, config, { ...change, isStart: true });
+      return { applied: [config.program], needRestart: [] };
+    }
+    if (program.running === undefined) return { applied: [], needRestart: [] };
+    const { application, reload } = program.running;
+    // An id that was derived at the start stays, even if `listen` is added or removed.
+    const isDerived = ({ id }: { readonly id: string }): boolean =>
+      id === "" || id === idOfProgram(config.program);
+    const { id } = isDerived(config) && isDerived(application.config) ? application.config : config;
+    return reload({ ...config, id }, withEntryErrors(change));
+  }
+
+  async #prepareStart(program: Program, config: ProgramConfig, change: Change): Promise<void> {
+    const cleanup = new CleanupStack();
+    change.onRollback(cleanup.close);
+    // An entry that has given up this port still uses the id and the upstream addresses that were derived from it.
+    const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
+    const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
+    const opened = await this.#deps.open({ ...config, id }, cleanup);
+    await opened.application.start(withEntryErrors(change));
+    change.onCommit(() => {
+      program.running = { ...opened, cleanup, firstListen: config.listen };
+    });
+  }
+
+  /** The change ends when the instances have drained. Open connections may outlast it, up to `closeTimeout`. */
+  #prepareRemoval({ application: { proxy }, cleanup }: RunningProgram, change: Change): void {
+    proxy.listeners.offer(change);
+    proxy.adminListeners.offer(change);
+    proxy.instances.offer(change);
+    const portsClosed = Promise.withResolvers<void>();
+    const close = async (): Promise<void> => {
+      await proxy.leave().finally(() => {
+        void proxy.closeListeners();
+        portsClosed.resolve(proxy.adminListeners.close());
+      });
+    };
+    change.onCommit(() => {
+      const closed: Promise<void> = close()
+        .finally(cleanup.close)
+        .catch((err: unknown) =>
+          this.#deps.log.error({ err }, "a removed program did not stop cleanly"),
+        )
+        .finally(() => this.#closing.delete(closed));
+      this.#closing.add(closed);
+    });
+    change.onRetire(() => portsClosed.promise);
+  }
+}
+
+function newProgram(config: ProgramConfig, takeOver: boolean): Program {
+  return { config, running: undefined, problem: "it is starting", notApplied: undefined, takeOver };
+}
+
+/** An entry has no flags, so its errors point to the file. */
+function withEntryErrors(change: Change): Change {
+  return {
+    ...change,
+    bind: { ...change.bind, flag: "its entry of programs", errorCode: "LISTEN_FAILED" },
+  };
+}
+
+function named(program: ServiceKey, cause: unknown): MeshError {
+  const code = cause instanceof MeshError ? cause.code : "INVALID_ARGUMENT";
+  return new MeshError(code, `${program}: ${errorMessage(cause)}`, { cause });
+}

@@ -1,0 +1,92 @@
+import { overlaps } from "../../../core/model/host-port.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Change } from "./ports/change.ts";
+
+/** Options for a change that starts a proxy. */
+export interface StartingChange {
+  /** Shares the ports with the process that holds them. */
+  readonly takeOver: boolean;
+  /** Interrupts the change before its commit. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Applies the configuration changes of one process, one at a time. A change takes effect completely or not at all. */
+export class ChangeQueue {
+  #finished: Promise<unknown> = Promise.resolve();
+  #decided: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  /**
+   * Prepares and commits a change, and resolves when its removed parts have retired.
+   * @param plan registers the steps of the change
+   * @param start left out for a reload
+   * @throws the error of a preparation, after all preparations were undone
+   */
+  apply<Result>(
+    plan: (change: Change) => Result | Promise<Result>,
+    start?: StartingChange,
+  ): Promise<Result> {
+    const finished = this.#finished.then(async () => {
+      const committed = this.#commit(plan, start);
+      this.#decided = committed.catch(() => undefined);
+      const { result, retirements } = await committed;
+      await Promise.all(retirements.map(async (step) => step()));
+      return result;
+    });
+    this.#finished = finished.catch(() => undefined);
+    return finished;
+  }
+
+  /** Rejects all changes that have not been committed, and resolves when none is being prepared. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#decided;
+  }
+
+  async #commit<Result>(
+    plan: (change: Change) => Result | Promise<Result>,
+    start: StartingChange | undefined,
+  ): Promise<{ result: Result; retirements: readonly (() => unknown)[] }> {
+    const preparations: (() => unknown)[] = [];
+    const commits: (() => void)[] = [];
+    const retirements: (() => unknown)[] = [];
+    const offers: { address: string; handOver: () => void }[] = [];
+    const rollback = new CleanupStack();
+    const committed = Promise.withResolvers<void>();
+    const change: Change = {
+      bind: { takeOver: start?.takeOver, serveAfter: committed.promise },
+      isStart: start !== undefined,
+      onPrepare: (step) => void preparations.push(step),
+      onRollback: (step) => rollback.defer(step),
+      onCommit: (step) => void commits.push(step),
+      onRetire: (step) => void retirements.push(step),
+      offer: (address, handOver) => void offers.push({ address, handOver }),
+      inherit(address) {
+        const taken = offers.filter((offer) => overlaps(offer.address, address));
+        commits.push(...taken.map(({ handOver }) => handOver));
+        return taken.length > 0;
+      },
+    };
+    const checkWanted = (): void => {
+      start?.signal?.throwIfAborted();
+      if (this.#isClosed) throw new MeshError("DRAINING", "the agent is stopping");
+    };
+    let result: Result;
+    try {
+      checkWanted();
+      result = await plan(change);
+      for (const step of preparations) {
+        checkWanted();
+        await step();
+      }
+      checkWanted();
+    } catch (error) {
+      await rollback.close().catch(() => undefined);
+      throw error;
+    }
+    for (const step of commits) step();
+    committed.resolve();
+    return { result, retirements };
+  }
+}

@@ -1,0 +1,46 @@
+import { isDeepStrictEqual } from "node:util";
+import { withLabelsOf } from "../../../client/local-instance.ts";
+import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
+import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+
+/** The differences between two lists of local instances. Instances that appear in no list are unchanged. */
+export interface InstanceChanges {
+  /** Instances that need a new registration, because they are new or have moved. */
+  readonly started: readonly InboundInstance[];
+  /** Instances that keep their registration, and have other labels or another health check. */
+  readonly updated: readonly InboundInstance[];
+  readonly removed: readonly InboundInstance[];
+}
+
+const NO_LABELS = {
+  defaults: undefined,
+  instance: { weight: 0, priority: 0, metadata: new Map() },
+};
+
+/** Compares instances as configured, so that an address that was chosen automatically does not count as a change. */
+export function instanceChanges(
+  running: readonly InboundInstance[],
+  wanted: readonly InboundInstance[],
+): InstanceChanges {
+  const before = new Map(running.map((local) => [local.key, local]));
+  const keys = new Set(wanted.map(({ key }) => key));
+  const changed = wanted.filter((local) => !isDeepStrictEqual(before.get(local.key), local));
+  const isSameProcess = (local: InboundInstance): boolean => {
+    const old = before.get(local.key);
+    return old !== undefined && isDeepStrictEqual(processOf(old), processOf(local));
+  };
+  return {
+    started: changed.filter((local) => !isSameProcess(local)),
+    updated: changed.filter(isSameProcess),
+    removed: running.filter(({ key }) => !keys.has(key)),
+  };
+}
+
+/** The fields that a registration cannot change. The mutual TLS label is one of them, because it decides on an inbound listener. */
+function processOf(local: InboundInstance): unknown {
+  return {
+    ...withLabelsOf(local, NO_LABELS),
+    probe: local.probe !== undefined,
+    speaksMeshTls: speaksMeshTls(local.instance),
+  };
+}

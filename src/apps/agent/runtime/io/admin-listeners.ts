@@ -1,0 +1,62 @@
+import { joinHostPort } from "../../../../core/model/host-port.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { announceAgent } from "../../../../io/announced-agents.ts";
+import { startAdmin } from "../../../../io/http/admin-listener.ts";
+import type { AdminRoutes } from "../../../../ports/admin-http.ts";
+import type { ListenerSpec } from "../../../../ports/listener.ts";
+import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
+import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
+
+/** Options of an admin port. */
+export interface AdminPortOptions {
+  readonly security: ListenerSecurity;
+  readonly mayMove: boolean;
+  /** Whether commands on this machine can discover the port. */
+  readonly isAnnounced: boolean;
+}
+
+/** The admin port, under the key `admin`. */
+export function adminListener(
+  address: string,
+  pages: AdminRoutes,
+  { security, mayMove, isAnnounced }: AdminPortOptions,
+): ListenerSpec {
+  return {
+    key: "admin",
+    address,
+    mayMove,
+    async open(listen, bind) {
+      const listener = await startAdmin(listen, pages, { ...bind, security });
+      const withdraw = isAnnounced ? announceAgent(listener.address) : undefined;
+      const stop = (): Promise<void> => {
+        withdraw?.();
+        return listener.stop();
+      };
+      return { address: listener.address, stop };
+    },
+  };
+}
+
+/**
+ * The port that serves metrics over mutual TLS, under the key `metrics`, if the setting asks for one.
+ * @param ownHost finds the address at which other machines reach this one
+ * @throws MeshError INVALID_ARGUMENT
+ */
+export function metricsListeners(
+  setting: string,
+  { "/metrics": page }: AdminRoutes,
+  identity: MeshIdentity | undefined,
+  ownHost: () => Promise<string>,
+): ListenerSpec[] {
+  const isAuto = setting === "auto";
+  if (page === undefined || setting === "none" || (isAuto && identity === undefined)) return [];
+  if (identity === undefined)
+    throw new MeshError("INVALID_ARGUMENT", "--metrics needs an identity: add --join TOKEN");
+  const open: ListenerSpec["open"] = async (address, bind) => {
+    const { startMetricsPort } = await import("../../../../io/http/metrics-listener.ts");
+    // Without a route to the control plane, the agent cannot tell which interface to use.
+    const listen = isAuto ? joinHostPort(await ownHost().catch(() => "0.0.0.0"), 0) : address;
+    return startMetricsPort(listen, page, { ...bind, identity });
+  };
+  return [{ key: "metrics", address: isAuto ? "auto:0" : setting, open }];
+}

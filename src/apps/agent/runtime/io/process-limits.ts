@@ -1,0 +1,10 @@
+import { reserveOpenFiles } from "../../../../io/open-files.ts";
+import { limitHeapGrowth, releaseStartMemory } from "../../../../io/release-memory.ts";
+import type { Log } from "../../../../ports/log.ts";
+
+/** Sets the memory and file limits of the process. Call it when the start is complete. */
+export function finishStart(log: Log): void {
+  releaseStartMemory();
+  limitHeapGrowth();
+  reserveOpenFiles(log);
+}

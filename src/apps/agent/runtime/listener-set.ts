@@ -1,0 +1,90 @@
+import { portOf } from "../../../core/model/host-port.ts";
+import type { ListenerSpec, OpenListener } from "../../../ports/listener.ts";
+import type { Change } from "./ports/change.ts";
+
+/** Idle connections of a closed listener end soon, so that their clients notice when no other process takes over the port. */
+export const IDLE_GRACE_MS = 1_000;
+
+/** A group of listeners that follows the configuration. A listener and its connections stay while its key and address are configured. */
+export class ListenerSet {
+  readonly #graceMs: () => number;
+  #open = new Map<string, OpenListener>();
+  #configured: ReadonlyMap<string, string> = new Map();
+  #prepared: ReadonlyMap<string, OpenListener> = new Map();
+  /** Listeners that accept no more connections, but still have open ones. */
+  readonly #closing = new Set<Promise<void>>();
+  readonly #stopped = new WeakSet<OpenListener>();
+
+  /** @param graceMs how long the connections of a closed listener may stay open */
+  constructor(graceMs: () => number = () => 0) {
+    this.#graceMs = graceMs;
+  }
+
+  /** The bound addresses by key, in the order of the configuration. */
+  get addresses(): Map<string, string> {
+    return new Map(Array.from(this.#open, ([key, { address }]) => [key, address]));
+  }
+
+  /** The address of a listener that the current change has opened or kept so far. */
+  preparedAddress(key: string): string | undefined {
+    return this.#prepared.get(key)?.address;
+  }
+
+  /** Opens the listeners that are new in `specs`, and closes those that `specs` no longer contains at the commit. */
+  prepare(specs: readonly ListenerSpec[], change: Change): void {
+    const kept = new Map(specs.map((spec) => [spec.key, this.#reusable(spec)]));
+    const removed = [...this.#open].flatMap(([key, one]) => (kept.get(key) === one ? [] : one));
+    for (const listener of removed) change.offer(listener.address, () => this.#stop(listener));
+    const next = new Map<string, OpenListener>();
+    this.#prepared = next;
+    for (const spec of specs)
+      change.onPrepare(async () =>
+        next.set(spec.key, kept.get(spec.key) ?? (await open(spec, change))),
+      );
+    change.onCommit(() => {
+      this.#open = next;
+      this.#configured = new Map(specs.map(({ key, address }) => [key, address]));
+      for (const listener of removed) this.#stop(listener);
+    });
+  }
+
+  /** Lets other listeners inherit these ports. Ports that are not inherited stay open until `close`. */
+  offer(change: Change): void {
+    for (const listener of this.#open.values())
+      change.offer(listener.address, () => this.#stop(listener));
+  }
+
+  /** Closes all ports immediately, and resolves when their connections have ended. */
+  async close(): Promise<void> {
+    for (const listener of this.#open.values()) this.#stop(listener);
+    await Promise.all(this.#closing);
+  }
+
+  /** A listener that had to use another port is replaced once its configured port becomes mandatory. */
+  #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
+    const listener = this.#open.get(key);
+    if (listener === undefined || this.#configured.get(key) !== address) return undefined;
+    if (mayMove) return listener;
+    return [0, portOf(listener.address)].includes(portOf(address)) ? listener : undefined;
+  }
+
+  #stop(listener: OpenListener): void {
+    if (this.#stopped.has(listener)) return;
+    this.#stopped.add(listener);
+    const closed: Promise<void> = listener
+      .stop(this.#graceMs(), IDLE_GRACE_MS)
+      .finally(() => this.#closing.delete(closed));
+    this.#closing.add(closed);
+  }
+}
+
+async function open(spec: ListenerSpec, change: Change): Promise<OpenListener> {
+  const { address, mayMove = false } = spec;
+  const listener = await spec.open(address, {
+    ...change.bind,
+    mayMove,
+    inherits: change.inherit(address),
+  });
+  change.onRollback(() => listener.stop(0));
+  return listener;
+}

@@ -1,0 +1,255 @@
+import { isDeepStrictEqual } from "node:util";
+import { type DrainDependencies, drainInstance } from "../../../client/drain-instance.ts";
+import type { RegistrationView } from "../../../client/local-registration.ts";
+import { speaksMeshTls, withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
+import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import {
+  noOutcomes,
+  type OutcomeCounts,
+  REQUEST_OUTCOMES,
+} from "../../../core/model/request-outcome.ts";
+import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import type { DataPlane } from "../../../data-plane/data-plane.ts";
+import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import { InboundPorts } from "../../../data-plane/inbound-ports.ts";
+import type { InboundPathOptions } from "../../../data-plane/request/inbound-path.ts";
+import type { InboundListenerSpec } from "../../../ports/inbound-listener-spec.ts";
+import type { BindOptions, OpenListener } from "../../../ports/listener.ts";
+import type { Log } from "../../../ports/log.ts";
+import { pause } from "../../../timing/pause.ts";
+import { whyNotServing } from "../admin/readiness.ts";
+import { instanceChanges } from "./instance-changes.ts";
+import { ListenerSet } from "./listener-set.ts";
+import type { Change } from "./ports/change.ts";
+import type { ProxyConfig } from "./settings.ts";
+
+/** How long a removed instance keeps its traffic while the instances that the same reload added are starting. */
+const HANDOVER = { maxMs: 5_000, checkMs: 50 };
+
+/** Time for callers to learn that an instance has moved, after its new registration was accepted. */
+const MOVED_AFTER_MS = 1_000;
+
+/** The outside world of `LocalInstances`. */
+export interface InstanceDependencies extends DrainDependencies {
+  readonly log: Log;
+  /** Chooses the inbound address that the settings leave open. */
+  placeInstance(local: InboundInstance): Promise<InboundInstance>;
+  openInbound(spec: InboundListenerSpec, bind: BindOptions): Promise<OpenListener>;
+}
+
+interface ServedInstance {
+  configured: InboundInstance;
+  /** The instance with its inbound address. */
+  readonly placed: InboundInstance;
+  readonly ports: InboundPorts;
+  readonly listeners: ListenerSet;
+}
+
+/** Keeps the configured instances registered, and serves their inbound listeners. */
+export class LocalInstances {
+  readonly #plane: DataPlane;
+  readonly #config: () => ProxyConfig;
+  readonly #pathOptions: Omit<InboundPathOptions, "connectTimeoutMs">;
+  readonly #deps: InstanceDependencies;
+  readonly #current = new Map<string, ServedInstance>();
+  /** Includes the removed and moved instances whose connections are still open. */
+  readonly #served = new Set<ServedInstance>();
+  /** The requests of instances that are gone, so that no counter decreases. */
+  readonly #formerTotals = new Map<ServiceKey, OutcomeCounts>();
+  readonly #removals = new Set<Promise<void>>();
+  readonly #timers = new Set<() => void>();
+  #left: Promise<void> | undefined;
+
+  constructor(
+    plane: DataPlane,
+    config: () => ProxyConfig,
+    pathOptions: Omit<InboundPathOptions, "connectTimeoutMs">,
+    deps: InstanceDependencies,
+  ) {
+    this.#plane = plane;
+    this.#config = config;
+    this.#pathOptions = pathOptions;
+    this.#deps = deps;
+  }
+
+  /** The bound addresses of the inbound listeners. */
+  get addresses(): string[] {
+    return [...this.#current.values()].flatMap(({ listeners }) => [
+      ...listeners.addresses.values(),
+    ]);
+  }
+
+  /** The services that have an inbound listener. */
+  services(): ServiceKey[] {
+    const listeners = [...this.#current.values()].flatMap(({ ports }) => ports.listeners);
+    return [...new Set(listeners.map(({ service }) => service))].sort();
+  }
+
+  /** The inbound requests since the start, with one or more entries for each service. */
+  totals(): (readonly [ServiceKey, OutcomeCounts])[] {
+    return [...this.#formerTotals, ...[...this.#served].flatMap(totalsOf)];
+  }
+
+  /** The inbound traffic since the last call. */
+  takeServed(): ServiceTraffic[] {
+    return [...this.#served].flatMap(({ ports }) => ports.takeServed());
+  }
+
+  /** @returns a function that updates the registrations. Call it at the commit, when the data plane has started. */
+  async prepare(wanted: readonly InboundInstance[], change: Change): Promise<() => void> {
+    const running = Array.from(this.#current.values(), ({ configured }) => configured);
+    const { started, updated, removed } = instanceChanges(running, wanted);
+    for (const { key } of [...started, ...removed]) this.#current.get(key)?.listeners.offer(change);
+    const added: ServedInstance[] = [];
+    for (const local of started) added.push(await this.#prepareInstance(local, change));
+    change.onCommit(() => {
+      for (const { key } of removed) this.#current.delete(key);
+      for (const one of added) {
+        this.#current.set(one.configured.key, one);
+        this.#served.add(one);
+      }
+    });
+    const removals: Promise<void>[] = [];
+    change.onRetire(() => Promise.all(removals));
+    return () => {
+      const { connect } = this.#config().timeouts;
+      for (const { ports } of this.#served)
+        for (const { handler } of ports.listeners) handler.setConnectTimeout(connect);
+      for (const { ports, listeners, configured } of added) {
+        this.#plane.security?.forget(configured.key);
+        const registered = ports.registered([...listeners.addresses.values()]);
+        this.#plane.add(registered, (located) => ports.located(located));
+      }
+      for (const local of updated) this.#update(local);
+      for (const local of removed) {
+        const removal: Promise<void> = this.#remove(local, started).finally(() =>
+          this.#removals.delete(removal),
+        );
+        this.#removals.add(removal);
+        removals.push(removal);
+      }
+    };
+  }
+
+  /** Lets other listeners inherit the inbound ports, because the whole proxy is being removed. */
+  offer(change: Change): void {
+    for (const { listeners } of this.#served) listeners.offer(change);
+  }
+
+  /** Closes the previous listeners of a moved instance when callers no longer use them. */
+  registrationChanged({ key, status }: RegistrationView): void {
+    const current = this.#current.get(key);
+    const former = this.#withKey(key).filter((one) => one !== current);
+    if (status !== "registered" || current === undefined || former.length === 0) return;
+    const cancel = this.#deps.clock.after(MOVED_AFTER_MS, () => {
+      this.#timers.delete(cancel);
+      for (const one of former) void this.#close(one);
+    });
+    this.#timers.add(cancel);
+  }
+
+  /** Drains and deregisters all instances. Only the first call has an effect. */
+  leave(drainMs: number): Promise<void> {
+    const leave = async (): Promise<void> => {
+      const drains = Array.from(this.#current.values(), (one) =>
+        this.#drain(one.configured, drainMs),
+      );
+      await Promise.all([...drains, ...this.#removals]);
+      await this.#plane.deregister();
+    };
+    this.#left ??= leave();
+    return this.#left;
+  }
+
+  /** Closes all inbound listeners, and resolves when their connections have ended. */
+  async close(): Promise<void> {
+    for (const cancel of this.#timers) cancel();
+    await Promise.all(Array.from(this.#served, (one) => this.#close(one)));
+  }
+
+  async #prepareInstance(configured: InboundInstance, change: Change): Promise<ServedInstance> {
+    const placed = await this.#deps.placeInstance(configured);
+    const options = { ...this.#pathOptions, connectTimeoutMs: this.#config().timeouts.connect };
+    const ports = new InboundPorts(placed, options, this.#plane.security);
+    const listeners = new ListenerSet(() => this.#config().closeTimeout);
+    const specs = ports.listeners.map((spec, index) => ({
+      key: String(index),
+      address: spec.listen,
+      mayMove: spec.mayMove ?? false,
+      open: (listen: string, bind: BindOptions) =>
+        this.#deps.openInbound({ ...spec, listen }, bind),
+    }));
+    listeners.prepare(specs, change);
+    return { configured, placed, ports, listeners };
+  }
+
+  #update(local: InboundInstance): void {
+    const served = this.#current.get(local.key);
+    if (served === undefined) return;
+    const { probe: formerProbe, ...former } = served.configured;
+    const { probe, ...rest } = local;
+    served.configured = local;
+    if (probe !== undefined && !isDeepStrictEqual(probe, formerProbe))
+      this.#plane.changeProbe(local.key, probe);
+    if (isDeepStrictEqual(rest, former)) return;
+    const { instance, defaults } = local;
+    const metadata = speaksMeshTls(served.placed.instance)
+      ? withMeshTlsMark(instance.metadata)
+      : instance.metadata;
+    this.#plane.relabel(local.key, { defaults, instance: { ...instance, metadata } });
+  }
+
+  /** Waits for the service's new instances first, because a drain does not wait when no other instance can take over. */
+  async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
+    const { clock } = this.#deps;
+    const { drainDeadline } = this.#config();
+    const successors = started.filter((one) => serviceOf(one) === serviceOf(local));
+    const isServing = ({ key }: InboundInstance): boolean =>
+      this.#plane
+        .instances()
+        .some((view) => view.key === key && whyNotServing([view]).length === 0);
+    const endMs = clock.nowMs() + Math.min(HANDOVER.maxMs, drainDeadline);
+    while (!successors.every(isServing) && this.#left === undefined && clock.nowMs() < endMs)
+      await pause(clock, HANDOVER.checkMs);
+    await this.#drain(local, drainDeadline);
+    await this.#plane.remove(local.key);
+    for (const one of this.#withKey(local.key)) void this.#close(one);
+  }
+
+  async #drain(local: InboundInstance, drainMs: number): Promise<void> {
+    const { log } = this.#deps;
+    const report = await drainInstance(this.#plane, local, this.#deps, drainMs);
+    if (report === undefined) return;
+    const fields = { instance: local.key, waitedMs: Math.round(report.waitedMs) };
+    const pending = report.pending.map(({ agentId, detail }) => `${agentId}: ${detail}`);
+    if (report.outcome === "safe")
+      log.info(fields, "the instance is drained: no agent sends requests to it any more");
+    else
+      log.warn(
+        { ...fields, pending },
+        "the instance leaves before its drain is complete: pending agents may still send requests",
+      );
+  }
+
+  async #close(served: ServedInstance): Promise<void> {
+    await served.listeners.close();
+    if (!this.#served.delete(served)) return;
+    for (const [service, counts] of totalsOf(served)) {
+      const totals = this.#formerTotals.get(service) ?? noOutcomes();
+      for (const outcome of REQUEST_OUTCOMES) totals[outcome] += counts[outcome];
+      this.#formerTotals.set(service, totals);
+    }
+  }
+
+  #withKey(key: string): ServedInstance[] {
+    return [...this.#served].filter(({ configured }) => configured.key === key);
+  }
+}
+
+function serviceOf({ instance }: InboundInstance): ServiceKey {
+  return serviceKey(instance.namespace, instance.service);
+}
+
+function totalsOf({ ports }: ServedInstance): (readonly [ServiceKey, OutcomeCounts])[] {
+  return ports.listeners.map(({ service, handler }) => [service, handler.counter.requests.totals]);
+}

@@ -1,0 +1,241 @@
+/** Connects the runtime to the operating system and the network. Every role starts with `openRuntime` and `openProxy`. */
+import { ownAddress } from "../../../client/own-address.ts";
+import { proberByKind } from "../../../client/prober-by-kind.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
+import { clientDependencies } from "../../../io/client-dependencies.ts";
+import { lastKnownGoodIn } from "../../../io/file/last-known-good.ts";
+import { type JoinedIdentity, joinedIdentity } from "../../../io/joined-identity.ts";
+import { type OpenListenerSecurity, openListenerSecurity } from "../../../io/listener-security.ts";
+import { systemNetwork } from "../../../io/local-network.ts";
+import { programLog } from "../../../io/program-log.ts";
+import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
+import { systemClock as clock } from "../../../io/system-clock.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { AdminRoutes } from "../../../ports/admin-http.ts";
+import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
+import type { LastKnownGood } from "../../../ports/last-known-good.ts";
+import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import type { Prober } from "../../../ports/prober.ts";
+import type { Workers } from "../workers/workers.ts";
+import { ChangeQueue } from "./change-queue.ts";
+import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
+import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
+import { type CacheDirectory, claimStateDirectory } from "./io/state-directory.ts";
+import { MeshProxy } from "./mesh-proxy.ts";
+import type { Change } from "./ports/change.ts";
+import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
+
+/** Machines that boot together wait this long for their control plane. */
+const JOIN_PATIENCE_MS = 60_000;
+
+/** Options that depend on how the process was started. */
+export interface StartOptions {
+  /** Interrupts the start. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether a default port that is in use may be replaced by a free one. Default: `false`. */
+  readonly movesDefaultPorts?: boolean;
+  /** Turns on mutual TLS between agents. Default: the identity that the agent joined with, if any. */
+  readonly identity?: MeshIdentity | undefined;
+}
+
+/** What the proxies of one process share. */
+export interface Runtime {
+  readonly softwareVersion: string;
+  readonly log: Log;
+  readonly security: OpenListenerSecurity;
+  readonly changes: ChangeQueue;
+  readonly cache: CacheDirectory;
+  /** `undefined` if the process has not joined a secured cluster. */
+  readonly joined: JoinedIdentity | undefined;
+}
+
+/**
+ * Opens the certificates, the identity and the state directory of the process.
+ * @param name tells this agent from others in the same state directory
+ * @throws MeshError
+ */
+export async function openRuntime(
+  config: ProxyConfig,
+  softwareVersion: string,
+  name: string,
+  cleanup: CleanupStack,
+): Promise<Runtime> {
+  const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
+  const security = await cleanup.open(
+    () => openListenerSecurity(config, clock, log),
+    (open) => open.stop(),
+  );
+  const joined = await cleanup.open(
+    () => joinedIdentity(config, log, JOIN_PATIENCE_MS, cleanup.signal),
+    (open) => open?.stop(),
+  );
+  const cache = await cleanup.open(
+    () => claimStateDirectory(config.stateDir, name, config.takeOver, log),
+    (claimed) => claimed.release(),
+  );
+  return { softwareVersion, log, security, changes: new ChangeQueue(), cache, joined };
+}
+
+/** Uses the replicas that are stored with an identity, unless the settings name a control plane. */
+export function withKnownReplicas<Config extends ProxyConfig>(
+  config: Config,
+  joined: Pick<JoinedIdentity, "controlPlane"> | undefined,
+): Config {
+  return joined && config.isControlPlaneDefault
+    ? { ...config, controlPlane: joined.controlPlane }
+    : config;
+}
+
+/** What a role decides about one proxy. */
+export interface ProxyOptions {
+  readonly traits: ProxyTraits;
+  /** The identity that the proxy shows to the control plane. */
+  readonly member: MeshIdentity | undefined;
+  /** The identity for mutual TLS between agents. Default: `member`. */
+  readonly identity?: MeshIdentity | undefined;
+  /** Runs the health checks. Default: over the network. */
+  readonly prober?: Prober | undefined;
+  /** The service that calls through this proxy. Default: that of the local instances. */
+  readonly caller?: ServiceKey | undefined;
+}
+
+/** The listeners that a role needs under one configuration. */
+export interface RoleListeners {
+  readonly requests: readonly ListenerSpec[];
+  /** In addition to the admin port and the metrics port. */
+  readonly admin?: readonly ListenerSpec[];
+  readonly mayMoveAdmin: boolean;
+}
+
+/** A proxy with the connections and processes that belong to it. */
+export interface OpenProxy {
+  readonly proxy: MeshProxy;
+  readonly pools: EndpointPools;
+  /** The admin pages, which cover all worker processes. */
+  readonly pages: AdminRoutes;
+  readonly workers: Workers | undefined;
+  openApi(address: string): ControlPlaneApi;
+  /** Prepares a configuration for the proxy, its admin ports and its workers. */
+  prepare(plan: ProxyPlan, listeners: RoleListeners, change: Change): Promise<void>;
+}
+
+/**
+ * Creates a proxy, which starts when its first change is committed.
+ *
+ * Closing `cleanup` drains the instances, closes the request ports, waits for open connections, leaves the control plane and
+ * closes the admin port, in this order.
+ *
+ * @throws MeshError
+ */
+export async function openProxy(
+  config: ProxyConfig,
+  runtime: Runtime,
+  options: ProxyOptions,
+  cleanup: CleanupStack,
+): Promise<OpenProxy> {
+  const { softwareVersion, log, security } = runtime;
+  const { traits, member, identity = member, caller } = options;
+  const { controlPlane, controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
+  const token = process.env["WEIR_TOKEN"] || undefined;
+  const access = {
+    ...controlPlaneTls,
+    tokenFile,
+    token,
+    insecure,
+    member,
+    program: "agent",
+  } as const;
+  const client = clientDependencies(access, softwareVersion, log);
+  const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
+  const { pools, ...sending } = await requestDependencies(
+    config,
+    { softwareVersion, log, identity },
+    cleanup,
+  );
+  const surroundings = {
+    controlPlanes: controlPlane,
+    network: systemNetwork,
+    isJoined: identity !== undefined,
+  };
+  const proxy = new MeshProxy(config, traits, {
+    ...client,
+    ...sending,
+    prober: options.prober ?? proberByKind(PROBERS),
+    lastKnownGood: endpointCache(runtime, member),
+    placeInstance: (local) => withInboundAddress(local, surroundings),
+    openUplink: workers?.openUplink,
+    source: caller && (() => caller),
+    workers,
+  });
+  cleanup.defer(() => proxy.adminListeners.close());
+  cleanup.defer(() => proxy.plane.stop());
+  cleanup.defer(() => Promise.all([proxy.closeListeners(), workers?.stop()]));
+  cleanup.defer(() => proxy.leave());
+  proxy.addStatus({ certificates: () => ownCertificate(config, security) });
+  const pages = workers?.pages(proxy) ?? proxy.pages();
+  const ownHost = () => ownAddress("auto", controlPlane, systemNetwork);
+  return {
+    proxy,
+    pools,
+    pages,
+    workers,
+    openApi: client.openApi,
+    async prepare(plan, { requests, admin = [], mayMoveAdmin }, change) {
+      const adminPort = { security, mayMove: mayMoveAdmin, isAnnounced: true };
+      proxy.adminListeners.prepare(
+        [
+          adminListener(plan.config.admin, pages, adminPort),
+          ...admin,
+          ...metricsListeners(plan.config.metrics, pages, identity, ownHost),
+        ],
+        change,
+      );
+      await proxy.prepare(plan, requests, change);
+      const settings = () => ({ plan, id: proxy.id, addresses: proxy.listeners.addresses });
+      // Workers bind the ports that the primary has bound, so they can only follow a committed change.
+      change.onRetire(async () => {
+        if (!change.isStart) return workers?.reload(settings());
+        if (workers) await cleanup.waitFor(workers.start(settings()));
+        logStart(proxy, log);
+      });
+    },
+  };
+}
+
+function logStart({ id, listeners, adminListeners, instances }: MeshProxy, log: Log): void {
+  const [listen] = listeners.addresses.values();
+  const admin = Object.fromEntries(adminListeners.addresses);
+  log.info({ id, listen, ...admin, inbound: instances.addresses }, "the agent is up");
+}
+
+function endpointCache({ cache, log }: Runtime, member: MeshIdentity | undefined): LastKnownGood {
+  const file = lastKnownGoodIn(cache.path, "--state-dir", clock, log, member);
+  return {
+    load: file.load,
+    save: async (known) => (cache.mayWrite() ? file.save(known) : undefined),
+  };
+}
+
+function ownCertificate(
+  { tls }: ProxyConfig,
+  { certificates }: OpenListenerSecurity,
+): { name: string; expiresAtMs: number }[] {
+  const own = certificates?.current();
+  return own && tls.cert ? [{ name: `file:${tls.cert}`, expiresAtMs: own.expiresAtMs }] : [];
+}
+
+/** The code for workers is loaded only by agents that have some. */
+async function newWorkers(
+  { softwareVersion, log }: Runtime,
+  traits: ProxyTraits,
+  identity: MeshIdentity | undefined,
+): Promise<Workers> {
+  const [{ Workers }, { forkWorker: startWorker }] = await Promise.all([
+    import("../workers/workers.ts"),
+    import("../workers/io/fork-worker.ts"),
+  ]);
+  return new Workers({ softwareVersion, traits, identity, log, startWorker, clock });
+}

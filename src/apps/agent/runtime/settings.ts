@@ -1,0 +1,56 @@
+import type { ControlPlaneOrigin } from "../../../config/identity-fields.ts";
+import type { SettingSource } from "../../../config/parse-settings.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import type { PathRoute } from "../../../core/routing/match.ts";
+import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
+import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import type { WatchPlan } from "../../../data-plane/settings.ts";
+import type { ProxySettings } from "../config/schema.ts";
+
+/** The configuration that every role has. */
+export interface ProxyConfig
+  extends Omit<ProxySettings, "subscribe" | "services" | "traces">,
+    WatchPlan,
+    ControlPlaneOrigin {
+  /** The complete URL for spans; `undefined` for none. */
+  readonly traces: string | undefined;
+  readonly drainDeadline: number;
+  readonly closeTimeout: number;
+  /** See `DataPlaneConfig`. */
+  readonly sparesUndeclared?: boolean;
+  /** Every effective setting with its source, for `weir config`. */
+  readonly sources: readonly SettingSource[];
+}
+
+/** What a role asks of a proxy under one configuration, apart from listeners. It can be sent to a worker process. */
+export interface ProxyPlan {
+  readonly config: ProxyConfig;
+  readonly routes?: readonly PathRoute[];
+  readonly routeHosts?: readonly string[];
+  readonly upstreams?: readonly PlacedUpstream[];
+  readonly instances?: readonly InboundInstance[];
+}
+
+/** The behaviour that a role chooses for the lifetime of a proxy. See `DataPlaneOptions` for each field. */
+export interface ProxyTraits {
+  readonly passesOutside?: boolean;
+  readonly isInPod?: boolean;
+  readonly gatewayRoute?: ServiceKey | undefined;
+}
+
+/** The share of the configured limits that applies to each process of an agent with workers. */
+export function perProcess(config: ProxyConfig): ProxyConfig {
+  const { workers, pool, retries } = config;
+  if (workers === 1) return config;
+  const maxConnectionsPerEndpoint = Math.ceil(pool.maxConnectionsPerEndpoint / workers);
+  return {
+    ...config,
+    pool: { ...pool, maxConnectionsPerEndpoint },
+    retries: { ...retries, minPerSecond: retries.minPerSecond / workers },
+  };
+}
+
+/** Whether a setting was left at its default. */
+export function isDefault({ sources }: ProxyConfig, name: string): boolean {
+  return sources.some((one) => one.name === name && one.source === "default");
+}

@@ -1,0 +1,62 @@
+import { systemNetwork } from "../../../io/local-network.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import { settingsForCommand } from "../application/config.ts";
+import { type ApplicationOptions, openApplication } from "../application/main.ts";
+import { type RunningAgent, startApplication } from "../application/running-agent.ts";
+import { openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
+import { openWorkloads } from "../workload/main.ts";
+import type { StandaloneConfig } from "./config.ts";
+import { choosePorts } from "./port-choice.ts";
+import { takenPorts } from "./taken-ports.ts";
+
+/** Options of `weir agent`. */
+export interface AgentStartOptions extends StartOptions {
+  /** The program that the agent is going to start, with its arguments. */
+  readonly command?: readonly string[];
+}
+
+/** A command reads these addresses from its environment, which cannot change while the command runs. */
+const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
+
+/** Starts an agent next to its applications. @throws MeshError */
+export async function startStandalone(
+  given: StandaloneConfig,
+  softwareVersion: string,
+  {
+    command: [program] = [],
+    movesDefaultPorts = false,
+    identity: givenIdentity,
+  }: AgentStartOptions,
+  cleanup: CleanupStack,
+): Promise<RunningAgent> {
+  const hasCommand = program !== undefined;
+  const name = given.id || `${given.listen} ${program ?? ""}`;
+  const runtime = await openRuntime(given, softwareVersion, name, cleanup);
+  const { log, joined } = runtime;
+  const config = withKnownReplicas(given, joined);
+  const identity = joined?.identity ?? givenIdentity;
+  const circumstances = { hasCommand, hasIdentity: identity !== undefined };
+  if (hasCommand)
+    for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
+  await openWorkloads(config, identity, log, cleanup);
+  const options: ApplicationOptions = {
+    traits: { passesOutside: hasCommand },
+    member: joined?.identity,
+    identity,
+    hasCommand,
+    fixed: hasCommand ? IN_COMMAND_ENVIRONMENT : [],
+    ...(movesDefaultPorts && { choosePorts: (one) => choosePorts(one, circumstances) }),
+  };
+  const application = await openApplication(config, runtime, options, cleanup);
+  const agent = await startApplication(config.role, application, runtime, cleanup);
+  const { listen: taken } = agent.movedPorts;
+  if (taken !== undefined && identity !== undefined && !hasCommand)
+    log.warn(
+      { listen: agent.listenAddress },
+      `another process listens on ${taken}, so requests to that port do not use this agent's identity. Give each agent its own --listen`,
+    );
+  const unused = hasCommand ? [] : settingsForCommand(config);
+  if (unused.length > 0)
+    log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");
+  return agent;
+}

@@ -1,0 +1,22 @@
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
+import type { ApplicationConfig } from "../application/config.ts";
+
+/** Provides certificates to applications, if `workloadDir` is set. Other agents do not load that code. @throws MeshError */
+export async function openWorkloads(
+  { workloadDir, controlPlane: replicas }: ApplicationConfig,
+  identity: MeshIdentity | undefined,
+  log: Log,
+  cleanup: CleanupStack,
+): Promise<void> {
+  if (workloadDir === undefined) return;
+  if (identity === undefined)
+    throw new MeshError("INVALID_ARGUMENT", "--workload-dir needs an identity: add --join TOKEN");
+  const { openWorkloadFolders } = await import("./io/workload-folders.ts");
+  await cleanup.open(
+    () => openWorkloadFolders(workloadDir, { identity, replicas, log }),
+    (stop) => stop(),
+  );
+}

@@ -1,0 +1,85 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+
+const PROGRAM = join(import.meta.dirname, "failing-starts-program.ts");
+
+type NewAddress = () => Promise<string>;
+
+const application = async (address: NewAddress) => ({
+  listen: await address(),
+  metrics: await address(),
+  tcp: [{ listen: await address(), service: "db" }],
+  upstream: [`db=${await address()}`, `cache:${await freePort()}`],
+  instances: [{ service: "web", port: 1, inbound: await address(), probe: { none: true } }],
+});
+
+const ROLES: Record<string, (address: NewAddress, folder: string) => Promise<object>> = {
+  "a standalone agent": async (address, folder) => ({
+    ...(await application(address)),
+    workloadDir: join(folder, "w"),
+  }),
+  "a sidecar [full]": async (address, folder) => ({
+    ...(await application(address)),
+    sidecar: {
+      host: "127.0.0.1",
+      port: Number((await address()).split(":")[1]),
+      leaveFile: join(folder, "leave"),
+      probes: [],
+    },
+  }),
+  "a machine agent [full]": async (address) => ({
+    programs: [{ service: "web", ...(await application(address)) }],
+  }),
+  "a gateway [full]": async (address) => ({
+    route: "edge",
+    http: await address(),
+    https: await address(),
+    probes: await address(),
+    acme: `http://127.0.0.1:${await freePort()}/directory`,
+  }),
+  "a server [full]": async (address) => ({
+    listen: await address(),
+    consul: await address(),
+    eureka: await address(),
+  }),
+  ...(IS_LINUX && {
+    "an agent with workers [full]": async (address) => ({ listen: await address(), workers: 2 }),
+  }),
+};
+
+test.each(Object.keys(ROLES))(
+  "nothing stays open when any start-up step fails in %s",
+  async (role) => {
+    const [cluster, folder, ports] = [await secureCluster(), scratchFolder(), [] as number[]];
+    const address = async () => {
+      ports.push(await freePort());
+      return `127.0.0.1:${ports.at(-1)}`;
+    };
+    const verb = /gateway|server/.exec(role)?.[0] ?? "agent";
+    const joined = {
+      controlPlane: cluster.address,
+      join: await cluster.token("service", ["default/web"]),
+    };
+    const settings = {
+      ...(verb !== "server" && joined),
+      stateDir: join(folder, "state"),
+      admin: await address(),
+      ...(await ROLES[role]?.(address, folder)),
+    };
+    const { stdout } = await promisify(execFile)(
+      process.execPath,
+      [PROGRAM, verb, JSON.stringify(settings), JSON.stringify(ports)],
+      { maxBuffer: 2 ** 24 },
+    );
+    const { interrupted, refused, left } = JSON.parse(stdout);
+    expect(left).toEqual([]);
+    expect(interrupted).toBeGreaterThan(5);
+    expect(refused).toBe(ports.length);
+  },
+);

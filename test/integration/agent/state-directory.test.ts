@@ -1,0 +1,53 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+async function call(
+  { listenAddress }: { listenAddress: string },
+  service: string,
+): Promise<string> {
+  const port = Number(listenAddress.split(":")[1]);
+  return (await ask({ port }, { headers: { host: `${service}.weir` } })).body;
+}
+
+test("two agents in one state directory each keep their endpoints, in whichever order they restart", async () => {
+  const { address } = await aControlPlaneServer();
+  const stateDir = scratchFolder();
+  const instance = async (service: string) => ({
+    service,
+    port: (await aServer((_, response) => response.end(service))).port,
+  });
+  await anAgent(address, JSON.stringify({ instances: [await instance("a"), await instance("b")] }));
+  const start = (controlPlane: string, id: string) =>
+    anAgent(controlPlane, `subscribe: [${id}]`, { id, stateDir });
+  const [a, b] = [await start(address, "a"), await start(address, "b")];
+  await expect.poll(() => Promise.all([call(a, "a"), call(b, "b")])).toEqual(["a", "b"]);
+  await a.stop();
+  await b.stop();
+
+  const nowhere = `127.0.0.1:${await freePort()}`;
+  const [secondB, secondA] = [await start(nowhere, "b"), await start(nowhere, "a")];
+  expect([await call(secondA, "a"), await call(secondB, "b")]).toEqual(["a", "b"]);
+});
+
+test.runIf(IS_LINUX)(
+  "another agent, or a second copy of the same one, leaves the hosts file alone",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const stateDir = scratchFolder();
+    const settings = `upstream: ["db:${await freePort()}"]`;
+    await anAgent(address, settings, { id: "first", stateDir });
+    const hosts = readFileSync(join(stateDir, "hosts"), "utf8");
+    expect(hosts).toMatch(/^127\.\S+ .* db$/m);
+    await anAgent(address, settings, { id: "first", stateDir });
+    await anAgent(address, settings, { id: "second", stateDir });
+    expect(readFileSync(join(stateDir, "hosts"), "utf8")).toBe(hosts);
+    expect(readdirSync(join(stateDir, "agents"))).toHaveLength(1);
+  },
+);
