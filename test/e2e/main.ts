@@ -35,6 +35,7 @@ import { tutorial } from "./packages/tutorial.ts";
 import { leave } from "./programs/leave.ts";
 import { programs } from "./programs/programs.ts";
 import { registryFailover } from "./registries/registry-failover.ts";
+import { reload } from "./reload/reload.ts";
 import { canary } from "./routes/canary.ts";
 import { rollout } from "./routes/rollout.ts";
 import { soak } from "./soak/soak.ts";
@@ -54,6 +55,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     grpcurl: (_, say) => grpcurl(say),
     leave,
     programs,
+    reload,
     drain,
     sessions: sessionCookies,
     replicas,

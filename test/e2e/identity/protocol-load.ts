@@ -21,7 +21,7 @@ const TIMEOUT_MS = 20_000;
 const TUNNEL_LIFE_MS = 1_000;
 
 const same = (bytes: Buffer) => bytes;
-const SAY = {
+export const SAY = {
   ...{ path: "/test.Echo/Say", requestStream: false, responseStream: false },
   ...{ requestSerialize: same, requestDeserialize: same },
   ...{ responseSerialize: same, responseDeserialize: same },

@@ -1,0 +1,17 @@
+/** Loaded into the agent under test. On SIGURG, it collects the garbage and prints the size of the remaining heap. */
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+setFlagsFromString("--expose-gc");
+const collect: () => void = runInNewContext("gc");
+
+process.on("SIGURG", () => {
+  collect();
+  collect();
+  // Compiled code and bytecode grow while the process warms up, and are no leak.
+  const data = getHeapSpaceStatistics().filter(
+    ({ space_name }) => !/code|trusted/.test(space_name),
+  );
+  const bytes = data.reduce((sum, { space_used_size }) => sum + space_used_size, 0);
+  process.stderr.write(`heap in use: ${bytes}\n`);
+});

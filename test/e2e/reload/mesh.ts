@@ -1,0 +1,122 @@
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Agent, request } from "undici";
+import { freePort } from "../../support/free-port.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import type { Stage } from "../harness/stage.ts";
+import { at, CALLED, OWNERS, type Owner } from "./model.ts";
+import type { Listed } from "./observation.ts";
+
+export const PATIENCE_MS = 60_000;
+
+/** A strict mesh with the called services. */
+export interface Mesh {
+  readonly controlPlane: string;
+  /** The request port of an agent that calls the services of the agent under test. */
+  readonly frontPort: number;
+  /** Runs a command as the operator. */
+  weir(...args: string[]): Promise<string>;
+  /** A token for all services that the agent under test can be. */
+  token(): Promise<string>;
+  listed(owner: Owner): Promise<Listed[]>;
+}
+
+/** @param programs the ports of the called services */
+export async function startMesh(
+  stage: Stage,
+  name: string,
+  programs: Readonly<Record<string, number>>,
+): Promise<Mesh> {
+  const [controlPlane, admin, frontPort] = [
+    at(await freePort()),
+    at(await freePort()),
+    await freePort(),
+  ];
+  const run = async (...args: string[]): Promise<string> => {
+    const { exit, stdout, stderr } = await stage.command([
+      ...args,
+      "--identity",
+      `${name}-operator`,
+    ]);
+    if (exit !== 0) throw new Error(`weir ${args.join(" ")} ended with ${exit}: ${stderr}`);
+    return stdout.trim();
+  };
+  const weir = (...args: string[]) => run(...args, "--server", controlPlane);
+  const tokenFor = (services: readonly string[]) =>
+    weir("token", "create", ...services.flatMap((one) => ["--service", one]));
+  await run("init", "--state-dir", `${name}-server`);
+  stage.weir(`${name}-server`, [
+    "server",
+    "--state-dir",
+    `${name}-server`,
+    "--settle-after",
+    "0s",
+    "--listen",
+    controlPlane,
+    "--admin",
+    admin,
+  ]);
+  const routes = ["pages", "other", "calls"].map((service) => ({
+    kind: "Route",
+    name: `to-${service}`,
+    spec: { rules: [{ backends: [{ service }] }] },
+  }));
+  await writeFile(join(stage.directory, "routes.json"), JSON.stringify(routes));
+  await waitUntil("the routes are stored", PATIENCE_MS, () => weir("apply", "-f", "routes.json"));
+  const bearer = await weir(
+    "token",
+    "create",
+    "--role",
+    "reader",
+    "--name",
+    "observer",
+    "--bearer",
+  );
+  const instances = Object.entries(CALLED).map(([service, protocol]) => ({
+    service,
+    id: service,
+    probe: { none: true },
+    ports: [{ name: "main", port: programs[service], protocol }],
+  }));
+  const frontAdmin = at(await freePort());
+  const settings = {
+    controlPlane,
+    listen: at(frontPort),
+    admin: frontAdmin,
+    stateDir: `${name}-front`,
+    instances,
+    subscribe: OWNERS,
+    timeouts: { connect: "10s" },
+  };
+  stage.weir(`${name}-front`, [
+    "agent",
+    "--join",
+    await tokenFor(Object.keys(CALLED)),
+    "--config-text",
+    JSON.stringify(settings),
+  ]);
+  await waitUntil(
+    "the called services are registered",
+    PATIENCE_MS,
+    async () => (await fetch(`http://${frontAdmin}/serving`)).ok,
+  );
+  const dispatcher = new Agent({
+    connect: { ca: await readFile(join(stage.directory, `${name}-operator`, "ca.pem")) },
+  });
+  stage.onClose(() => dispatcher.destroy());
+  return {
+    controlPlane,
+    frontPort,
+    weir,
+    token: () => tokenFor(OWNERS),
+    async listed(owner) {
+      const headers = { authorization: `Bearer ${bearer}` };
+      const { statusCode, body } = await request(`https://${admin}/instances?service=${owner}`, {
+        headers,
+        dispatcher,
+      });
+      const listed = await body.text();
+      return statusCode === 404 ? [] : JSON.parse(listed);
+    },
+  };
+}

@@ -1,0 +1,140 @@
+/** What callers and operators can see of an agent. */
+
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import {
+  adminOf,
+  CALLED,
+  type Model,
+  nameOf,
+  type Owner,
+  type Role,
+  type Site,
+  type Slot,
+} from "./model.ts";
+import { askOnce, type Call } from "./traffic.ts";
+
+/** A call that the settings make possible. Its name contains every setting that it depends on. */
+export interface Expectation {
+  readonly name: string;
+  /** A function, because the address of a named upstream is known only when the agent has written its hosts file. */
+  readonly call: () => Call;
+  readonly answer: RegExp;
+}
+
+export function expectationsOf(role: Role, model: Model, site: Site): Expectation[] {
+  return model.slots.flatMap((slot, i) => {
+    if (slot === undefined) return [];
+    const { kind, owner, service } = slot;
+    const port = site.ports[i] ?? 0;
+    const expectation = (
+      protocol: Call["protocol"],
+      target: string,
+      authority: string,
+      path = "/",
+    ) => ({
+      name: `port ${i}, ${kind} of ${owner}: ${protocol} ${path} to ${target}`,
+      call: () => ({
+        protocol,
+        host: kind === "named" ? addressOf(role, slot, site) : "127.0.0.1",
+        port,
+        authority,
+        path,
+      }),
+      answer: new RegExp(protocol === "http" ? `^${target} for ${owner}$` : `^${target}$`),
+    });
+    const callsTo = (target: keyof typeof CALLED, authority: string) =>
+      (({ http1: ["http", "websocket"], grpc: ["grpc"], tcp: ["tcp"] }) as const)[
+        CALLED[target]
+      ].map((protocol) => expectation(protocol, target, authority));
+    if (kind !== "listen") return callsTo(service, "localhost");
+    const { route } = model.owners[owner] ?? {};
+    return [
+      ...callsTo("pages", "pages.weir"),
+      ...callsTo("calls", "calls.weir"),
+      ...(route ? [expectation("http", route, "localhost", "/routed")] : []),
+    ];
+  });
+}
+
+export function hostsFileOf(role: Role, owner: Owner, { stateDir }: Site): string {
+  return join(stateDir, role === "machine" ? `programs/${owner}.default` : "", "hosts");
+}
+
+function upstreamHosts(role: Role, owner: Owner, site: Site): [string, string][] {
+  const path = hostsFileOf(role, owner, site);
+  const lines = existsSync(path) ? readFileSync(path, "utf8").matchAll(/^(\S+) (\w+-host)$/gm) : [];
+  return Array.from(lines, ([, address = "", name = ""]) => [name, address]);
+}
+
+function addressOf(role: Role, slot: Slot, site: Site): string {
+  const address = new Map(upstreamHosts(role, slot.owner, site)).get(nameOf(slot));
+  if (!address?.startsWith("127."))
+    throw new Error(`the hosts file gives ${nameOf(slot)} the address ${address}`);
+  return address;
+}
+
+export async function page(admin: string, path: string): Promise<string> {
+  const response = await fetch(`http://${admin}${path}`, { headers: { connection: "close" } });
+  return `${response.status === 200 ? "" : response.status}${await response.text()}`;
+}
+
+/** An instance as the control plane lists it. */
+export interface Listed {
+  readonly id: string;
+  readonly registrationId: string;
+  readonly weight: number;
+  readonly state: string;
+  readonly health: string;
+  readonly ports: readonly { readonly port: number }[];
+}
+
+/** Lines that are the same for two agents with the same model, whatever their real ports are. */
+export async function observe(
+  role: Role,
+  model: Model,
+  site: Site,
+  listed: (owner: Owner) => Promise<Listed[]>,
+): Promise<string[]> {
+  const admin = adminOf(model, site);
+  const answers = expectationsOf(role, model, site).map(
+    async ({ name, call }) => `${name}: ${await askOnce(call())}`,
+  );
+  const ports = site.ports.map(async (port, i) => {
+    const socket = connect(port, "127.0.0.1");
+    const state = await once(socket, "connect").then(
+      () => "open",
+      () => "closed",
+    );
+    socket.destroy();
+    return `port ${i}: ${state}`;
+  });
+  const owners = Object.keys(model.owners) as Owner[];
+  const instances = owners.map(async (owner) =>
+    (await listed(owner)).map(
+      ({ id, weight, health, ports: [inbound] }) =>
+        `instance ${owner}/${id}: ${weight} ${health} at port ${site.ports.indexOf(inbound?.port ?? 0)}`,
+    ),
+  );
+  const settings = (JSON.parse(await page(admin, "/config")) as { name: string; value: unknown }[])
+    .filter(({ name }) => name !== "controlPlane" && name !== "join")
+    .map(({ name, value }) => `setting ${name}: ${JSON.stringify(value)}`);
+  const lines = [
+    ...(await Promise.all([...answers, ...ports])),
+    ...(await Promise.all(instances)).flat(),
+    ...owners.flatMap((owner) =>
+      upstreamHosts(role, owner, site).map(([name]) => `host of ${owner}: ${name}`),
+    ),
+    ...settings,
+    `serving: ${await page(admin, "/serving")}`,
+  ];
+  const neutral = (line: string) =>
+    line
+      .replaceAll(site.stateDir, "STATE")
+      .replace(/\d{5}/g, (port) =>
+        site.ports.includes(Number(port)) ? `#${site.ports.indexOf(Number(port))}` : port,
+      );
+  return lines.map(neutral).sort();
+}

@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { IS_LINUX } from "../../support/requirements.ts";
+import { SMALL_SCALE } from "../harness/scale.ts";
+import { reload } from "./reload.ts";
+
+test.runIf(IS_LINUX)(
+  "random reloads of every role disturb nothing that they leave alone",
+  async () => {
+    const { result, shortfalls } = await reload(SMALL_SCALE, () => undefined);
+    expect(shortfalls).toEqual([]);
+    expect(result.figures).toMatchObject({
+      reloads: 20,
+      failed: 0,
+      connections_cut: 0,
+      differences: 0,
+    });
+  },
+);

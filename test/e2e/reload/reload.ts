@@ -1,0 +1,365 @@
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { Random } from "../../../src/core/model/random.ts";
+import { freePort } from "../../support/free-port.ts";
+import { seededRandom } from "../../support/seeded-random.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+import { MAIN } from "../../support/weir-process.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { type Program, Stage } from "../harness/stage.ts";
+import { type Mesh, PATIENCE_MS, startMesh } from "./mesh.ts";
+import {
+  adminOf,
+  CALLED,
+  changed,
+  firstModel,
+  INSTANCE_IDS,
+  type Model,
+  OWNERS,
+  type Owner,
+  PORT_COUNT,
+  ROLES,
+  type Role,
+  type Site,
+  settingsOf,
+} from "./model.ts";
+import { type Expectation, expectationsOf, hostsFileOf, observe, page } from "./observation.ts";
+import { type Counts, Flow, startProgram } from "./traffic.ts";
+
+const RELOADS_PER_ROLE = { full: 40, small: 4 };
+
+/** Connection pools vary by a few sockets, and the compiler adds code for a while. */
+const ALLOWED_GROWTH = { files: 6, heapBytes: 2 * 2 ** 20 };
+
+const HEAP_PROBE = new URL("heap-probe.ts", import.meta.url).href;
+
+interface Results extends Counts {
+  reloads: number;
+  invalid: number;
+  differences: number;
+  fileGrowth: number;
+  heapGrowth: number;
+}
+
+/**
+ * Reloads an agent of each role with seeded random changes, under HTTP, gRPC, WebSocket and TCP load in a strict mesh. Traffic
+ * that a change does not touch must continue. After each change, a second agent is started with the same settings in a second
+ * mesh, and both must look the same.
+ */
+export function reload(
+  { nemesis: { seed, isSmall }, only }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const programs: Record<string, number> = {};
+    for (const [name, protocol] of Object.entries(CALLED))
+      programs[name] = await startProgram(stage, name, protocol);
+    for (const name of INSTANCE_IDS.flatMap((id) => [`${id}-0`, `${id}-1`]))
+      programs[name] = await startProgram(stage, name, "http1");
+    const takenPort = await startProgram(stage, "stranger", "tcp");
+    const [mesh, referenceMesh] = [
+      await startMesh(stage, "reloaded", programs),
+      await startMesh(stage, "fresh", programs),
+    ];
+    const results: Results = {
+      reloads: 0,
+      invalid: 0,
+      requests: 0,
+      failed: 0,
+      cut: 0,
+      differences: 0,
+      fileGrowth: 0,
+      heapGrowth: 0,
+      problems: [],
+    };
+    for (const role of ROLES.filter((one) => (only ?? one) === one)) {
+      const siteIn = async ({ controlPlane, token }: Mesh, name: string): Promise<Site> => ({
+        ports: await Promise.all(Array.from({ length: PORT_COUNT }, freePort)),
+        stateDir: join(stage.directory, name),
+        controlPlane,
+        join: await token(),
+        programs,
+        takenPort,
+      });
+      const subject = { mesh, site: await siteIn(mesh, role) };
+      const reference = { mesh: referenceMesh, site: await siteIn(referenceMesh, `fresh-${role}`) };
+      const trial = new Trial(stage, role, subject, reference, results);
+      await trial.run(
+        RELOADS_PER_ROLE[isSmall ? "small" : "full"],
+        seededRandom(seed * ROLES.length + ROLES.indexOf(role)),
+      );
+    }
+    const {
+      reloads,
+      invalid,
+      requests,
+      failed,
+      cut,
+      differences,
+      fileGrowth,
+      heapGrowth,
+      problems,
+    } = results;
+    const figures = {
+      reloads,
+      invalid,
+      requests,
+      failed,
+      connections_cut: cut,
+      differences,
+      fd_growth: fileGrowth,
+      heap_growth_kib: Math.round(heapGrowth / 1_024),
+    };
+    return runOf("reload", figures, problems.slice(0, 20));
+  });
+}
+
+interface Place {
+  readonly mesh: Mesh;
+  readonly site: Site;
+}
+
+/** The reloads of one role. */
+class Trial {
+  readonly #stage: Stage;
+  readonly #role: Role;
+  readonly #subject: Place;
+  readonly #reference: Place;
+  readonly #results: Results;
+  readonly #agent: Program;
+  readonly #flows = new Map<string, Flow>();
+  #model: Model;
+
+  constructor(stage: Stage, role: Role, subject: Place, reference: Place, results: Results) {
+    this.#stage = stage;
+    this.#role = role;
+    this.#subject = subject;
+    this.#reference = reference;
+    this.#results = results;
+    this.#model = firstModel(role);
+    this.#agent = stage.foreign(role, [
+      process.execPath,
+      "--import",
+      HEAP_PROBE,
+      MAIN,
+      ...this.#write(this.#model, subject.site),
+    ]);
+    stage.onClose(() => this.#stopFlows(() => true));
+  }
+
+  async run(count: number, random: Random): Promise<void> {
+    const first = this.#model;
+    await this.#served(first, this.#subject);
+    if (first.owners.web)
+      this.#stage.note(await this.#subject.mesh.weir("drain", "web", "drained"));
+    await this.#startFlows();
+    let before = await this.#usage();
+    for (let i = 1; i <= count; i++) {
+      await this.#change(changed(this.#role, this.#model, random));
+      // The first reloads load and compile code, so the baseline is taken after them.
+      if (i !== Math.ceil(count / 2)) continue;
+      await this.#change(first, false);
+      before = await this.#usage();
+    }
+    await this.#change(first, false);
+    const isLevel = () => this.#openFiles() <= before.files;
+    await waitUntil(
+      "closed listeners have released their connections",
+      count > 10 ? 10_000 : 2_000,
+      isLevel,
+    ).catch(() => undefined);
+    const after = await this.#usage();
+    const [files, heap] = [after.files - before.files, after.heap - before.heap];
+    this.#stage.note(
+      `${this.#role}: ${files} more open files, ${Math.round(heap / 1_024)} KiB more heap`,
+    );
+    this.#results.fileGrowth = Math.max(this.#results.fileGrowth, files);
+    this.#results.heapGrowth = Math.max(this.#results.heapGrowth, heap);
+    if (files > ALLOWED_GROWTH.files || heap > ALLOWED_GROWTH.heapBytes)
+      this.#results.problems.push(
+        `${this.#role} has ${files} more open files and ${heap} more bytes of heap`,
+      );
+    await this.#stopFlows(() => true);
+    this.#agent.signal("SIGTERM");
+    const exit = await this.#agent.exited;
+    this.#stage.note(`${this.#role} has stopped`);
+    if (exit !== 0) this.#results.problems.push(`${this.#role} ended with ${exit}`);
+  }
+
+  async #change(wanted: Model, isCounted = true): Promise<void> {
+    const former = this.#model;
+    const model = wanted.fault ? former : wanted;
+    const kept = new Set(this.#flowNames(model));
+    await this.#stopFlows((name) => !kept.has(name));
+    const [registrations, calls] = [await this.#registrations(), await this.#countedCalls()];
+    this.#write(wanted, this.#subject.site);
+    const said = await this.#signal("SIGHUP", /SIGHUP: .*/);
+    this.#model = model;
+    if (isCounted) this.#results.reloads++;
+    if (wanted.fault) this.#results.invalid++;
+    this.#stage.note(
+      `${this.#role}${wanted.fault ? ` (${wanted.fault})` : ""}: ${said.slice(0, 150)}`,
+    );
+    const differences = await this.#differencesFromFreshStart();
+    if (
+      said.includes("not reloaded") !== (wanted.fault !== undefined) ||
+      said.includes("until a restart")
+    )
+      differences.push(said);
+    const now = await this.#registrations();
+    for (const [instance, registration] of registrations)
+      if ((now.get(instance) ?? registration) !== registration)
+        differences.push(`${instance} was ${registration}, and is ${now.get(instance)}`);
+    if ((await this.#countedCalls()) < calls) differences.push("a counter decreased");
+    if (differences.length > 0) {
+      this.#results.differences++;
+      this.#results.problems.push(
+        `${this.#role}, reload ${this.#results.reloads}: ${differences.join("; ")}`,
+      );
+    }
+    await this.#startFlows();
+  }
+
+  async #differencesFromFreshStart(): Promise<string[]> {
+    const [role, model, { site }] = [this.#role, this.#model, this.#reference];
+    for (const owner of OWNERS) rmSync(hostsFileOf(role, owner, site), { force: true });
+    const fresh = this.#stage.weir(`fresh-${role}`, this.#write(model, site));
+    await this.#served(model, this.#reference);
+    let differences = ["nothing could be observed"];
+    const look = ({ mesh, site: own }: Place) => observe(role, model, own, mesh.listed);
+    await waitUntil("both agents look the same", 15_000, async () => {
+      const [reloaded, expected] = await Promise.all([look(this.#subject), look(this.#reference)]);
+      differences = [
+        ...reloaded.filter((line) => !expected.includes(line)).map((line) => `reloaded: ${line}`),
+        ...expected.filter((line) => !reloaded.includes(line)).map((line) => `fresh: ${line}`),
+      ];
+      return isDeepStrictEqual(reloaded, expected);
+    }).catch(({ cause }) => differences.push(`last error: ${cause}`));
+    fresh.signal("SIGTERM");
+    await fresh.exited;
+    return differences;
+  }
+
+  /** The flows through the agent's own ports, and those from another agent to its instances. */
+  #expectations(model: Model): Expectation[] {
+    const { site, mesh } = this.#subject;
+    const inbound = ownersWithInstances(model).map((owner) => ({
+      name: `requests to ${owner}`,
+      call: () =>
+        ({
+          protocol: "http",
+          host: "127.0.0.1",
+          port: mesh.frontPort,
+          authority: `${owner}.weir`,
+        }) as const,
+      answer: /^(base|canary|blue)-\d for /,
+    }));
+    return [...expectationsOf(this.#role, model, site), ...inbound];
+  }
+
+  #flowNames(model: Model): string[] {
+    const pinned = ownersWithInstances(model).flatMap((owner) =>
+      Object.keys(model.owners[owner]?.instances ?? {}).map(
+        (id) => `WebSocket to ${placeOf(model, owner, id)}`,
+      ),
+    );
+    return [...this.#expectations(model).map(({ name }) => name), ...pinned];
+  }
+
+  async #startFlows(): Promise<void> {
+    const [model, results] = [this.#model, this.#results];
+    for (const { name, call, answer } of this.#expectations(model))
+      if (!this.#flows.has(name))
+        this.#flows.set(name, new Flow(`${this.#role}, ${name}`, call(), answer, results));
+    // A connection belongs to the instance that the balancer picks for it.
+    for (const owner of ownersWithInstances(model)) {
+      const call = {
+        protocol: "websocket",
+        host: "127.0.0.1",
+        port: this.#subject.mesh.frontPort,
+        authority: `${owner}.weir`,
+      } as const;
+      const flow = new Flow(
+        `${this.#role}, WebSocket to ${owner}`,
+        call,
+        /^(base|canary|blue)-\d$/,
+        results,
+      );
+      const name = `WebSocket to ${placeOf(model, owner, (await flow.first).slice(0, -2))}`;
+      if (this.#flows.has(name)) await flow.stop();
+      else this.#flows.set(name, flow);
+    }
+    await Promise.all(Array.from(this.#flows.values(), ({ first }) => first));
+  }
+
+  async #stopFlows(isTouched: (name: string) => boolean): Promise<void> {
+    const touched = [...this.#flows].filter(([name]) => isTouched(name));
+    for (const [name] of touched) this.#flows.delete(name);
+    await Promise.all(touched.map(([, flow]) => flow.stop()));
+  }
+
+  /** The registration and the drain state of each instance, by the settings that would justify a new registration. */
+  async #registrations(): Promise<Map<string, string>> {
+    const listed = ownersWithInstances(this.#model).map(async (owner) =>
+      (await this.#subject.mesh.listed(owner)).map(
+        ({ id, registrationId, state }) =>
+          [placeOf(this.#model, owner, id), `${registrationId} ${state}`] as const,
+      ),
+    );
+    return new Map((await Promise.all(listed)).flat());
+  }
+
+  async #countedCalls(): Promise<number> {
+    const metrics = await page(adminOf(this.#model, this.#subject.site), "/metrics");
+    const ofWeb = metrics
+      .split("\n")
+      .filter((line) => /^weir_agent_outcomes_total\{(program="default\/web",)?service/.test(line));
+    return ofWeb.reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
+  }
+
+  async #usage(): Promise<{ files: number; heap: number }> {
+    const heap = Number((await this.#signal("SIGURG", /heap in use: \d+/)).split(" ").at(-1));
+    return { files: this.#openFiles(), heap };
+  }
+
+  #openFiles(): number {
+    return readdirSync(`/proc/${this.#agent.pid}/fd`).length;
+  }
+
+  /** @returns the agent's reaction */
+  #signal(signal: NodeJS.Signals, reaction: RegExp): Promise<string> {
+    const log = () => readFileSync(this.#agent.logPath, "utf8");
+    const { length } = log();
+    this.#agent.signal(signal);
+    return waitUntil(
+      `the agent reacts to ${signal}`,
+      PATIENCE_MS,
+      () => reaction.exec(log().slice(length))?.[0],
+    );
+  }
+
+  #served(model: Model, { site }: Place): Promise<boolean> {
+    return waitUntil(
+      `the ${this.#role} serves`,
+      PATIENCE_MS,
+      async () => (await page(adminOf(model, site), "/serving")) === "serving\n",
+    );
+  }
+
+  /** Writes the settings file. @returns the arguments that start an agent with it */
+  #write(model: Model, site: Site): string[] {
+    const file = `${site.stateDir}.json`;
+    writeFileSync(file, JSON.stringify(settingsOf(this.#role, model, site)));
+    return [this.#role === "gateway" ? "gateway" : "agent", "--config", file];
+  }
+}
+
+function ownersWithInstances({ owners }: Model): Owner[] {
+  return OWNERS.filter((owner) => owners[owner]?.instances["base"]);
+}
+
+function placeOf({ owners }: Model, owner: Owner, id: string): string {
+  const instance = owners[owner]?.instances[id];
+  return `${owner}/${id} at program ${instance?.program}${instance?.hasFixedInbound ? " with a fixed port" : ""}`;
+}
