@@ -16,6 +16,9 @@ const LOOPBACK = "127.0.0.1";
 /** Two tests on one machine may pick the same port; the next attempt picks another one. */
 const START_ATTEMPTS = 3;
 
+/** Ends the wait for a frozen or deadlocked server. */
+const MONITOR_TIMEOUT_MS = 10_000;
+
 /** Running servers, which are killed when this process ends. */
 const running = new Set<RunningProcess>();
 process.on("exit", () => {
@@ -35,6 +38,8 @@ export interface NatsServerOptions {
   readonly config?: string;
   /** Enables streams and key-value buckets, stored in a folder that survives restarts. */
   readonly hasJetStream?: boolean;
+  /** Opens the monitoring port, which `monitor` reads. */
+  readonly hasMonitor?: boolean;
   /** A file that also gets its log. */
   readonly logPath?: string;
 }
@@ -49,6 +54,7 @@ export class NatsServerProcess {
   readonly port: number;
   readonly #folder: string;
   readonly #options: NatsServerOptions;
+  #monitorPort: number | undefined;
   #process: RunningProcess | undefined;
 
   private constructor(options: NatsServerOptions, port: number, folder: string) {
@@ -63,6 +69,7 @@ export class NatsServerProcess {
       const folder = await mkdtemp(join(tmpdir(), "weir-nats-"));
       const port = options.port ?? (await freePort());
       const server = new NatsServerProcess(options, port, folder);
+      if (options.hasMonitor) server.#monitorPort = await freePort();
       try {
         await server.start();
         return server;
@@ -76,6 +83,14 @@ export class NatsServerProcess {
   /** Without secrets. */
   get url(): string {
     return `nats://${this.#options.host ?? LOOPBACK}:${this.port}`;
+  }
+
+  /** Reads a page of the monitoring port, such as `/jsz`, whatever its status code. Needs `hasMonitor`. */
+  async monitor<Page>(path: string): Promise<Page> {
+    if (this.#monitorPort === undefined) throw new Error("this server has no monitoring port");
+    const signal = AbortSignal.timeout(MONITOR_TIMEOUT_MS);
+    const response = await fetch(`http://${LOOPBACK}:${this.#monitorPort}${path}`, { signal });
+    return (await response.json()) as Page;
   }
 
   /** Starts it again, on the same port and with the same streams. */
@@ -105,7 +120,9 @@ export class NatsServerProcess {
     const jetStream = this.#options.hasJetStream
       ? `jetstream { store_dir: "${join(this.#folder, "streams")}" }`
       : "";
-    const text = `host: "${this.#options.host ?? LOOPBACK}"\nport: ${this.port}\nlame_duck_duration: "30s"\nlame_duck_grace_period: "1s"\n${jetStream}\n${config}\n`;
+    const monitor =
+      this.#monitorPort === undefined ? "" : `http: "${LOOPBACK}:${this.#monitorPort}"`;
+    const text = `host: "${this.#options.host ?? LOOPBACK}"\nport: ${this.port}\nlame_duck_duration: "30s"\nlame_duck_grace_period: "1s"\n${jetStream}\n${monitor}\n${config}\n`;
     await writeFile(join(this.#folder, "nats.conf"), text);
   }
 
@@ -117,6 +134,11 @@ export class NatsServerProcess {
   /** SIGKILL, and waits for the end; `start` brings it back. */
   async kill(): Promise<void> {
     await this.#process?.end("SIGKILL");
+  }
+
+  /** SIGTERM, as an operator stops it, and waits for the end; `start` brings it back. */
+  async shutDown(): Promise<void> {
+    await this.#process?.end("SIGTERM");
   }
 
   /** Removes its streams while it does not run, as the loss of its disk does. */

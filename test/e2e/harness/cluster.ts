@@ -1,6 +1,10 @@
 import { join } from "node:path";
 import { credentials, Metadata } from "@grpc/grpc-js";
-import { NATS_SERVER, type PinnedProgram } from "../../../scripts/pinned-programs.ts";
+import {
+  NATS_SERVER,
+  OLD_NATS_SERVER,
+  type PinnedProgram,
+} from "../../../scripts/pinned-programs.ts";
 import { AdminServiceClient, type GetStatusResponse } from "../../../src/gen/weir/v1/admin.ts";
 import { RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -8,6 +12,7 @@ import { NatsServerProcess } from "../../support/nats-server.ts";
 import { TcpRelay } from "../../support/tcp-relay.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { answer, reconnected } from "./control-plane.ts";
+import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
 const START_TIMEOUT_MS = 60_000;
@@ -91,6 +96,8 @@ async function startNats(
     NatsServerProcess.start({
       program,
       hasJetStream: true,
+      hasMonitor: count > 1,
+      logPath: stage.logFor(`nats-${index + 1}`),
       // Without advertising, a client knows the one server that it was told, and can be cut off.
       config:
         count === 1
@@ -100,6 +107,9 @@ async function startNats(
   );
   const servers = await Promise.all(starting);
   for (const server of servers) stage.onClose(() => server.stop());
+  if (count > 1 && program === OLD_NATS_SERVER) {
+    await withNatsState(servers, () => restartMuteServers(servers));
+  }
   return servers;
 }
 

@@ -41,6 +41,8 @@ export type ProgramSignal = NodeJS.Signals;
 export class Stage {
   readonly directory: string;
   readonly #programs = new Map<number, Program>();
+  /** The paths of other processes' logs, by name. */
+  readonly #otherLogs = new Map<string, string>();
   readonly #closers: (() => Promise<unknown> | undefined)[] = [];
   readonly #say: (line: string) => void;
   readonly #startedAt = performance.now();
@@ -93,6 +95,13 @@ export class Stage {
   /** Something to end with the run; what was opened last ends first. */
   onClose(close: () => Promise<unknown> | undefined): void {
     this.#closers.push(close);
+  }
+
+  /** The path of `NAME.log`, for a process that the stage does not start itself. A failure quotes this log too. */
+  logFor(name: string): string {
+    const logPath = join(this.directory, `${name}.log`);
+    this.#otherLogs.set(name, logPath);
+    return logPath;
   }
 
   async nginx(options: NginxOptions): Promise<Nginx> {
@@ -196,7 +205,8 @@ export class Stage {
   }
 
   async #quoteLogs(): Promise<string> {
-    const quotes = [...this.#programs.values()].map(async ({ name, logPath }) => {
+    const others = [...this.#otherLogs].map(([name, logPath]) => ({ name, logPath }));
+    const quotes = [...this.#programs.values(), ...others].map(async ({ name, logPath }) => {
       const lines = (await readFile(logPath, "utf8").catch(() => "")).trimEnd().split("\n");
       const quoted = lines.slice(-QUOTED_LINES).map((line) => line.slice(0, QUOTED_CHARACTERS));
       return `--- ${name}\n${quoted.join("\n")}`;

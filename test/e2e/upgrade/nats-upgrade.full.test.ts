@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
+import { waitForMetaGroup, withNatsState } from "../harness/nats-meta-group.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
@@ -47,11 +48,11 @@ test
         const addResource = async () => {
           const route = `kind: Route\nname: service-${stored.length}\nspec: { rules: [{ timeout: 3s }] }\n`;
           writeFileSync(join(stage.directory, "route.yaml"), route);
-          await waitUntil(
-            "a change is accepted",
-            LIMIT_MS,
-            async () => (await weir("apply", "-f", "route.yaml")).exit === 0,
-          );
+          await waitUntil("a change is accepted", LIMIT_MS, async () => {
+            const { exit, stderr } = await weir("apply", "-f", "route.yaml");
+            if (exit !== 0) throw new Error(`weir apply ended with ${exit}: ${stderr}`);
+            return true;
+          });
           const now = await waitUntil("all copies are current", LIMIT_MS, () =>
             storedMessages(`${nats[0]?.url}`),
           );
@@ -59,19 +60,25 @@ test
           stored = now;
         };
         const findings = async () => (await weir("check")).stdout;
-        await addResource();
-        expect(await findings()).toContain("Version 2.10.27 has known defects");
-        for (const group of order === "all at once" ? [nats] : nats.map((server) => [server])) {
-          await Promise.all(group.map((server) => server.kill()));
-          await Promise.all(group.map((server) => server.start(NATS_SERVER)));
+        await withNatsState(nats, async () => {
           await addResource();
-        }
-        await expect.poll(findings, { timeout: LIMIT_MS }).not.toContain("has known defects");
-        for (const address of addresses) {
-          const listed = async () =>
-            (await stage.command(["get", "--server", address])).stdout.match(/service-\d/g);
-          await expect.poll(listed, { timeout: LIMIT_MS }).toHaveLength(stored.length);
-        }
+          expect(await findings()).toContain("Version 2.10.27 has known defects");
+          for (const group of order === "all at once" ? [nats] : nats.map((server) => [server])) {
+            // The rolling upgrade follows docs/tasks/upgrading.md. The other order also covers the data of a crash.
+            await Promise.all(
+              group.map((server) => (group === nats ? server.kill() : server.shutDown())),
+            );
+            await Promise.all(group.map((server) => server.start(NATS_SERVER)));
+            await waitForMetaGroup(nats, LIMIT_MS);
+            await addResource();
+          }
+          await expect.poll(findings, { timeout: LIMIT_MS }).not.toContain("has known defects");
+          for (const address of addresses) {
+            const listed = async () =>
+              (await stage.command(["get", "--server", address])).stdout.match(/service-\d/g);
+            await expect.poll(listed, { timeout: LIMIT_MS }).toHaveLength(stored.length);
+          }
+        });
         return runOf("nats-upgrade", {}, []);
       },
     );
