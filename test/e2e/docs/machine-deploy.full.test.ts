@@ -1,0 +1,62 @@
+import { execFile } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFinished, test } from "vitest";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aServer } from "../../support/mesh.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { secureCluster } from "../../support/secure-cluster.ts";
+import { fencesIn } from "../../support/text-fences.ts";
+import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+
+test("the manual's deploy procedure replaces a version without a failed request", async () => {
+  const recipe = fencesIn("docs/tasks/machine.md", "deploy");
+  const [cluster, cwd, port] = [await secureCluster(), scratchFolder(), await freePort()];
+  const [v1, v2] = [
+    await aServer((_, response) => response.end("v1")),
+    await aServer((_, response) => response.end("v2")),
+  ];
+  const token = await cluster.token("service", ["default/web"]);
+  const both =
+    `controlPlane: ${cluster.address}\njoin: ${token}\nadmin: 127.0.0.1:0\nstateDir: state\n${recipe.get("both")}`
+      .replace(":15001", `:${port}`)
+      .replace("port: 8080", `port: ${v1.port}`)
+      .replace("port: 8081", `port: ${v2.port}`);
+  const write = (text: string) => writeFileSync(join(cwd, "agent.yaml"), text);
+  write(both.replace(/.*web-v2.*\n/, ""));
+  const agent = new WeirProcess(["agent", "--config", "agent.yaml"], { cwd });
+  onTestFinished(async () => void (await agent.end("SIGKILL")));
+  const call = () =>
+    ask({ port }, { method: "POST", headers: { host: "web.weir" } }).then(
+      ({ body }) => body,
+      String,
+    );
+  await expect.poll(call).toBe("v1");
+  const answers = new Set<string>();
+  let isOver = false;
+  const load = (async () => {
+    while (!isOver) answers.add(await call());
+  })();
+
+  write(both);
+  const commands = [
+    `systemctl() { kill -HUP ${agent.child.pid}; }`,
+    `weir() { "${process.execPath}" "${MAIN}" "$@" --server ${cluster.address} --identity state/identity; }`,
+    recipe.get("switch"),
+  ];
+  const { stdout } = await promisify(execFile)("sh", ["-ec", commands.join("\n")], { cwd });
+  expect(stdout).toContain("SAFE");
+  v1.server.close();
+  v1.server.closeAllConnections();
+  write(both.replace(/.*web-v1.*\n/, ""));
+  agent.child.kill("SIGHUP");
+  await expect
+    .poll(() => agent.stderr.match(/SIGHUP: reloaded; applied: default\/web/g))
+    .toHaveLength(2);
+  expect(await call()).toBe("v2");
+  isOver = true;
+  await load;
+  expect([...answers].filter((answer) => answer !== "v2")).toEqual(["v1"]);
+});
