@@ -23,6 +23,7 @@ const RECONNECT_CHECK_MS = 100;
 export interface DrainedPlane {
   readonly connection: ConnectionState;
   instances(): readonly RegistrationView[];
+  replacedLease?(key: string): LeaseName | undefined;
 }
 
 export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
@@ -72,7 +73,8 @@ async function ask(
 function leaseOf(plane: DrainedPlane, { key, instance }: LocalInstance): LeaseName | undefined {
   const view = plane.instances().find((one) => one.key === key);
   // An instance that is `away` has a generation and still counts: it is moving to another replica.
-  if (view === undefined || view.generation === 0) return undefined;
+  if (view === undefined) return undefined;
+  if (view.generation === 0) return plane.replacedLease?.(key);
   if (view.status === "superseded" || view.status === "evicted") return undefined;
   const { namespace, service, id: instanceId } = instance;
   return { namespace, service, instanceId, registrationId: view.registrationId };

@@ -113,6 +113,11 @@ export class RegistrationClient {
     return Array.from(this.#entries.values(), viewOf);
   }
 
+  /** The registration that still gets an instance's traffic, while its new process has not registered. */
+  replacedLease(key: string): LeaseName | undefined {
+    return this.#replaced.get(key)?.at(-1);
+  }
+
   /** Adds an instance; the first one opens the session. Adding a known key again registers a new process. */
   add(local: LocalInstance): void {
     const former = this.#entries.get(local.key);

@@ -14,6 +14,7 @@ import type { Address, Health } from "../core/model/instance.ts";
 import { type ServiceKey, serviceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import { routeTable } from "../core/routing/match.ts";
+import type { LeaseName } from "../ports/attach-source.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { FilterDependencies } from "../ports/filter-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
@@ -171,6 +172,11 @@ export class DataPlane {
   /** The local instances and the state of their registrations. */
   instances(): RegistrationView[] {
     return this.#registrations?.views() ?? [];
+  }
+
+  /** See `RegistrationClient`. */
+  replacedLease(key: string): LeaseName | undefined {
+    return this.#registrations?.replacedLease(key);
   }
 
   /** Connects to the control plane. Call it once the listeners accept requests. */

@@ -34,6 +34,8 @@ export interface ListenerSpec {
   /** `host:port`; port 0 lets the system choose. */
   readonly address: string;
   readonly mayMove?: boolean;
+  /** For an inbound listener: the service whose callers connect to it. */
+  readonly inboundOf?: string;
   /** @throws MeshError if the address cannot be bound */
   open(address: string, bind: BindOptions): Promise<OpenListener>;
 }

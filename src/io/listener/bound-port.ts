@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import { type HostPort, joinHostPort } from "../../core/model/host-port.ts";
+import { type HostPort, joinHostPort, overlaps } from "../../core/model/host-port.ts";
 import type { BindOptions } from "../../ports/listener.ts";
 import { errorParts } from "../error-text.ts";
 
@@ -18,6 +18,7 @@ export interface SocketOptions extends BindOptions {
   readonly socketCount?: number;
 }
 
+/** Gets each connection paused, before anything was read from it. */
 type Holder = (socket: Socket) => void;
 
 interface BoundPort {
@@ -59,12 +60,20 @@ export async function holdPort(
   return { ...bound, release };
 }
 
+/** Whether a listener of this process is in the way of an address. */
+export function isHeldByThisProcess(address: string): boolean {
+  return [...PORTS.values()].some(({ bound }) =>
+    overlaps(joinHostPort(bound.host, bound.port), address),
+  );
+}
+
 async function openPort(
   address: HostPort,
   options: SocketOptions,
   holders: Holder[],
 ): Promise<BoundPort> {
-  const newSocket = (): Server => createServer({ noDelay: true }, (one) => holders[0]?.(one));
+  const newSocket = (): Server =>
+    createServer({ noDelay: true, pauseOnConnect: true }, (one) => holders[0]?.(one));
   const first = await bind(newSocket(), address, options);
   const { address: host, port: number } = first.address() as AddressInfo;
   const bound = { host, port: number };

@@ -87,6 +87,11 @@ export async function listen(
   let waiting: Promise<void> | undefined = options.serveAfter?.then(() => {
     waiting = undefined;
   });
+  const serve = (socket: Socket): void => {
+    // This gives the paused socket the state of a new one: it reads, and bytes flow once there is a reader.
+    Object.assign(socket, { readableFlowing: null }).read(0);
+    server.emit("connection", socket);
+  };
   const held = await holdPort(wanted, options, (socket) => {
     if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
@@ -95,9 +100,9 @@ export async function listen(
       sockets.delete(socket);
       if (isStopped && sockets.size === 0) allClosed.resolve();
     });
-    if (waiting === undefined) return void server.emit("connection", socket);
+    if (waiting === undefined) return serve(socket);
     socket.on("error", ignore);
-    void waiting.then(() => socket.destroyed || server.emit("connection", socket));
+    void waiting.then(() => socket.destroyed || serve(socket));
   }).catch((error: unknown) => {
     server.close();
     throw listenError(address, options, error);

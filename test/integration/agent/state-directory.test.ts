@@ -46,7 +46,12 @@ test.runIf(IS_LINUX)(
     const hosts = readFileSync(join(stateDir, "hosts"), "utf8");
     expect(hosts).toMatch(/^127\.\S+ .* db$/m);
     await anAgent(address, settings, { id: "first", stateDir });
-    await anAgent(address, settings, { id: "second", stateDir });
+    await anAgent(address, settings, {
+      id: "second",
+      stateDir,
+      takeOver: true,
+      listen: `127.0.0.1:${await freePort()}`,
+    });
     expect(readFileSync(join(stateDir, "hosts"), "utf8")).toBe(hosts);
     expect(readdirSync(join(stateDir, "agents"))).toHaveLength(1);
   },

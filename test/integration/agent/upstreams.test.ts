@@ -239,6 +239,24 @@ test.skipIf(!hasNftables)("capture outlasts a reload of the firewall [full]", ()
   );
 });
 
+test.skipIf(!hasNftables)(
+  "a reload keeps a removed instance's port closed until its drain ends [full]",
+  () => {
+    const script = `ip link set lo up
+    settings() { echo "{ capture: true, instances: [{ service: web, port: $1 }] }" >agent.yaml; }
+    ports() { nft list ruleset | grep -o 'dport .* reject'; }
+    settings 81; ${process.execPath} ${MAIN} agent --config agent.yaml >log 2>&1 &
+    until grep -q "agent is up" log; do sleep 0.1; done
+    settings 82; kill -HUP $!
+    until ports | grep 82; do sleep 0.1; done
+    until grep -q SIGHUP log; do sleep 0.1; done
+    ports; kill $!; wait`;
+    const options = { cwd: scratchFolder(), encoding: "utf8", timeout: 150_000 } as const;
+    const { stdout } = spawnSync("unshare", ["-rn", "sh", "-c", script], options);
+    expect(stdout).toBe("dport { 81, 82 } reject\ndport 82 reject\n");
+  },
+);
+
 test.skipIf(!hasNftables)("agents have a table each, and name one that is left over [full]", () => {
   const weir = `${process.execPath} ${MAIN}`;
   const script = `ip link set lo up

@@ -81,7 +81,7 @@ export async function openApplication(
     const { routes, instances } = config;
     const plan = { config, routes, routeHosts: routeHostsOf(config), upstreams: placed, instances };
     await prepareProxy(plan, { requests, mayMoveAdmin }, change);
-    upstreams?.prepare(config, placed, change);
+    upstreams?.prepare(config, placed, change, () => proxy.instances.drained());
     change.onCommit(() => {
       current = config;
     });

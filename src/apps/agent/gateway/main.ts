@@ -55,7 +55,7 @@ async function startGateway(
   const runtime = await openRuntime(
     given,
     softwareVersion,
-    given.id || (first.ports[0]?.listen ?? ""),
+    { address: first.ports[0]?.listen ?? "" },
     cleanup,
   );
   const { log, joined, changes, security } = runtime;

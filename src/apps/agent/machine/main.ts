@@ -68,7 +68,7 @@ async function startMachine(
   { movesDefaultPorts = false, signal }: StartOptions,
   cleanup: CleanupStack,
 ): Promise<RunningMachine> {
-  const runtime = await openRuntime(first, version, first.id || first.admin, cleanup);
+  const runtime = await openRuntime(first, version, { address: first.admin }, cleanup);
   const { log, security, changes } = runtime;
   const unused = settingsForCommand(first);
   if (unused.length > 0) log.warn({ unused }, "these settings apply only to a command");
@@ -151,7 +151,7 @@ async function openProgram(
 ): Promise<OpenProgram> {
   const { program } = given;
   const log = logOf(program, machine.log);
-  let own = await joinedIdentity(given, log, 0);
+  let own = await joinedIdentity(given, log, 0, cleanup.signal);
   let token = given.join;
   cleanup.defer(() => own?.stop());
   const joined = own ?? machine.joined;

@@ -23,6 +23,8 @@ export interface Program {
   notApplied: unknown;
   /** Whether the entry was configured when the process started with `--take-over`. */
   readonly takeOver: boolean;
+  /** The last attempt to start the entry. Attempts run one at a time. */
+  attempt: Promise<void>;
 }
 
 /** The proxy of an entry. */
@@ -56,8 +58,8 @@ export class Programs {
   readonly #deps: ProgramsDependencies;
   readonly #backoff: Backoff;
   #programs: readonly Program[] = [];
-  /** Removed entries that are draining, or whose connections are still open. */
-  readonly #closing = new Set<Promise<void>>();
+  /** Start attempts, and removed entries that are draining or still have open connections. */
+  readonly #background = new Set<Promise<void>>();
   #cancelRetry: (() => void) | undefined;
   #isStopped = false;
 
@@ -83,33 +85,27 @@ export class Programs {
 
   /** Tries to start the entries that are not running, each in its own change. Schedules a retry for those that fail. */
   async startWaiting(signal?: AbortSignal): Promise<Required<Omit<Reloaded, "needRestart">>> {
-    const { changes, clock, log } = this.#deps;
+    const waiting = this.#programs.filter(({ running }) => running === undefined);
+    const attempts = waiting.map((program) => {
+      program.attempt = program.attempt.then(() => this.#tryStart(program, signal));
+      return program.attempt;
+    });
+    const round = Promise.all(attempts).then(() => undefined);
+    this.#track(round);
+    await round;
+    signal?.throwIfAborted();
     const [applied, failed]: [string[], string[]] = [[], []];
-    for (const program of this.#programs.filter(({ running }) => running === undefined)) {
-      const start = async (change: Change): Promise<void> => {
-        // A reload or an earlier retry may have run while this change was queued.
-        if (program.running === undefined && this.#programs.includes(program))
-          await this.#prepareStart(program, program.config, change);
-      };
-      const { program: key } = program.config;
-      try {
-        await changes.apply(start, { takeOver: program.takeOver, signal });
-        applied.push(key);
-      } catch (error) {
-        signal?.throwIfAborted();
-        if (!this.#isStopped && errorMessage(error) !== errorMessage(program.problem))
-          log.error(
-            { program: key },
-            `cannot serve the program, and keeps trying: ${errorMessage(error)}`,
-          );
-        program.problem = error;
-        failed.push(`${key}: ${errorMessage(error)}`);
-      }
+    for (const { config, running, problem } of waiting) {
+      if (running) applied.push(config.program);
+      else failed.push(`${config.program}: ${errorMessage(problem)}`);
     }
     this.#cancelRetry?.();
-    if (failed.length === 0) this.#backoff.reset();
+    if (this.#programs.every(({ running }) => running)) this.#backoff.reset();
     else if (!this.#isStopped)
-      this.#cancelRetry = clock.after(this.#backoff.nextMs(), () => void this.startWaiting());
+      this.#cancelRetry = this.#deps.clock.after(
+        this.#backoff.nextMs(),
+        () => void this.startWaiting(),
+      );
     return { applied, failed };
   }
 
@@ -153,7 +149,7 @@ export class Programs {
     await this.#deps.changes.close();
     const running = this.#programs.flatMap((one) => one.running ?? []);
     await Promise.all(running.map(({ application }) => application.proxy.leave()));
-    await Promise.all([...running.map(({ cleanup }) => cleanup.close()), ...this.#closing]);
+    await Promise.all([...running.map(({ cleanup }) => cleanup.close()), ...this.#background]);
   }
 
   async #prepareEntry(
@@ -166,7 +162,9 @@ export class Programs {
       program.config = config;
     });
     if (isNew) {
-      await this.#prepareStart(program, config, { ...change, isStart: true });
+      const cleanup = new CleanupStack();
+      change.onRollback(cleanup.close);
+      await prepareStart(program, await this.#open(config, cleanup), change);
       return { applied: [config.program], needRestart: [] };
     }
     if (program.running === undefined) return { applied: [], needRestart: [] };
@@ -178,46 +176,95 @@ export class Programs {
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
-  async #prepareStart(program: Program, config: ProgramConfig, change: Change): Promise<void> {
-    const cleanup = new CleanupStack();
-    change.onRollback(cleanup.close);
+  /** Joins outside the change queue, so that a slow control plane delays neither other entries nor reloads. Never rejects. */
+  async #tryStart(program: Program, signal: AbortSignal | undefined): Promise<void> {
+    const { config, takeOver } = program;
+    // A reload may change or remove the entry during the attempt.
+    const isWanted = (): boolean =>
+      !this.#isStopped &&
+      program.running === undefined &&
+      program.config === config &&
+      this.#programs.includes(program);
+    if (!isWanted()) return;
+    const cleanup = new CleanupStack(signal);
+    try {
+      const running = await this.#open(config, cleanup);
+      await this.#deps.changes.apply(
+        (change) => (isWanted() ? prepareStart(program, running, change) : undefined),
+        { takeOver, signal },
+      );
+    } catch (error) {
+      if (
+        !this.#isStopped &&
+        !signal?.aborted &&
+        errorMessage(error) !== errorMessage(program.problem)
+      )
+        this.#deps.log.error(
+          { program: config.program },
+          `cannot serve the program, and keeps trying: ${errorMessage(error)}`,
+        );
+      program.problem = error;
+    }
+    if (program.running?.cleanup !== cleanup) await cleanup.close().catch(() => undefined);
+  }
+
+  async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
     // An entry that has given up this port still uses the id and the upstream addresses that were derived from it.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
     const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
-    const opened = await this.#deps.open({ ...config, id }, cleanup);
-    await opened.application.start(withEntryErrors(change));
-    change.onCommit(() => {
-      program.running = { ...opened, cleanup, firstListen: config.listen };
-    });
+    return {
+      ...(await this.#deps.open({ ...config, id }, cleanup)),
+      cleanup,
+      firstListen: config.listen,
+    };
+  }
+
+  #track(work: Promise<void>): void {
+    this.#background.add(work);
+    void work.then(() => this.#background.delete(work));
   }
 
   /** The change ends when the instances have drained. Open connections may outlast it, up to `closeTimeout`. */
-  #prepareRemoval({ application: { proxy }, cleanup }: RunningProgram, change: Change): void {
+  #prepareRemoval({ application, cleanup }: RunningProgram, change: Change): void {
+    const { proxy } = application;
     proxy.listeners.offer(change);
     proxy.adminListeners.offer(change);
     proxy.instances.offer(change);
     const portsClosed = Promise.withResolvers<void>();
-    const close = async (): Promise<void> => {
-      await proxy.leave().finally(() => {
-        void proxy.closeListeners();
-        portsClosed.resolve(proxy.adminListeners.close());
-      });
+    const closePorts = (): void => {
+      application.upstreams?.retire();
+      void proxy.closeListeners();
+      portsClosed.resolve(proxy.adminListeners.close());
     };
-    change.onCommit(() => {
-      const closed: Promise<void> = close()
-        .finally(cleanup.close)
-        .catch((err: unknown) =>
-          this.#deps.log.error({ err }, "a removed program did not stop cleanly"),
-        )
-        .finally(() => this.#closing.delete(closed));
-      this.#closing.add(closed);
-    });
+    const failed = (err: unknown): void =>
+      this.#deps.log.error({ err }, "a removed program did not stop cleanly");
+    change.onCommit(() =>
+      this.#track(proxy.leave().finally(closePorts).finally(cleanup.close).catch(failed)),
+    );
     change.onRetire(() => portsClosed.promise);
   }
 }
 
+async function prepareStart(
+  program: Program,
+  running: RunningProgram,
+  change: Change,
+): Promise<void> {
+  await running.application.start(withEntryErrors({ ...change, isStart: true }));
+  change.onCommit(() => {
+    program.running = running;
+  });
+}
+
 function newProgram(config: ProgramConfig, takeOver: boolean): Program {
-  return { config, running: undefined, problem: "it is starting", notApplied: undefined, takeOver };
+  return {
+    config,
+    running: undefined,
+    problem: "it is starting",
+    notApplied: undefined,
+    attempt: Promise.resolve(),
+    takeOver,
+  };
 }
 
 /** An entry has no flags, so its errors point to the file. */

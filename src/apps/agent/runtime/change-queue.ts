@@ -1,7 +1,8 @@
 import { overlaps } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
-import type { Change } from "./ports/change.ts";
+import type { ListenerSpec } from "../../../ports/listener.ts";
+import type { Change, PortOffer } from "./ports/change.ts";
 
 /** Options for a change that starts a proxy. */
 export interface StartingChange {
@@ -51,7 +52,8 @@ export class ChangeQueue {
     const preparations: (() => unknown)[] = [];
     const commits: (() => void)[] = [];
     const retirements: (() => unknown)[] = [];
-    const offers: { address: string; handOver: () => void }[] = [];
+    const offers: PortOffer[] = [];
+    const inherited: string[] = [];
     const rollback = new CleanupStack();
     const committed = Promise.withResolvers<void>();
     const change: Change = {
@@ -61,11 +63,16 @@ export class ChangeQueue {
       onRollback: (step) => rollback.defer(step),
       onCommit: (step) => void commits.push(step),
       onRetire: (step) => void retirements.push(step),
-      offer: (address, handOver) => void offers.push({ address, handOver }),
-      inherit(address) {
-        const taken = offers.filter((offer) => overlaps(offer.address, address));
-        commits.push(...taken.map(({ handOver }) => handOver));
-        return taken.length > 0;
+      offer: (offer) => void offers.push(offer),
+      inherit(spec) {
+        const taken = offers.filter(({ addresses }) =>
+          addresses.some((one) => overlaps(one, spec.address)),
+        );
+        if (taken.length === 0) return false;
+        checkInheritance(spec, taken, inherited);
+        inherited.push(spec.address);
+        for (const offer of taken) if (offer.inboundOf === undefined) commits.push(offer.handOver);
+        return true;
       },
     };
     const checkWanted = (): void => {
@@ -89,4 +96,25 @@ export class ChangeQueue {
     committed.resolve();
     return { result, retirements };
   }
+}
+
+/** An inherited port is bound without a test, so the kernel would not report these conflicts. @throws MeshError */
+function checkInheritance(
+  { address, inboundOf }: ListenerSpec,
+  offers: readonly PortOffer[],
+  inherited: readonly string[],
+): void {
+  if (inherited.some((other) => overlaps(other, address)))
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `two listeners have the address ${address}; choose another port for one of them`,
+    );
+  const used = offers.find(
+    (offer) => offer.inboundOf !== undefined && offer.inboundOf !== inboundOf,
+  );
+  if (used !== undefined)
+    throw new MeshError(
+      "INVALID_ARGUMENT",
+      `callers of ${used.inboundOf} use the inbound port ${address} until its instance has drained; release the port in one reload, and reuse it in the next`,
+    );
 }

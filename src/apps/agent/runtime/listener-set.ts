@@ -1,4 +1,4 @@
-import { portOf } from "../../../core/model/host-port.ts";
+import { portOf, withoutPort } from "../../../core/model/host-port.ts";
 import type { ListenerSpec, OpenListener } from "../../../ports/listener.ts";
 import type { Change } from "./ports/change.ts";
 
@@ -9,7 +9,7 @@ export const IDLE_GRACE_MS = 1_000;
 export class ListenerSet {
   readonly #graceMs: () => number;
   #open = new Map<string, OpenListener>();
-  #configured: ReadonlyMap<string, string> = new Map();
+  #specs: ReadonlyMap<string, ListenerSpec> = new Map();
   #prepared: ReadonlyMap<string, OpenListener> = new Map();
   /** Listeners that accept no more connections, but still have open ones. */
   readonly #closing = new Set<Promise<void>>();
@@ -33,8 +33,8 @@ export class ListenerSet {
   /** Opens the listeners that are new in `specs`, and closes those that `specs` no longer contains at the commit. */
   prepare(specs: readonly ListenerSpec[], change: Change): void {
     const kept = new Map(specs.map((spec) => [spec.key, this.#reusable(spec)]));
-    const removed = [...this.#open].flatMap(([key, one]) => (kept.get(key) === one ? [] : one));
-    for (const listener of removed) change.offer(listener.address, () => this.#stop(listener));
+    const removed = [...this.#open].filter(([key, listener]) => kept.get(key) !== listener);
+    this.#offer(removed, change);
     const next = new Map<string, OpenListener>();
     this.#prepared = next;
     for (const spec of specs)
@@ -43,15 +43,17 @@ export class ListenerSet {
       );
     change.onCommit(() => {
       this.#open = next;
-      this.#configured = new Map(specs.map(({ key, address }) => [key, address]));
-      for (const listener of removed) this.#stop(listener);
+      this.#specs = new Map(specs.map((spec) => [spec.key, spec]));
+      for (const [, listener] of removed) this.#stop(listener);
     });
   }
 
-  /** Lets other listeners inherit these ports. Ports that are not inherited stay open until `close`. */
+  /** Lets other listeners inherit these ports. Ports that are not handed over stay open until `close`. */
   offer(change: Change): void {
-    for (const listener of this.#open.values())
-      change.offer(listener.address, () => this.#stop(listener));
+    this.#offer(
+      [...this.#open].filter(([, listener]) => !this.#stopped.has(listener)),
+      change,
+    );
   }
 
   /** Closes all ports immediately, and resolves when their connections have ended. */
@@ -63,9 +65,21 @@ export class ListenerSet {
   /** A listener that had to use another port is replaced once its configured port becomes mandatory. */
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
-    if (listener === undefined || this.#configured.get(key) !== address) return undefined;
+    if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;
     if (mayMove) return listener;
     return [0, portOf(listener.address)].includes(portOf(address)) ? listener : undefined;
+  }
+
+  #offer(listeners: readonly (readonly [string, OpenListener])[], change: Change): void {
+    for (const [key, listener] of listeners) {
+      const { address = "", inboundOf } = this.#specs.get(key) ?? {};
+      const configured = `${withoutPort(address)}:${portOf(listener.address)}`;
+      change.offer({
+        addresses: [configured, listener.address],
+        inboundOf,
+        handOver: () => this.#stop(listener),
+      });
+    }
   }
 
   #stop(listener: OpenListener): void {
@@ -83,7 +97,7 @@ async function open(spec: ListenerSpec, change: Change): Promise<OpenListener> {
   const listener = await spec.open(address, {
     ...change.bind,
     mayMove,
-    inherits: change.inherit(address),
+    inherits: change.inherit(spec),
   });
   change.onRollback(() => listener.stop(0));
   return listener;

@@ -99,7 +99,11 @@ export class LocalInstances {
   async prepare(wanted: readonly InboundInstance[], change: Change): Promise<() => void> {
     const running = Array.from(this.#current.values(), ({ configured }) => configured);
     const { started, updated, removed } = instanceChanges(running, wanted);
-    for (const { key } of [...started, ...removed]) this.#current.get(key)?.listeners.offer(change);
+    const leaving = new Set([...started, ...removed].map(({ key }) => key));
+    for (const one of this.#served) {
+      const { key } = one.configured;
+      if (leaving.has(key) || this.#current.get(key) !== one) one.listeners.offer(change);
+    }
     const added: ServedInstance[] = [];
     for (const local of started) added.push(await this.#prepareInstance(local, change));
     change.onCommit(() => {
@@ -109,8 +113,7 @@ export class LocalInstances {
         this.#served.add(one);
       }
     });
-    const removals: Promise<void>[] = [];
-    change.onRetire(() => Promise.all(removals));
+    change.onRetire(() => this.drained());
     return () => {
       const { connect } = this.#config().timeouts;
       for (const { ports } of this.#served)
@@ -126,9 +129,13 @@ export class LocalInstances {
           this.#removals.delete(removal),
         );
         this.#removals.add(removal);
-        removals.push(removal);
       }
     };
+  }
+
+  /** Resolves when the instances that reloads have removed are drained and deregistered. */
+  async drained(): Promise<void> {
+    await Promise.all(this.#removals);
   }
 
   /** Lets other listeners inherit the inbound ports, because the whole proxy is being removed. */
@@ -176,6 +183,7 @@ export class LocalInstances {
       key: String(index),
       address: spec.listen,
       mayMove: spec.mayMove ?? false,
+      inboundOf: spec.service,
       open: (listen: string, bind: BindOptions) =>
         this.#deps.openInbound({ ...spec, listen }, bind),
     }));

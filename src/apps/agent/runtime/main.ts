@@ -23,7 +23,7 @@ import type { Workers } from "../workers/workers.ts";
 import { ChangeQueue } from "./change-queue.ts";
 import { adminListener, metricsListeners } from "./io/admin-listeners.ts";
 import { PROBERS, requestDependencies } from "./io/request-dependencies.ts";
-import { type CacheDirectory, claimStateDirectory } from "./io/state-directory.ts";
+import { type AgentName, type CacheDirectory, claimStateDirectory } from "./io/state-directory.ts";
 import { MeshProxy } from "./mesh-proxy.ts";
 import type { Change } from "./ports/change.ts";
 import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
@@ -52,15 +52,11 @@ export interface Runtime {
   readonly joined: JoinedIdentity | undefined;
 }
 
-/**
- * Opens the certificates, the identity and the state directory of the process.
- * @param name tells this agent from others in the same state directory
- * @throws MeshError
- */
+/** Opens the certificates, the identity and the state directory of the process. @throws MeshError */
 export async function openRuntime(
   config: ProxyConfig,
   softwareVersion: string,
-  name: string,
+  name: AgentName,
   cleanup: CleanupStack,
 ): Promise<Runtime> {
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
@@ -73,7 +69,7 @@ export async function openRuntime(
     (open) => open?.stop(),
   );
   const cache = await cleanup.open(
-    () => claimStateDirectory(config.stateDir, name, config.takeOver, log),
+    () => claimStateDirectory(config.stateDir, config, name, log),
     (claimed) => claimed.release(),
   );
   return { softwareVersion, log, security, changes: new ChangeQueue(), cache, joined };

@@ -35,7 +35,7 @@ export async function startPodAgent(
   softwareVersion: string,
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
-  const runtime = await openRuntime(given, softwareVersion, given.id || given.listen, cleanup);
+  const runtime = await openRuntime(given, softwareVersion, { address: given.listen }, cleanup);
   const { log, joined } = runtime;
   const config = withKnownReplicas(given, joined);
   const identity = joined?.identity;

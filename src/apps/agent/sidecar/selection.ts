@@ -19,16 +19,21 @@ export function followSelection(
 ): Reload {
   let config = first;
   let last: Promise<unknown> = Promise.resolve();
-  const marking: Reload = (wanted) => {
-    config = wanted;
-    const reloaded = last.then(() => reload(health.isMarked ? asUnselected(wanted) : wanted));
+  /** Without `wanted`, applies the last configuration that was accepted. */
+  const marking = (wanted?: AgentConfig): ReturnType<Reload> => {
+    const reloaded = last.then(async () => {
+      const next = wanted ?? config;
+      const result = await reload(health.isMarked ? asUnselected(next) : next);
+      config = next;
+      return result;
+    });
     last = reloaded.catch(() => undefined);
     return reloaded;
   };
   const failed = (err: MeshError): void => {
     if (err.code !== "DRAINING") log.warn({ err }, "callers are not told what its Service selects");
   };
-  health.onSelection = () => void marking(config).catch(failed);
+  health.onSelection = () => void marking().catch(failed);
   if (health.isMarked) health.onSelection();
   return marking;
 }

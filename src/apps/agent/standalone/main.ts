@@ -30,7 +30,7 @@ export async function startStandalone(
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
   const hasCommand = program !== undefined;
-  const name = given.id || `${given.listen} ${program ?? ""}`;
+  const name = { address: given.listen, program };
   const runtime = await openRuntime(given, softwareVersion, name, cleanup);
   const { log, joined } = runtime;
   const config = withKnownReplicas(given, joined);

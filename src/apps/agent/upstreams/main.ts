@@ -12,12 +12,13 @@ import {
 import { errorParts } from "../../../io/error-text.ts";
 import { makeFolder } from "../../../io/file/make-folder.ts";
 import { storageFailed } from "../../../io/file/storage-error.ts";
+import { isHeldByThisProcess } from "../../../io/listener/bound-port.ts";
 import { listen } from "../../../io/listener/listen.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import type { CacheDirectory } from "../runtime/io/state-directory.ts";
 import type { Change } from "../runtime/ports/change.ts";
-import { type CaptureRules, captureRules, tableOf } from "./core/capture-rules.ts";
+import { type CaptureOptions, captureRules, tableOf } from "./core/capture-rules.ts";
 import { accepts, capture, defaultGateways, KeptCapture } from "./io/capture.ts";
 import { type OwnHosts, ownHosts, restorerOf, systemHosts, writeHosts } from "./io/hosts-file.ts";
 
@@ -59,9 +60,10 @@ export class Upstreams {
   async place(config: ApplicationConfig, change: Change): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);
     const own = new Set(this.placed.map(({ listen }) => listen));
-    const untried = placeUpstreams(config.upstream, placing).filter(
-      ({ listen }) => !own.has(listen),
-    );
+    // A reload may release a port of this process. If it does not, the listener fails to bind, as it would at a start.
+    const isOwn = (listen = ""): boolean =>
+      own.has(listen) || (!change.isStart && isHeldByThisProcess(listen));
+    const untried = placeUpstreams(config.upstream, placing).filter(({ listen }) => !isOwn(listen));
     const refusals = await refusalsOf(untried, change.bind.takeOver === true, placing);
     const placed = placeUpstreams(config.upstream, { ...placing, refusals });
     const lost = placed.find(
@@ -77,15 +79,23 @@ export class Upstreams {
     return placed;
   }
 
-  /** Prepares the hosts file and the rules. Call it after the listeners, so that a port in use leaves both untouched. */
-  prepare(config: ApplicationConfig, placed: readonly PlacedUpstream[], change: Change): void {
+  /**
+   * Prepares the hosts file and the rules. Call it after the listeners, so that a port in use leaves both untouched.
+   * @param drained resolves when the instances that this change removes have drained
+   */
+  prepare(
+    config: ApplicationConfig,
+    placed: readonly PlacedUpstream[],
+    change: Change,
+    drained: () => Promise<void>,
+  ): void {
     const placing = placingOf(config, this.#salt);
     if (!isDeepStrictEqual(placed, this.placed))
       change.onPrepare(() => this.#prepareNames(placed, placing, change));
-    if (config.capture)
-      change.onPrepare(() =>
-        this.#capture.prepare(rulesOf(config, placing, this.#options.isInPod), change),
-      );
+    if (config.capture) {
+      const options = captureOptionsOf(config, placing, this.#options.isInPod);
+      change.onPrepare(() => this.#capture.prepare(options, change, drained));
+    }
     change.onCommit(() => {
       this.placed = placed;
       const direct = placed.flatMap(({ listen, names, address }) =>
@@ -95,6 +105,11 @@ export class Upstreams {
       );
       this.direct = [...new Set(direct)];
     });
+  }
+
+  /** Stops restoring the capture rules, because the proxy was removed and another one may take its place. */
+  retire(): void {
+    this.#capture.stopChecking();
   }
 
   stop(): void {
@@ -140,19 +155,27 @@ export class Upstreams {
 
 /** Sets the rules of `--capture`, and leaves them in place. @throws MeshError */
 export async function captureFor(config: ApplicationConfig, isInPod: boolean): Promise<void> {
-  await capture(rulesOf(config, placingOf(config, saltOf(config, false, isInPod)), isInPod));
+  await capture(
+    captureRules(
+      captureOptionsOf(config, placingOf(config, saltOf(config, false, isInPod)), isInPod),
+    ),
+  );
 }
 
 type SystemPlacing = Placing & { readonly hosts: ReadonlyMap<string, string> };
 
-function rulesOf(config: ApplicationConfig, placing: Placing, isInPod: boolean): CaptureRules {
+function captureOptionsOf(
+  config: ApplicationConfig,
+  placing: Placing,
+  isInPod: boolean,
+): CaptureOptions {
   const closed = config.instances.filter(({ isPortClosed }) => isPortClosed);
-  return captureRules({
+  return {
     salt: placing.salt,
     upstreams: placeUpstreams(config.upstream, placing),
     closedPorts: closed.flatMap(({ instance }) => instance.ports.map(({ port }) => port)),
     allowed: [...config.captureAllow, ...(isInPod ? defaultGateways() : [])],
-  });
+  };
 }
 
 function placingOf(config: ApplicationConfig, salt: string): SystemPlacing {

@@ -3,6 +3,7 @@ import { systemNameResolver } from "../../../io/host-lookup.ts";
 import "../../../io/no-debugger.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";
 import { newFastRandom } from "../../../core/model/fast-random.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
@@ -168,6 +169,7 @@ async function start({
         // The primary has reported the file that cannot be used.
       }
       applied = apply(settings).catch((err: unknown) => {
+        if (err instanceof MeshError && err.code === "DRAINING") return;
         // The primary starts a replacement with the new settings.
         log.error({ err }, "a worker cannot apply the new settings, and exits");
         void exit(1);

@@ -15,6 +15,14 @@ export interface CacheDirectory {
   mayWrite(): boolean;
 }
 
+/** Tells an agent without an id from the others in its state directory. */
+export interface AgentName {
+  /** The agent's main port, as configured. */
+  readonly address: string;
+  /** The name of the command that the agent runs. */
+  readonly program?: string | undefined;
+}
+
 /** A directory that this process has claimed. */
 export interface ClaimedDirectory extends CacheDirectory {
   release(): void;
@@ -26,15 +34,15 @@ export interface ClaimedDirectory extends CacheDirectory {
  * The first agent uses the directory itself. An agent that starts while the first is running gets a subdirectory, and keeps
  * it across restarts. A second process with the same name only reads the files, unless it takes over.
  *
- * @param name identifies the agent across restarts
  */
 export function claimStateDirectory(
   stateDir: string,
-  name: string,
-  takeOver: boolean,
+  { id, takeOver }: { readonly id: string; readonly takeOver: boolean },
+  { address, program = "" }: AgentName,
   log: Log,
 ): ClaimedDirectory {
-  const digest = hash64(name).toString(16);
+  const digest = hash64(id || `${address} ${program}`).toString(16);
+  const portLock = `agent-port-${hash64(address).toString(16)}.lock`;
   const subdirectory = join(stateDir, "agents", digest);
   const releases = new Map<string, () => void>();
   const lock = (file: string): boolean => {
@@ -48,7 +56,9 @@ export function claimStateDirectory(
     }
   };
   let hasName = lock(`agent-${digest}.lock`);
-  const isFirst = !existsSync(subdirectory) && (!hasName || lock("agent.lock") || takeOver);
+  // A process that takes over the port of the running agent is its successor, even under a new id.
+  const isSuccessor = !lock(portLock) && takeOver;
+  const isFirst = !existsSync(subdirectory) && (!hasName || lock("agent.lock") || isSuccessor);
   const path = isFirst ? stateDir : subdirectory;
   const advice = "Give each agent its own --state-dir";
   if (!isFirst)
@@ -63,7 +73,8 @@ export function claimStateDirectory(
     );
   const retry = setInterval(() => {
     hasName ||= lock(`agent-${digest}.lock`);
-    if (hasName && (!isFirst || lock("agent.lock"))) clearInterval(retry);
+    const hasDirectory = hasName && (!isFirst || lock("agent.lock"));
+    if (hasDirectory && lock(portLock)) clearInterval(retry);
   }, RETRY_MS).unref();
   return {
     path,

@@ -1,4 +1,4 @@
-import type { BindOptions } from "../../../../ports/listener.ts";
+import type { BindOptions, ListenerSpec } from "../../../../ports/listener.ts";
 
 /**
  * One transition from the current configuration to the next. A start is a change from the empty configuration.
@@ -19,11 +19,25 @@ export interface Change {
   onCommit(step: () => void): void;
   /** Registers work that follows the commit, such as the drain of a removed instance. The next change waits for it. */
   onRetire(step: () => unknown): void;
+  /** Declares that the new configuration no longer needs a listener, so that another listener may take its port. */
+  offer(offer: PortOffer): void;
   /**
-   * Declares that the new configuration no longer needs a listener, so that another listener may take its port.
-   * @param handOver stops the listener; called at the commit if its port was inherited
+   * Takes an offered port.
+   * @returns whether the address belongs to an offered listener
+   * @throws MeshError INVALID_ARGUMENT if this listener must not have the port
    */
-  offer(address: string, handOver: () => void): void;
-  /** Takes an offered port. @returns whether the address belongs to an offered listener */
-  inherit(address: string): boolean;
+  inherit(spec: ListenerSpec): boolean;
+}
+
+/** The port of a listener that is going to close. */
+export interface PortOffer {
+  /** The address as configured and as bound, which differ for a host name. */
+  readonly addresses: readonly string[];
+  /**
+   * Set for an inbound listener. Callers use its port until its instance has drained, so the listener keeps the port until then,
+   * and only an instance of the same service may inherit it.
+   */
+  readonly inboundOf: string | undefined;
+  /** Stops the listener. Called at the commit if its port was inherited, unless it is an inbound listener. */
+  handOver(): void;
 }

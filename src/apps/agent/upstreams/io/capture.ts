@@ -7,7 +7,12 @@ import { listen } from "../../../../io/listener/listen.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { Change } from "../../runtime/ports/change.ts";
-import { type CaptureRules, PROOF_PORT } from "../core/capture-rules.ts";
+import {
+  type CaptureOptions,
+  type CaptureRules,
+  captureRules,
+  PROOF_PORT,
+} from "../core/capture-rules.ts";
 
 /** Not on the path of ordinary users. */
 const NFT = "/usr/sbin/nft";
@@ -26,12 +31,14 @@ const NO_PRIVILEGES =
 /** Keeps the rules of one proxy in force: sets them, replaces them on a reload, and restores them after a firewall flush. */
 export class KeptCapture {
   readonly #log: Log;
+  #options: CaptureOptions | undefined;
   #rules: CaptureRules | undefined;
   /** `undefined` while the rules are those of `weir capture`. */
   #remove: (() => void) | undefined;
   /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
   #work: Promise<unknown> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
+  #isChecking = true;
   #isGone = false;
   #isStopped = false;
 
@@ -39,21 +46,52 @@ export class KeptCapture {
     this.#log = log;
   }
 
-  /** Replaces the rules atomically, and restores the previous ones if the change fails. @throws MeshError */
-  async prepare(rules: CaptureRules, change: Change): Promise<void> {
-    const former = this.#rules;
-    if (former?.script === rules.script) return;
-    if (former !== undefined && this.#remove === undefined)
-      throw new MeshError("INVALID_ARGUMENT", NO_PRIVILEGES);
-    if (former !== undefined) change.onRollback(() => this.#inTurn(() => this.#set(former)));
-    await this.#inTurn(() => this.#set(rules));
-    if (former === undefined) this.#checkLater();
+  /**
+   * Replaces the rules atomically, and restores the previous ones if the change fails. The rules for removed upstreams and
+   * instances stay until `drained` resolves, so that a draining instance is never exposed.
+   * @throws MeshError
+   */
+  async prepare(
+    wanted: CaptureOptions,
+    change: Change,
+    drained: () => Promise<void>,
+  ): Promise<void> {
+    const [former, formerRules, rules] = [this.#options, this.#rules, captureRules(wanted)];
+    if (formerRules?.script === rules.script) return;
+    change.onCommit(() => {
+      this.#options = wanted;
+    });
+    if (former === undefined || formerRules === undefined) {
+      await this.#inTurn(() => this.#set(rules));
+      return this.#checkLater();
+    }
+    if (this.#remove === undefined) throw new MeshError("INVALID_ARGUMENT", NO_PRIVILEGES);
+    change.onRollback(() => this.#inTurn(() => this.#set(formerRules)));
+    const both = captureRules({
+      ...wanted,
+      upstreams: [...wanted.upstreams, ...former.upstreams],
+      closedPorts: [...wanted.closedPorts, ...former.closedPorts],
+    });
+    await this.#inTurn(() => this.#set(both));
+    change.onRetire(async () => {
+      await drained();
+      if (this.#isChecking)
+        await this.#inTurn(() => this.#set(rules)).catch((err: unknown) =>
+          this.#log.error({ err }, "the previous rules of --capture could not be removed"),
+        );
+    });
+  }
+
+  /** Leaves the rules as they are, whatever happens to them. */
+  stopChecking(): void {
+    this.#isChecking = false;
+    clearTimeout(this.#timer);
   }
 
   /** Removes the rules that this process has set. */
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#timer);
+    this.stopChecking();
     this.#remove?.();
   }
 
@@ -70,7 +108,7 @@ export class KeptCapture {
   }
 
   #checkLater(): void {
-    if (this.#isStopped) return;
+    if (!this.#isChecking) return;
     const failed = (err: unknown): void => {
       if (!this.#isGone) this.#log.error({ err }, GONE);
       this.#isGone = true;
@@ -86,7 +124,7 @@ export class KeptCapture {
     const rules = this.#rules;
     if (rules === undefined) return;
     if (await isInForce(rules)) this.#isGone = false;
-    else if (!this.#isStopped && !this.#isGone) {
+    else if (this.#isChecking && !this.#isGone) {
       await this.#set(rules);
       this.#log.warn({}, "the rules of --capture were removed, and are set again");
     }

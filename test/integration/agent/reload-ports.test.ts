@@ -1,0 +1,125 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { listen } from "../../../src/io/listener/listen.ts";
+import { anAgent } from "../../support/agent.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+
+const anAddress = async () => `127.0.0.1:${await freePort()}`;
+
+const aProgram = async (name: string) => (await aServer((_, response) => response.end(name))).port;
+
+async function aReloadedAgent(settings: object) {
+  const { address: controlPlane } = await aControlPlaneServer();
+  const port = await freePort();
+  const flags = {
+    controlPlane,
+    listen: `127.0.0.1:${port}`,
+    admin: "127.0.0.1:0",
+    stateDir: scratchFolder(),
+    insecure: true,
+  };
+  const agent = await anAgent(controlPlane, JSON.stringify(settings), flags);
+  return {
+    agent,
+    reload: (wanted: object) =>
+      agent.reload(agentConfigFrom({ flags, env: {}, fileText: JSON.stringify(wanted) })),
+    call: (path = "/") =>
+      ask({ port }, { path, method: "POST", headers: { host: "app.weir" } }).then(
+        ({ body }) => body,
+      ),
+  };
+}
+
+test("an inbound port stays with the running program until its successor is up, and never passes to another service", async () => {
+  const [inbound, next] = [await anAddress(), await freePort()];
+  const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
+  const { reload, call } = await aReloadedAgent({ instances: [first] });
+  await expect.poll(() => call()).toBe("first");
+  await expect(reload({ instances: [{ ...first, service: "other" }] })).rejects.toThrow(
+    "callers of default/app use the inbound port",
+  );
+
+  await reload({ instances: [{ ...first, port: next }] });
+  expect([await call(), await call(), await call()]).toEqual(["first", "first", "first"]);
+  const { server } = await aServer((_, response) => response.end("second"));
+  await once(server.close(), "close");
+  server.listen(next, "127.0.0.1");
+  await expect.poll(() => call()).toBe("second");
+});
+
+test("a move to a program that does not start can be undone, and a stop then still drains the running program", async () => {
+  let finish: (() => void) | undefined;
+  const { port } = await aServer(({ url }, response) => {
+    if (url === "/slow") finish = () => response.end("finished");
+    else response.end("first");
+  });
+  const first = { service: "app", id: "app", port, inbound: await anAddress() };
+  const moved = { instances: [{ ...first, port: await freePort(), inbound: await anAddress() }] };
+  const { agent, reload, call } = await aReloadedAgent({ instances: [first] });
+  const registration = async () => (await fetch(`http://${agent.adminAddress}/serving`)).text();
+  await expect.poll(() => call()).toBe("first");
+  await reload(moved);
+  expect(await reload({ instances: [first] })).toMatchObject({ applied: ["instances"] });
+  await expect.poll(registration).toBe("serving\n");
+
+  await reload(moved);
+  const slow = call("/slow");
+  await expect.poll(() => finish).toBeDefined();
+  const left = agent.leave();
+  await expect
+    .poll(async () => (await fetch(`http://${agent.adminAddress}/endpoints`)).text())
+    .toContain('"draining"');
+  finish?.();
+  expect(await slow).toBe("finished");
+  await left;
+});
+
+test("a port with a host name changes its service, and no port gets two listeners", async () => {
+  const port = await freePort();
+  const tcp = (service: string) => ({ tcp: [{ listen: `localhost:${port}`, service }] });
+  const { reload } = await aReloadedAgent(tcp("a"));
+  expect((await reload(tcp("b"))).applied).toContain("tcp");
+  const twice = {
+    ...tcp("c"),
+    instances: [{ service: "app", port: 1, inbound: `localhost:${port}` }],
+  };
+  await expect(reload(twice)).rejects.toThrow("two listeners have the address");
+});
+
+test.runIf(IS_LINUX)("a named upstream gets a port that the same reload releases", async () => {
+  const port = await freePort();
+  const { agent, reload } = await aReloadedAgent({
+    tcp: [{ listen: `0.0.0.0:${port}`, service: "db" }],
+    upstream: [`cache:${await freePort()}`],
+  });
+  await reload({ upstream: [`db:${port}`] });
+  expect(agent.upstreams?.placed).toMatchObject([{ listen: expect.stringMatching(/^127\./) }]);
+});
+
+test("a connection that waits for a commit keeps its bytes and its half-close", async () => {
+  const committed = Promise.withResolvers<void>();
+  const options = { name: "test", flag: "", serveAfter: committed.promise };
+  const listener = await listen("127.0.0.1:0", options, (socket) => {
+    let heard = "";
+    socket.on("data", (bytes) => (heard += bytes)).on("end", () => socket.end(`heard [${heard}]`));
+  });
+  onTestFinished(() => listener.stop());
+  const clients = ["", "hello"].map((words) =>
+    connect(Number(listener.bound.split(":")[1]), "127.0.0.1").end(words),
+  );
+  await Promise.all(clients.map((client) => once(client, "finish")));
+  // Connections are accepted and read in later turns of the event loop.
+  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate);
+  committed.resolve();
+  expect(await Promise.all(clients.map((client) => text(client)))).toEqual([
+    "heard []",
+    "heard [hello]",
+  ]);
+});
