@@ -21,6 +21,10 @@ const JOB_CONTROL_SIGNALS = ["TSTP", "TTIN", "TTOU"];
 // Without a listener, Node opens its debugger.
 process.on("SIGUSR1", () => undefined);
 
+// These programs reload on SIGHUP. Until they read their settings, there is nothing to reload, and the signal must not end them.
+if (["server", "agent", "gateway", "dev"].includes(process.argv[2]))
+  process.on("SIGHUP", () => undefined);
+
 function hasTerminal() {
   try {
     closeSync(openSync("/dev/tty", "r"));

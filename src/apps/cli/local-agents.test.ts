@@ -46,6 +46,7 @@ test("a drain goes to the control plane of the agent that registers the instance
   await cli.run("drain orders o-1");
   await cli.run("undrain orders o-1");
   expect(await cli.run("drain orders o-3")).toBe(4);
+  expect(cli.said).toContain("no agent on this machine registers default/orders/o-3");
   expect(cli.connected).toEqual(["cp:7400", "cp:7400", "127.0.0.1:7400"]);
 
   register("127.0.0.1:15000", "default/orders/o-1");

@@ -72,7 +72,10 @@ export async function serverOfInstance(
     const listed = INSTANCES.safeParse(jsonIn(page?.body ?? "")).data?.instances ?? [];
     return listed.some((one) => one.key === key) ? stateOf(probe, agent) : [];
   };
-  const owners = (await Promise.all((await localAgents(probe)).map(ifOwner))).flat();
+  const agents = await localAgents(probe);
+  const owners = (await Promise.all(agents.map(ifOwner))).flat();
+  if (agents.length > 0 && owners.length === 0)
+    context.terminal.say(`no agent on this machine registers ${key}`);
   const servers = [...new Set(owners.map(({ server }) => server))];
   if (servers.length > 1)
     throw new UsageError(

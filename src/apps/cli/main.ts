@@ -195,10 +195,17 @@ const context: CliContext = {
   agentPage,
 };
 
+// A full log disk or a closed log pipe must not end a program that carries traffic.
+const isDaemon = ["server", "agent", "gateway", "dev"].includes(process.argv[2] ?? "");
+process.stderr.on("error", () => undefined);
+
 // In `weir watch orders | head`, a closed pipe is the normal end.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  process.exit(error.code === "EPIPE" ? 0 : 1);
+  if (!isDaemon) process.exit(error.code === "EPIPE" ? 0 : 1);
 });
+
+// A SIGHUP that arrives before the settings are read has nothing to reload.
+if (isDaemon) process.on("SIGHUP", () => undefined);
 
 // Bugs end the process, including unhandled rejections: a supervisor restarts it, and clients and
 // agents tolerate that. 70 is EX_SOFTWARE. Source: sysexits.h.

@@ -66,7 +66,7 @@ test("an agent that is stopped before it is ready does not start its command", a
   });
   onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/the agent is up/);
-  expect(await agent.end("SIGTERM")).toBe(0);
+  expect(await agent.end("SIGTERM")).toBe(143);
   expect(agent.stdout).not.toContain("started");
 });
 

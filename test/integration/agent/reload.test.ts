@@ -1,4 +1,6 @@
-import { writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { rmSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
@@ -117,4 +119,47 @@ test("an agent that reopened its Watch for a reload does not delay drains after 
   await expect.poll(listed).toContain(flags.admin);
   await agent.stop();
   await expect.poll(listed).not.toContain("caller");
+});
+
+test("an agent whose log reader has gone still reloads", async () => {
+  const [cwd, first, second] = [scratchFolder(), await anAddress(), await anAddress()];
+  const write = (admin: string) =>
+    writeFileSync(join(cwd, "weir.yaml"), `listen: 127.0.0.1:0\nadmin: ${admin}`);
+  write(first);
+  const flags = ["--config", "weir.yaml", "--control-plane", await anAddress()];
+  const weir = new WeirProcess(["agent", ...flags], { cwd });
+  onTestFinished(async () => void (await weir.end("SIGKILL")));
+  await weir.line(/ is up/);
+  weir.child.stdout?.destroy();
+  weir.child.stderr?.destroy();
+  for (const admin of [second, first]) {
+    write(admin);
+    weir.child.kill("SIGHUP");
+    await expect.poll(async () => (await fetch(`http://${admin}/healthz`)).status).toBe(200);
+  }
+  expect(await weir.end("SIGTERM")).toBe(0);
+});
+
+test("a SIGHUP while the settings are being read is applied after the start", async () => {
+  const cwd = scratchFolder();
+  const file = join(cwd, "weir.yaml");
+  execFileSync("mkfifo", [file]);
+  const flags = [
+    "--config",
+    file,
+    "--control-plane",
+    await anAddress(),
+    "--listen=127.0.0.1:0",
+    "--admin=127.0.0.1:0",
+  ];
+  const weir = new WeirProcess(["agent", ...flags], { cwd });
+  onTestFinished(async () => void (await weir.end("SIGKILL")));
+  // Opening a pipe for writing returns when the agent has opened it for reading.
+  const pipe = await open(file, "w");
+  rmSync(file);
+  writeFileSync(file, "accessLog: all");
+  weir.child.kill("SIGHUP");
+  await pipe.writeFile("accessLog: errors");
+  await pipe.close();
+  await weir.line(/SIGHUP: reloaded; applied: accessLog/);
 });

@@ -29,7 +29,7 @@ test.each([
   });
   onTestFinished(() => void weir.end("SIGKILL"));
   await weir.line(/cannot join yet/);
-  expect(await weir.end("SIGTERM")).toBe(0);
+  expect(await weir.end("SIGTERM")).toBe(flags.some((flag) => flag === "--") ? 143 : 0);
   expect(weir.stderr).toContain("stopped during start-up");
   expect(weir.stdout).toBe("");
 });

@@ -207,7 +207,7 @@ export class LocalInstances {
     this.#plane.relabel(local.key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /** Waits for the service's new instances first, because a drain does not wait when no other instance can take over. */
+  /** Waits for one of the service's new instances first, because a drain does not wait when no other instance can take over. */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();
@@ -217,7 +217,8 @@ export class LocalInstances {
         .instances()
         .some((view) => view.key === key && whyNotServing([view]).length === 0);
     const endMs = clock.nowMs() + Math.min(HANDOVER.maxMs, drainDeadline);
-    while (!successors.every(isServing) && this.#left === undefined && clock.nowMs() < endMs)
+    const lacksSuccessor = (): boolean => successors.length > 0 && !successors.some(isServing);
+    while (lacksSuccessor() && this.#left === undefined && clock.nowMs() < endMs)
       await pause(clock, HANDOVER.checkMs);
     await this.#drain(local, drainDeadline);
     await this.#plane.remove(local.key);

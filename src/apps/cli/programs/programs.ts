@@ -1,3 +1,4 @@
+import { constants } from "node:os";
 import type { Command } from "commander";
 import type { Reloaded } from "../../../config/reload.ts";
 import { errorMessage } from "../../../core/model/mesh-error.ts";
@@ -134,24 +135,26 @@ export async function runProgram(
   verdict: Verdict,
   configure: () => Promise<Configured>,
 ): Promise<void> {
-  const configured = await readSettings(context, verdict, configure);
-  if (configured === undefined) return;
-  // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
-  const stopped = context.signals.stop(configured.stopSignals);
-  let running: RunningProgram;
   // A SIGHUP during the start is applied afterwards, because the file may have changed since it was read.
   const started = Promise.withResolvers<RunningProgram>();
   let reloading = Promise.resolve();
   context.signals.onHangup(() => {
     reloading = reloading.then(async () => reload(context, await started.promise));
   });
+  const configured = await readSettings(context, verdict, configure);
+  if (configured === undefined) return;
+  // Installed before the start: a user or script may send a signal as soon as it sees the addresses.
+  const stopped = context.signals.stop(configured.stopSignals);
   const starting = new AbortController();
   void stopped.then(() => starting.abort());
+  let running: RunningProgram;
   try {
     running = await configured.start(starting.signal);
   } catch (error) {
     if (!starting.signal.aborted || error !== starting.signal.reason) throw error;
     context.terminal.say("weir: stopped during start-up");
+    // A script must not take a command that never ran for one that succeeded.
+    if (configured.hasCommand) verdict.exitCode = 128 + constants.signals[await stopped];
     return;
   }
   const banner = asInstalled(running.lines.join("\n"), context);

@@ -49,7 +49,10 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
     const { log } = agent;
     if (!isReaped) log.warn({}, NO_REAPER);
     const env = await environmentOf(options, agent, running);
-    if (!(await untilReady(context, agent, stopped))) return running;
+    if (!(await untilReady(context, agent, stopped))) {
+      await running.stop();
+      throw stopped.reason;
+    }
     const wrapped = [...(agent.upstreams?.hosts?.prefix(env) ?? []), ...command];
     const sharesTerminal = terminal === "shared";
     const started = new StartedCommand({ command: wrapped, env, sharesTerminal, context, log });
