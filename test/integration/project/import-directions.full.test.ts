@@ -29,7 +29,7 @@ const INNOCENT: Record<string, string> = {
     'import { pick } from "../core/balancing/pick.ts";\nexport const path = pick;\n',
   "src/apps/agent/main.ts":
     'import { listener } from "../../io/http/listener.ts";\nexport const runAgent = listener;\n',
-  "src/apps/agent/runtime/mesh-proxy.ts": "export const start = 1;\n",
+  "src/apps/agent/start.ts": "export const start = 1;\n",
   "src/apps/agent/io/socket.ts": "export const socket = 1;\n",
   "src/apps/agent/core/plan.ts": "export const plan = 1;\n",
   "src/apps/cli/verb.ts": 'export const verb = (): unknown => import("../agent/main.ts");\n',
