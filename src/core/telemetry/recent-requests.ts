@@ -1,6 +1,7 @@
 import { isAnswered, noOutcomes, type RequestResult } from "../model/request-outcome.ts";
 import { bucketsOf, quantileOf } from "./latency-histogram.ts";
 import { addLatencies, type Latencies } from "./request-rows.ts";
+import { SlidingWindow } from "./sliding-window.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
 const SLICE_MS = 10_000;
@@ -36,31 +37,36 @@ export interface RequestStats {
 }
 
 interface Slice extends Latencies {
-  readonly number: number;
   readonly results: ResultCount[];
 }
 
 /** The requests of the last two minutes, in slices of ten seconds. A slice without requests takes no memory. */
 export class RecentRequests {
   heardAtMs = 0;
-  #slices: Slice[] = [];
-  readonly #keptCount: number;
+  readonly #seconds = new SlidingWindow<Slice>({
+    sliceMs: SLICE_MS,
+    pastSlices: SLICES_OF_STATS,
+    newSlice,
+  });
+  readonly #minutes: SlidingWindow<Slice> | undefined;
 
   /** @param keepsMinutes `false` where only `stats` is read */
   constructor(keepsMinutes = true) {
-    this.#keptCount = keepsMinutes ? SLICES_KEPT : SLICES_OF_STATS;
+    if (keepsMinutes)
+      this.#minutes = new SlidingWindow({ sliceMs: SLICE_MS, pastSlices: SLICES_KEPT, newSlice });
   }
 
   add(row: RequestCount, nowMs: number): void {
-    const slice = this.#present(nowMs);
+    const slice = this.#seconds.current(nowMs);
     this.heardAtMs = nowMs;
     addResult(slice.results, row);
     addLatencies(slice, row);
+    if (this.#minutes) addResult(this.#minutes.current(nowMs).results, row);
   }
 
   /** @param sinceMs when counting began */
   stats(nowMs: number, sinceMs: number): RequestStats {
-    const slices = this.#last(SLICES_OF_STATS, nowMs);
+    const slices = this.#seconds.slices(nowMs);
     const results = resultsOf(slices);
     const times: Latencies = { latency: [], latencySumMs: 0 };
     for (const slice of slices) addLatencies(times, slice);
@@ -68,7 +74,7 @@ export class RecentRequests {
     const all = countOf(results);
     const shares = noOutcomes();
     for (const { outcome, count } of results) shares[outcome] += count / all;
-    const fromMs = Math.max(sinceMs, (numberAt(nowMs) - SLICES_OF_STATS) * SLICE_MS);
+    const fromMs = Math.max(sinceMs, this.#seconds.startMs(nowMs));
     const causes = results.filter(({ outcome }) => outcome !== "success").sort(worstFirst);
     return {
       perSecond: all / Math.max(1, (nowMs - fromMs) / 1_000),
@@ -88,22 +94,7 @@ export class RecentRequests {
   }
 
   lastMinutes(nowMs: number): ResultCount[] {
-    return resultsOf(this.#last(SLICES_KEPT, nowMs));
-  }
-
-  #last(count: number, nowMs: number): Slice[] {
-    return this.#slices.filter(({ number }) => number >= numberAt(nowMs) - count);
-  }
-
-  #present(nowMs: number): Slice {
-    const number = numberAt(nowMs);
-    const last = this.#slices.at(-1);
-    if (last?.number === number) return last;
-    const slice = { number, results: [], latency: [], latencySumMs: 0 };
-    this.#slices = [...this.#last(this.#keptCount, nowMs), slice];
-    for (const old of this.#slices)
-      if (old.number < number - SLICES_OF_STATS) old.latency.length = 0;
-    return slice;
+    return resultsOf(this.#minutes?.slices(nowMs) ?? []);
   }
 }
 
@@ -136,6 +127,6 @@ function worstFirst(a: ResultCount, b: ResultCount): number {
   return Number(isAnswered(a.outcome)) - Number(isAnswered(b.outcome)) || b.count - a.count;
 }
 
-function numberAt(nowMs: number): number {
-  return Math.floor(nowMs / SLICE_MS);
+function newSlice(): Slice {
+  return { results: [], latency: [], latencySumMs: 0 };
 }

@@ -1,0 +1,50 @@
+export interface WindowOptions<Slice> {
+  readonly sliceMs: number;
+  /** The number of complete slices that are kept in addition to the current slice. */
+  readonly pastSlices: number;
+  /** Creates an empty slice. */
+  readonly newSlice: () => Slice;
+}
+
+/**
+ * Divides recent time into slices of equal length, each with its own counters. Slices expire by the time of the read, so a
+ * window that receives nothing becomes empty. A slice that was never written uses no memory.
+ */
+export class SlidingWindow<Slice> {
+  readonly #options: WindowOptions<Slice>;
+  readonly #originMs: number;
+  #entries: { readonly index: number; readonly slice: Slice }[] = [];
+
+  /** @param originMs the time at which a slice begins. Windows with the same origin expire their slices together. */
+  constructor(options: WindowOptions<Slice>, originMs: number = 0) {
+    this.#options = options;
+    this.#originMs = originMs;
+  }
+
+  /** Returns the slice to which counts at `nowMs` are added. */
+  current(nowMs: number): Slice {
+    const index = this.#indexAt(nowMs);
+    const last = this.#entries.at(-1);
+    if (last !== undefined && last.index >= index) return last.slice;
+    const slice = this.#options.newSlice();
+    const kept = this.#entries.filter((entry) => entry.index >= index - this.#options.pastSlices);
+    this.#entries = [...kept, { index, slice }];
+    return slice;
+  }
+
+  /** Returns the slices that have not expired, oldest first. */
+  slices(nowMs: number): Slice[] {
+    const first = this.#indexAt(nowMs) - this.#options.pastSlices;
+    return this.#entries.filter(({ index }) => index >= first).map(({ slice }) => slice);
+  }
+
+  /** Returns the start of the period that `slices` covers. */
+  startMs(nowMs: number): number {
+    const { sliceMs, pastSlices } = this.#options;
+    return this.#originMs + (this.#indexAt(nowMs) - pastSlices) * sliceMs;
+  }
+
+  #indexAt(nowMs: number): number {
+    return Math.floor((nowMs - this.#originMs) / this.#options.sliceMs);
+  }
+}
