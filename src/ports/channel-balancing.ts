@@ -1,8 +1,8 @@
 import type { LoadReport } from "../core/balancing/load-report.ts";
+import type { AttemptOutcome } from "../core/model/attempt-outcome.ts";
 import type { Address } from "../core/model/instance.ts";
 import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { ServiceKey } from "../core/model/names.ts";
-import type { Outcome } from "../core/model/outcome.ts";
 import type { RequestResult } from "../core/model/request-outcome.ts";
 import type { Decision } from "../core/routing/decide.ts";
 import type { RouteRequest } from "../core/routing/request-match.ts";
@@ -47,7 +47,7 @@ export interface ChannelEndpoint {
    *   `undefined` when none did. Streams may last for hours, so only their first response measures the
    *   endpoint's speed.
    */
-  end(outcome: Outcome, beganAtMs: number, respondedAtMs: number | undefined): void;
+  end(outcome: AttemptOutcome, beganAtMs: number, respondedAtMs: number | undefined): void;
 }
 
 /** What a service's rules say of one call, with all of its attempts. */
@@ -63,11 +63,16 @@ export interface CallRoute {
   /** The fault of one attempt: see `drawFault`. */
   drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
   /** Counts an attempt that a fault ended. */
-  injected(outcome: Outcome, delayMs: number): void;
+  injected(outcome: AttemptOutcome, delayMs: number): void;
 
   /** In place of the endpoint's own methods. */
   reported(endpoint: ChannelEndpoint, report: LoadReport): void;
-  end(endpoint: ChannelEndpoint, outcome: Outcome, beganAtMs: number, respondedAtMs?: number): void;
+  end(
+    endpoint: ChannelEndpoint,
+    outcome: AttemptOutcome,
+    beganAtMs: number,
+    respondedAtMs?: number,
+  ): void;
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { formatAddress, type Metadata } from "../../core/model/instance.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import { RESULT_OF_ATTEMPT } from "../../core/model/request-outcome.ts";
 import type { RequestRouting } from "../../data-plane/request/request-routing.ts";
 import type { OwnRequest } from "../../data-plane/request/router.ts";
@@ -52,10 +52,11 @@ export class Pick {
 
   /**
    * Reports the outcome of the request, from which the balancing policy learns. Report a failure only if
-   * the endpoint caused it: a broken connection, or a 5xx. Only the first call counts.
+   * the endpoint caused it: a broken connection, or a 5xx. Report a 4xx as `refused`. Only the first call counts.
    */
-  end(outcome: Outcome): void {
+  end(result: "success" | "refused" | "failure" | "cancelled"): void {
     if (this.#isEnded) return;
+    const outcome: AttemptOutcome = result === "refused" ? "client_error" : result;
     this.#isEnded = true;
     const nowMs = this.#clock.nowMs();
     const choice = this.#service.choiceOf(this.#routing?.decision.backend.subset);

@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
@@ -51,7 +51,7 @@ export class Adaptive implements Policy {
     this.#pool.add(load, report);
   }
 
-  ended(outcome: Outcome, startedAtMs: number, responseMs: number): void {
+  ended(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void {
     if (outcome === "success") this.#guard.ended(startedAtMs, responseMs);
     if (outcome === "failure") this.#guard.ended(startedAtMs, Math.max(FAILURE_MS, responseMs));
   }

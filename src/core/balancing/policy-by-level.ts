@@ -1,6 +1,6 @@
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { changedPart } from "../model/changed-part.ts";
 import { mix32 } from "../model/hash.ts";
-import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
 import type { Level } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
@@ -60,7 +60,12 @@ export class PolicyByLevel implements Picker {
   }
 
   /** See `Policy.ended`. */
-  ended(load: EndpointLoad, outcome: Outcome, startedAtMs: number, responseMs: number): void {
+  ended(
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    startedAtMs: number,
+    responseMs: number,
+  ): void {
     this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
   }
 

@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
@@ -24,7 +24,7 @@ export interface Policy {
    * An attempt ended.
    * @param startedAtMs the time that `pick` was given. @param responseMs until the first byte
    */
-  ended?(outcome: Outcome, startedAtMs: number, responseMs: number): void;
+  ended?(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void;
 
   /** An endpoint told its load with a response. */
   reported?(load: EndpointLoad, report: LoadReport, nowMs: number): void;

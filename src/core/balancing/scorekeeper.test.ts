@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { equalLoads, scorekeeperOf } from "../../../test/support/loads.ts";
 import { lognormal } from "../../../test/support/random-times.ts";
 import { seededRandom } from "../../../test/support/seeded-random.ts";
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
-type Result = readonly [outcome: Outcome, ms: number];
+type Result = readonly [outcome: AttemptOutcome, ms: number];
 
 const USUAL: Result = ["success", 20];
 
@@ -26,7 +26,7 @@ function aPair() {
 
 test.each<Result>([
   ["failure", 1],
-  ["refused", 1],
+  ["client_error", 1],
   ["success", 30_000],
 ])("one %s after %d ms changes no weight", (...result) => {
   const { first, rounds } = aPair();
@@ -45,7 +45,7 @@ test("a slow first response leaves an endpoint a quarter of its weight, and make
   expect(second.speed).toBeLessThan(2);
 });
 
-test.each(["failure", "refused"] as const)("a quick %s is no sign of speed", (outcome) => {
+test.each(["failure", "client_error"] as const)("a quick %s is no sign of speed", (outcome) => {
   const { first, second, rounds } = aPair();
   rounds(50, () => USUAL);
   rounds(30, () => [outcome, 1]);
@@ -61,7 +61,7 @@ test("an endpoint that takes five times as long loses most of its weight", () =>
 
 test("evidence thins out while an endpoint gets no requests", () => {
   const { first, rounds } = aPair();
-  rounds(30, () => ["refused", 1]);
+  rounds(30, () => ["client_error", 1]);
   rounds(300, () => undefined);
   expect(first.reliability).toBeGreaterThan(0.05);
   rounds(1, () => USUAL);
@@ -70,7 +70,10 @@ test("evidence thins out while an endpoint gets no requests", () => {
 
 test("times and errors that differ by chance hardly ever count", () => {
   const random = seededRandom(3);
-  const anyResult = (): Result => [random() < 0.3 ? "refused" : "success", lognormal(random, 20)];
+  const anyResult = (): Result => [
+    random() < 0.3 ? "client_error" : "success",
+    lognormal(random, 20),
+  ];
   const { first, rounds } = aPair();
   let changed = 0;
   for (let i = 0; i < 2_000; i++) {

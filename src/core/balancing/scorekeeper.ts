@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import { beyond, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";
@@ -67,7 +67,7 @@ export class Scorekeeper {
   }
 
   /** @param firstByteMs for an attempt without a response, how long it lasted */
-  ended(load: EndpointLoad, outcome: Outcome, firstByteMs: number, nowMs: number): void {
+  ended(load: EndpointLoad, outcome: AttemptOutcome, firstByteMs: number, nowMs: number): void {
     // An attempt without a result would have taken at least this long. If it ended quickly, its time says nothing.
     if (outcome === "success" || this.#isSlow(load, outcome, firstByteMs)) {
       this.#addTime(load, firstByteMs, nowMs);
@@ -85,7 +85,7 @@ export class Scorekeeper {
     this.#score(load);
   }
 
-  #isSlow({ logTimes }: EndpointLoad, outcome: Outcome, ms: number): boolean {
+  #isSlow({ logTimes }: EndpointLoad, outcome: AttemptOutcome, ms: number): boolean {
     const usual = logTimes.count > 0 ? logTimes : this.#usualLogTime;
     if (usual.count === 0) return outcome === "cancelled";
     return Math.log(ms + NETWORK_MS) > usual.value;

@@ -88,6 +88,6 @@ test.each([0, 30])(
 
 test("refusals count as errors, and not as fast responses", () => {
   const served = new ServedLoad(0);
-  for (let i = 0; i < 200; i++) served.end(served.begin(i), "refused", i + 0.5);
+  for (let i = 0; i < 200; i++) served.end(served.begin(i), "client_error", i + 0.5);
   expect(served.report(200)).toMatchObject({ idleMs: 0, errorRate: expect.closeTo(1, 2) });
 });

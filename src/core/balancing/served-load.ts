@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import type { ServedReport } from "./load-report.ts";
 import { LogTimeMean } from "./mean.ts";
@@ -64,7 +64,7 @@ export class ServedLoad {
     return { startedAtMs: nowMs, load: this.#load };
   }
 
-  end({ startedAtMs, load }: ServedRequest, outcome: Outcome, nowMs: number): void {
+  end({ startedAtMs, load }: ServedRequest, outcome: AttemptOutcome, nowMs: number): void {
     this.#advance(nowMs);
     this.#inFlight -= 1;
     const tookMs = nowMs - startedAtMs;
@@ -83,10 +83,10 @@ export class ServedLoad {
    * @param answering how the response that carries the report turned out; its request has not ended yet. The rates count it:
    * gRPC's libraries give no weight to an instance with a rate of 0, and far too much to one whose quick failure is not told.
    */
-  report(nowMs: number, answering?: Outcome): ServedReport {
+  report(nowMs: number, answering?: AttemptOutcome): ServedReport {
     this.#advance(nowMs);
     const now = this.#inFlight - (answering === undefined ? 0 : 1);
-    const failing = answering === "failure" || answering === "refused" ? 1 : 0;
+    const failing = answering === "failure" || answering === "client_error" ? 1 : 0;
     const ending = answering === "success" ? 1 : failing;
     const { atMs, load, requests, failures } = this.#since;
     const ms = Math.max(MIN_RATE_MS, nowMs - atMs);

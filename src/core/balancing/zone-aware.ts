@@ -1,5 +1,5 @@
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import type { Locality } from "../model/instance.ts";
-import type { Outcome } from "../model/outcome.ts";
 import type { Random } from "../model/random.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";
@@ -66,7 +66,7 @@ export class ZoneAware implements Policy {
   }
 
   /** Both policies have one guard. */
-  ended(outcome: Outcome, startedAtMs: number, responseMs: number): void {
+  ended(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void {
     this.#all.ended?.(outcome, startedAtMs, responseMs);
   }
 

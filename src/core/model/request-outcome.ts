@@ -1,4 +1,4 @@
-import type { Outcome } from "./outcome.ts";
+import type { AttemptOutcome } from "./attempt-outcome.ts";
 
 /** How a request ended for its caller, after all retries. The names are labels of metrics. */
 export const REQUEST_OUTCOMES = [
@@ -39,9 +39,9 @@ export function refusalBy(cause: string): RequestResult | undefined {
 }
 
 /** For a request of which only its last attempt is known. */
-export const RESULT_OF_ATTEMPT: Readonly<Record<Outcome, RequestResult>> = {
+export const RESULT_OF_ATTEMPT: Readonly<Record<AttemptOutcome, RequestResult>> = {
   success: SUCCESS,
-  refused: { outcome: "client_error", cause: "" },
+  client_error: { outcome: "client_error", cause: "" },
   failure: { outcome: "server_error", cause: "" },
   cancelled: ABANDONED,
 };

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { grpcCodeOfAnswer } from "./grpc-status.ts";
 import { type AttemptEnd, outcomeOfAttempt, outcomeOfCall } from "./outcome.ts";
 
 test.each([
   ["responded", 200, "success"],
   ["responded", 101, "success"],
-  ["responded", 404, "refused"],
-  ["responded", 429, "refused"],
+  ["responded", 404, "client_error"],
+  ["responded", 429, "client_error"],
   ["responded", 499, "cancelled"],
   ["responded", 500, "failure"],
   ["responded", 503, "failure"],
@@ -22,7 +22,7 @@ test.each([
   ["client-gone", 200, "cancelled"],
   ["client-slow", 0, "cancelled"],
   ["client-invalid", 0, "cancelled"],
-] satisfies [AttemptEnd, number, Outcome][])(
+] satisfies [AttemptEnd, number, AttemptOutcome][])(
   "%s with status %i is a %s",
   (end, status, outcome) => {
     expect(outcomeOfAttempt(end, status, Number.POSITIVE_INFINITY, 60_000)).toBe(outcome);
@@ -46,20 +46,20 @@ test.each([
   ["OK", 0, "success"],
   ["CANCELLED", 1, "cancelled"],
   ["UNKNOWN", 2, "failure"],
-  ["INVALID_ARGUMENT", 3, "refused"],
+  ["INVALID_ARGUMENT", 3, "client_error"],
   ["DEADLINE_EXCEEDED", 4, "failure"],
-  ["NOT_FOUND", 5, "refused"],
-  ["ALREADY_EXISTS", 6, "refused"],
-  ["PERMISSION_DENIED", 7, "refused"],
-  ["RESOURCE_EXHAUSTED", 8, "refused"],
-  ["FAILED_PRECONDITION", 9, "refused"],
-  ["ABORTED", 10, "refused"],
-  ["OUT_OF_RANGE", 11, "refused"],
+  ["NOT_FOUND", 5, "client_error"],
+  ["ALREADY_EXISTS", 6, "client_error"],
+  ["PERMISSION_DENIED", 7, "client_error"],
+  ["RESOURCE_EXHAUSTED", 8, "client_error"],
+  ["FAILED_PRECONDITION", 9, "client_error"],
+  ["ABORTED", 10, "client_error"],
+  ["OUT_OF_RANGE", 11, "client_error"],
   ["UNIMPLEMENTED", 12, "failure"],
   ["INTERNAL", 13, "failure"],
   ["UNAVAILABLE", 14, "failure"],
   ["DATA_LOSS", 15, "failure"],
-  ["UNAUTHENTICATED", 16, "refused"],
+  ["UNAUTHENTICATED", 16, "client_error"],
   ["an undefined code", 99, "failure"],
 ] as const)("a call that ends with %s (%i) is a %s", (_name, code, outcome) => {
   expect(outcomeOfCall(code)).toBe(outcome);
@@ -68,8 +68,8 @@ test.each([
 test.each([
   [200, "failure"],
   [400, "failure"],
-  [401, "refused"],
-  [403, "refused"],
+  [401, "client_error"],
+  [403, "client_error"],
   [404, "failure"],
   [429, "failure"],
   [503, "failure"],

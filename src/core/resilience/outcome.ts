@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { ABANDONED, type RequestResult, SUCCESS, TIMED_OUT } from "../model/request-outcome.ts";
 import {
   CLIENT_CLOSED_REQUEST,
@@ -41,14 +41,14 @@ export type AttemptEnd =
   | "too-large";
 
 /** @param status of a complete HTTP response; 0 for a TCP connection. */
-export function outcomeOfStatus(status: number): Outcome {
+export function outcomeOfStatus(status: number): AttemptOutcome {
   if (status === CLIENT_CLOSED_REQUEST) return "cancelled";
   if (status >= 500) return "failure";
-  return status >= 400 ? "refused" : "success";
+  return status >= 400 ? "client_error" : "success";
 }
 
 /** @param code the status of a gRPC call, set by its server or its client. */
-export function outcomeOfCall(code: number): Outcome {
+export function outcomeOfCall(code: number): AttemptOutcome {
   return outcomeOfStatus(httpStatusOf(code));
 }
 
@@ -76,7 +76,7 @@ export function outcomeOfAttempt(
   status: number,
   timeoutMs: number,
   elapsedMs: number,
-): Outcome {
+): AttemptOutcome {
   switch (end) {
     case "responded":
       return outcomeOfStatus(status);

@@ -73,7 +73,7 @@ export function requestsOf(traffic: ServiceTraffic): readonly RequestCount[] {
     const times = { latency, latencySumMs: latencySumMs * share };
     return [
       { ...at, ...RESULT_OF_ATTEMPT.success, count: succeeded - refused, ...times },
-      { ...at, ...RESULT_OF_ATTEMPT.refused, count: refused },
+      { ...at, ...RESULT_OF_ATTEMPT.client_error, count: refused },
       { ...at, ...RESULT_OF_ATTEMPT.failure, count: failed },
       { ...at, ...RESULT_OF_ATTEMPT.cancelled, count: cancelled },
     ];

@@ -1,4 +1,4 @@
-import type { Outcome } from "../model/outcome.ts";
+import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
 import { RequestCounter } from "./request-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
@@ -15,7 +15,7 @@ export class ServedCounter {
     this.#inFlight += 1;
   }
 
-  end(outcome: Outcome, latencyMs: number): void {
+  end(outcome: AttemptOutcome, latencyMs: number): void {
     this.#inFlight -= 1;
     const counts = this.#counts;
     if (outcome === "cancelled") {
@@ -24,7 +24,7 @@ export class ServedCounter {
     }
     if (outcome === "failure") counts.failed += 1;
     else counts.succeeded += 1;
-    if (outcome === "refused") counts.refused += 1;
+    if (outcome === "client_error") counts.refused += 1;
     counts.latency.record(latencyMs);
   }
 

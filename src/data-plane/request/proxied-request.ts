@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { hash32 } from "../../core/model/hash.ts";
 import { formatAddress } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import { publicMessage } from "../../core/model/public-request.ts";
 import type { Random } from "../../core/model/random.ts";
 import { type RequestResult, refusalBy, SUCCESS } from "../../core/model/request-outcome.ts";
@@ -185,7 +185,7 @@ export class ProxiedRequest implements AttemptListener {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
-    const refusal = outcome === "refused" ? this.#refusal : undefined;
+    const refusal = outcome === "client_error" ? this.#refusal : undefined;
     this.#refusal = undefined;
     if (refusal !== undefined) service.stats.refusedByMesh(load);
     this.#routing?.count(refusal ? "failure" : outcome, respondedAtMs - beganAtMs);
@@ -334,7 +334,13 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** Reports an attempt that may have failed because the endpoint's machine is gone. */
-  #judge(suspect: Suspect, end: FailedEnd, outcome: Outcome, detail: string, nowMs: number): void {
+  #judge(
+    suspect: Suspect,
+    end: FailedEnd,
+    outcome: AttemptOutcome,
+    detail: string,
+    nowMs: number,
+  ): void {
     const { ejections } = this.#context;
     const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
     if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);

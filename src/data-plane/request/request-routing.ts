@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import { isInSubset } from "../../core/routing/label-subset.ts";
 import { bothChanges, type MessageChanges } from "../../core/routing/message-changes.ts";
@@ -87,7 +87,7 @@ export class RequestRouting<Request extends RouteRequest> {
     return backend !== undefined;
   }
 
-  count(outcome: Outcome, latencyMs: number): void {
+  count(outcome: AttemptOutcome, latencyMs: number): void {
     this.#router.count(this.decision, this.#called, outcome, latencyMs);
   }
 

@@ -1,6 +1,6 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import {
   type Decision,
@@ -118,7 +118,12 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   }
 
   /** Counts an attempt for each rule that took part in its decision. */
-  count(decision: Decision, called: UpstreamService, outcome: Outcome, latencyMs: number): void {
+  count(
+    decision: Decision,
+    called: UpstreamService,
+    outcome: AttemptOutcome,
+    latencyMs: number,
+  ): void {
     for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
       const backend = step.redirect === undefined ? step.backend.name : REDIRECTED;
       const stats = this.serviceOf(step.rules.service, called)?.stats.routes;

@@ -1,4 +1,4 @@
-import type { Outcome } from "../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Rule, ServiceRules } from "../../core/routing/service-rules.ts";
 import type { RouteTraffic } from "../../core/telemetry/traffic-report.ts";
 
@@ -19,7 +19,7 @@ export class RouteCounts implements RouteTraffic {
     this.backend = backend;
   }
 
-  add(outcome: Outcome, latencyMs: number): void {
+  add(outcome: AttemptOutcome, latencyMs: number): void {
     if (outcome === "cancelled") return;
     if (outcome === "failure") this.failed += 1;
     else this.succeeded += 1;

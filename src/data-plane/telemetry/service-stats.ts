@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { LatencyHistogram } from "../../core/telemetry/latency-histogram.ts";
 import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
@@ -24,14 +24,14 @@ export class AttemptStats {
     this.begun += 1;
   }
 
-  end(outcome: Outcome, latencyMs: number): void {
+  end(outcome: AttemptOutcome, latencyMs: number): void {
     if (outcome === "cancelled") {
       this.cancelled += 1;
       return;
     }
     if (outcome === "failure") this.failed += 1;
     else this.succeeded += 1;
-    if (outcome === "refused") this.refused += 1;
+    if (outcome === "client_error") this.refused += 1;
     this.latency.record(latencyMs);
   }
 }

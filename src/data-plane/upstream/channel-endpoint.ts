@@ -1,7 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Address } from "../../core/model/instance.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import type { LabelSubset } from "../../core/routing/label-subset.ts";
 import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -70,7 +70,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   }
 
   end(
-    outcome: Outcome,
+    outcome: AttemptOutcome,
     beganAtMs: number,
     respondedAtMs: number | undefined,
     subset?: LabelSubset,

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { endpointNamed } from "../../../test/support/loads.ts";
 import { seededRandom } from "../../../test/support/seeded-random.ts";
 import type { PolicyName } from "../../core/balancing/policy.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { serviceKey } from "../../core/model/names.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import { ONE_CLIENT_FAILURES, OUTLIER_FAILURES } from "./outliers.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
@@ -28,7 +28,7 @@ function serviceWith(
   const send = (
     requests: number,
     nowMs: number,
-    failure: Outcome = "failure",
+    failure: AttemptOutcome = "failure",
     clients = 1,
   ): number => {
     let failed = 0;
@@ -80,7 +80,7 @@ test.each([
   expect(service.candidates).toHaveLength(count - out);
 });
 
-test.each(["cancelled", "refused"] as const)("%s requests eject nothing", (outcome) => {
+test.each(["cancelled", "client_error"] as const)("%s requests eject nothing", (outcome) => {
   const { service, send } = serviceWith(4, ["e0"]);
   send(100, 0, outcome);
   expect(service.candidates).toHaveLength(4);

@@ -1,6 +1,6 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import { drawFault } from "../../core/routing/fault.ts";
@@ -76,7 +76,7 @@ export class RoutedCall implements CallRoute {
 
   end(
     endpoint: ChannelEndpoint,
-    outcome: Outcome,
+    outcome: AttemptOutcome,
     beganAtMs: number,
     respondedAtMs = this.#called.clock.nowMs(),
   ): void {
@@ -85,7 +85,7 @@ export class RoutedCall implements CallRoute {
     this.#routing.count(outcome, respondedAtMs - beganAtMs);
   }
 
-  injected(outcome: Outcome, delayMs: number): void {
+  injected(outcome: AttemptOutcome, delayMs: number): void {
     this.#routing.count(outcome, delayMs);
   }
 }

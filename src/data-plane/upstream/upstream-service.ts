@@ -7,12 +7,12 @@ import type { LoadReport } from "../../core/balancing/load-report.ts";
 import { PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
 import { Scorekeeper } from "../../core/balancing/scorekeeper.ts";
 import type { Subset } from "../../core/balancing/subset.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { Protocol } from "../../core/model/instance.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { isForeignLoopback } from "../../core/model/machine-tag.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
-import type { Outcome } from "../../core/model/outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import { RetryBudget } from "../../core/resilience/retry-budget.ts";
 import { isInSubset, type LabelSubset } from "../../core/routing/label-subset.ts";
@@ -282,7 +282,7 @@ export class UpstreamService {
    */
   end(
     load: EndpointLoad,
-    result: Outcome,
+    result: AttemptOutcome,
     startedAtMs: number,
     nowMs: number,
     respondedAtMs = nowMs,
@@ -292,7 +292,7 @@ export class UpstreamService {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
     const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
-    if (outcome === "success" || outcome === "refused") load.heardAtMs = nowMs;
+    if (outcome === "success" || outcome === "client_error") load.heardAtMs = nowMs;
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
     this.#scores.ended(load, outcome, firstByteMs, nowMs);
     choice.policies.ended(load, outcome, startedAtMs, firstByteMs);

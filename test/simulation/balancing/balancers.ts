@@ -1,9 +1,9 @@
 import type { EndpointLoad } from "../../../src/core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 import type { Endpoint } from "../../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../../src/core/model/names.ts";
-import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 import {
   type ServiceSettings,
@@ -13,7 +13,7 @@ import type { SimHost } from "./sim-host.ts";
 
 /** Ends a request at its client. */
 export type End = (
-  outcome: Outcome,
+  outcome: AttemptOutcome,
   report: LoadReport | undefined,
   nowMs: number,
   firstByteAtMs?: number,

@@ -1,8 +1,8 @@
 import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 import { endpointNamed } from "../../support/loads.ts";
 import { exponential, lognormal } from "../../support/random-times.ts";
@@ -126,7 +126,7 @@ class Fleet {
     const { hedgeAfterMs } = this.#cell.scenario;
     const startedAtMs = this.#timeline.nowMs;
     const cancels: (() => void)[] = [];
-    const ended = (outcome: Outcome): void => {
+    const ended = (outcome: AttemptOutcome): void => {
       for (const cancel of cancels) cancel();
       if (startedAtMs >= this.#warmUpMs)
         this.#latencies.add(outcome, this.#timeline.nowMs - startedAtMs);
@@ -143,7 +143,7 @@ class Fleet {
     index: number,
     demandMs: number,
     deadlineAtMs: number,
-    ended: (outcome: Outcome) => void,
+    ended: (outcome: AttemptOutcome) => void,
   ): () => void {
     const timeline = this.#timeline;
     const client = this.#clients[index] as Balancer;
@@ -158,7 +158,7 @@ class Fleet {
       host.assigned -= 1;
     };
     let isOver = false;
-    const end = (outcome: Outcome, report?: LoadReport): void => {
+    const end = (outcome: AttemptOutcome, report?: LoadReport): void => {
       isOver = true;
       chosen.end(outcome, report, timeline.nowMs);
     };

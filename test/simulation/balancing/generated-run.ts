@@ -1,7 +1,7 @@
 import type { PolicyName } from "../../../src/core/balancing/policy.ts";
 import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
+import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
-import type { Outcome } from "../../../src/core/model/outcome.ts";
 import type { Random } from "../../../src/core/model/random.ts";
 import { endpointNamed } from "../../support/loads.ts";
 import { exponential, lognormal } from "../../support/random-times.ts";
@@ -14,7 +14,7 @@ const ROUND_TRIP_MS = 0.3;
 
 /** What an instance does with a request instead of working on it. */
 export interface Incident {
-  readonly outcome: Outcome;
+  readonly outcome: AttemptOutcome;
   readonly afterMs: number;
 }
 

@@ -1,4 +1,4 @@
-import type { Outcome } from "../../../src/core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 
 export interface Figures {
   readonly p50Ms: number;
@@ -27,7 +27,7 @@ export class Latencies {
     if (isAway) this.#away += 1;
   }
 
-  add(outcome: Outcome, latencyMs: number): void {
+  add(outcome: AttemptOutcome, latencyMs: number): void {
     this.#requests += 1;
     if (outcome === "failure") this.#errors += 1;
     if (outcome === "success" || latencyMs >= this.#deadlineMs) this.#latencies.push(latencyMs);

@@ -61,7 +61,7 @@ export const errorsAreNotRewarded: Law = (seed, policy) => {
   const random = newFastRandom(-seed);
   const bad = Math.floor(random() * fleet.weights.length);
   const outcome =
-    fleet.traffic === "tcp" ? "failure" : oneOf(random, ["failure", "refused"] as const);
+    fleet.traffic === "tcp" ? "failure" : oneOf(random, ["failure", "client_error"] as const);
   const part = oneOf(random, [1, 1, 0.7, 0.3]);
   const record = runFleet(fleet, policy, {
     requests: requestsFor(fleet, bad, 1_000),
@@ -82,7 +82,7 @@ export const oneSampleStarvesNothing: Law = (seed, policy) => {
   const from = oneOf(random, [0, Math.floor(requests / 10)]);
   const incident = oneOf<Incident>(random, [
     { outcome: "failure", afterMs: 0.2 },
-    { outcome: "refused", afterMs: 0.2 },
+    { outcome: "client_error", afterMs: 0.2 },
     { outcome: "success", afterMs: 100 * fleet.responseMs },
   ]);
   let isOver = false;
@@ -110,7 +110,7 @@ export const recoveredInstanceReturns: Law = (seed, policy) => {
   const bad = fleet.weights.indexOf(Math.max(...fleet.weights));
   const incident = oneOf<Incident>(random, [
     { outcome: "failure", afterMs: 0.2 },
-    { outcome: "refused", afterMs: 0.2 },
+    { outcome: "client_error", afterMs: 0.2 },
     { outcome: "success", afterMs: 10 * fleet.responseMs },
   ]);
   const turns = (count: number): number => Math.ceil(count / dueShare(fleet, bad));

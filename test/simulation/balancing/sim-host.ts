@@ -1,6 +1,6 @@
 import type { LoadReport } from "../../../src/core/balancing/load-report.ts";
 import { ServedLoad } from "../../../src/core/balancing/served-load.ts";
-import type { Outcome } from "../../../src/core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts";
 import type { Timeline } from "../timeline.ts";
 import { LatenciesByLoad, type Probe } from "./prequal-server.ts";
 import { ALWAYS_IDLE, type Scenario } from "./scenarios.ts";
@@ -9,7 +9,7 @@ import type { Cores } from "./shared-cores.ts";
 const FAILS_AFTER_MS = 1;
 
 /** @param report what the instance says about itself; `undefined` when it does not */
-export type Answer = (outcome: Outcome, report: LoadReport | undefined) => void;
+export type Answer = (outcome: AttemptOutcome, report: LoadReport | undefined) => void;
 
 /** An instance, and the agent beside it that measures and reports. */
 export class SimHost {
@@ -42,12 +42,12 @@ export class SimHost {
     const request = this.#served.begin(this.#timeline.nowMs);
     const found = this.#inFlight;
     this.#inFlight += 1;
-    const end = (outcome: Outcome): void => {
+    const end = (outcome: AttemptOutcome): void => {
       this.assigned -= 1;
       this.#inFlight -= 1;
       this.#served.end(request, outcome, this.#timeline.nowMs);
     };
-    const answered = (outcome: Outcome): void => {
+    const answered = (outcome: AttemptOutcome): void => {
       end(outcome);
       this.#latencies?.add(found, this.#timeline.nowMs - request.startedAtMs);
       answer(outcome, this.#report());
@@ -88,7 +88,7 @@ export class SimHost {
     return this.#turn < 3;
   }
 
-  #run(demandMs: number, answered: (outcome: Outcome) => void): () => void {
+  #run(demandMs: number, answered: (outcome: AttemptOutcome) => void): () => void {
     if (this.fault === "hangs") return () => {};
     const { maxInFlight = Number.POSITIVE_INFINITY } = this.#scenario;
     if (this.fault === "fails" || this.#failsNow() || this.#inFlight > maxInFlight)

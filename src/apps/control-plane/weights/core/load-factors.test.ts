@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../../test/support/seeded-random.ts";
-import type { Outcome } from "../../../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";
 import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextFactors } from "./load-factors.ts";
@@ -14,7 +14,7 @@ interface Fleet {
   /** Standard deviation of the logarithm of request sizes. */
   readonly sigma?: number;
   /** Of the first instance, at once. */
-  readonly error?: { readonly share: number; readonly outcome: Outcome };
+  readonly error?: { readonly share: number; readonly outcome: AttemptOutcome };
   readonly ignoresWeights?: boolean;
 }
 
@@ -26,7 +26,7 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
   const instances = fleet.ms.map((ms, i) => ({
     ...{ id: `i${i}`, ms, counter: new ServedCounter() },
     freeAtMs: Array<number>(slots).fill(0),
-    open: [] as { endMs: number; tookMs: number; outcome: Outcome }[],
+    open: [] as { endMs: number; tookMs: number; outcome: AttemptOutcome }[],
   }));
   const factors = new Map<string, LoadFactor>();
   const costs = new RequestCosts();
@@ -107,9 +107,9 @@ test.each([
 
 test.each([
   [0.5, "failure", 0.75],
-  [0.5, "refused", 0.75],
+  [0.5, "client_error", 0.75],
   [1, "failure", 0.13],
-  [1, "refused", 0.13],
+  [1, "client_error", 0.13],
 ] as const)("quick errors are not rewarded: a share of %d is %s", (share, outcome, atMost) => {
   const history = run({ ms: [100, 100, 100], perSecond: 100, error: { share, outcome } }, 40, 1);
   expect(Math.max(...history.map(([first = 0]) => first))).toBe(1);

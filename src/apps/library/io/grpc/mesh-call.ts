@@ -4,7 +4,7 @@ import {
   type Metadata,
   connectivityState as State,
 } from "@grpc/grpc-js";
-import type { Outcome } from "../../../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
@@ -90,7 +90,7 @@ export class MeshCall implements experimental.PickResult {
     if (!this.#isStarted) this.#end("cancelled");
   }
 
-  #end(outcome: Outcome): void {
+  #end(outcome: AttemptOutcome): void {
     const beganAtMs = this.#beganAtMs;
     if (beganAtMs === undefined) return;
     this.#beganAtMs = undefined;
@@ -154,7 +154,7 @@ export class MeshCall implements experimental.PickResult {
         this.#readReport(status.metadata);
         // gRPC forgets `onCallEnded` of a call that it starts after it has failed it.
         const outcome = outcomeOfCall(status.code);
-        const isCounted = this.#beganAtMs !== undefined && outcome === "refused";
+        const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#end(outcome);
         if (isCounted && status.metadata.get(REFUSED_BY).length > 0) this.#endpoint.refusedByMesh();
         listener.onReceiveStatus(status);

@@ -1,6 +1,6 @@
 import { Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
-import type { Outcome } from "../../../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { ABANDONED, type RequestResult } from "../../../../core/model/request-outcome.ts";
 import { outcomeOfCall, resultOfCall } from "../../../../core/resilience/outcome.ts";
 import { operationOf } from "../../../../core/routing/operation.ts";
@@ -27,7 +27,7 @@ export function reportLoadInterceptorOn(
     const counter = path.startsWith(PROBES) ? undefined : counterAt(localPort);
     counter?.begin();
     let isOver = false;
-    const end = (outcome: Outcome, result: RequestResult): void => {
+    const end = (outcome: AttemptOutcome, result: RequestResult): void => {
       if (isOver) return;
       isOver = true;
       const nowMs = clock.nowMs();

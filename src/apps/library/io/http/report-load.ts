@@ -6,7 +6,7 @@ import {
   REPORT_HEADER,
 } from "../../../../core/balancing/orca-report.ts";
 import { ServedLoad } from "../../../../core/balancing/served-load.ts";
-import type { Outcome } from "../../../../core/model/outcome.ts";
+import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
 import { outcomeOfStatus, resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { operationOf } from "../../../../core/routing/operation.ts";
@@ -30,7 +30,7 @@ export function reportLoadOf(
     let respondedAtMs: number | undefined;
     response.once("close", () => {
       const { writableFinished, statusCode } = response;
-      const outcome: Outcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
+      const outcome: AttemptOutcome = writableFinished ? outcomeOfStatus(statusCode) : "cancelled";
       const nowMs = clock.nowMs();
       served.end(begun, outcome, nowMs);
       counter?.end(outcome, nowMs - begun.startedAtMs);
