@@ -30,12 +30,12 @@ export class ChangeQueue {
   ): Promise<Result> {
     const finished = this.#finished.then(async () => {
       const committed = this.#commit(plan, start);
-      this.#decided = committed.catch(() => undefined);
+      this.#decided = settled(committed);
       const { result, retirements } = await committed;
       await Promise.all(retirements.map(async (step) => step()));
       return result;
     });
-    this.#finished = finished.catch(() => undefined);
+    this.#finished = settled(finished);
     return finished;
   }
 
@@ -96,6 +96,11 @@ export class ChangeQueue {
     committed.resolve();
     return { result, retirements };
   }
+}
+
+/** Drops the result, which would keep everything that the last change removed in memory. */
+async function settled(work: Promise<unknown>): Promise<void> {
+  await work.catch(() => undefined);
 }
 
 /** An inherited port is bound without a test, so the kernel would not report these conflicts. @throws MeshError */
