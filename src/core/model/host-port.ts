@@ -56,3 +56,8 @@ export function overlaps(one: string, other: string): boolean {
   if (portOf(one) !== portOf(other)) return false;
   return hostOf(one) === hostOf(other) || isWildcard(one) || isWildcard(other);
 }
+
+/** Whether a listener was bound to another port than the configured one. Port 0 allows any port. */
+export function isPortMoved(configured: string, bound: string): boolean {
+  return ![0, portOf(bound)].includes(portOf(configured));
+}

@@ -1,8 +1,9 @@
 /** The proxy for local applications, which the standalone agent, the sidecar and each entry of `programs` run. */
 import type { Reloaded } from "../../../config/reload.ts";
-import { portOf, withoutPort } from "../../../core/model/host-port.ts";
+import { isPortMoved, withoutPort } from "../../../core/model/host-port.ts";
 import { ANY_HOST } from "../../../core/routing/match.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import { hasHostsFile } from "../runtime/io/state-directory.ts";
 import { openProxy, type ProxyOptions, type Runtime } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { Change } from "../runtime/ports/change.ts";
@@ -63,7 +64,10 @@ export async function openApplication(
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
 
   const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {
-    if (upstreams === undefined && (config.upstream.length > 0 || config.capture)) {
+    // An earlier run may have left names in the hosts file that are no longer declared.
+    const needsUpstreams =
+      config.upstream.length > 0 || config.capture || (!hasCommand && hasHostsFile(cache));
+    if (upstreams === undefined && needsUpstreams) {
       const { Upstreams } = await import("../upstreams/main.ts");
       upstreams = new Upstreams(first, {
         hasCommand,
@@ -118,7 +122,7 @@ export async function openApplication(
 }
 
 function ifMoved(wanted: string, bound: string): string | undefined {
-  return [0, portOf(bound)].includes(portOf(wanted)) ? undefined : wanted;
+  return isPortMoved(wanted, bound) ? wanted : undefined;
 }
 
 function configuredPorts({ listen }: ApplicationConfig): PortChoice {

@@ -1,4 +1,4 @@
-import { portOf, withoutPort } from "../../../core/model/host-port.ts";
+import { isPortMoved, portOf, withoutPort } from "../../../core/model/host-port.ts";
 import type { ListenerSpec, OpenListener } from "../../../ports/listener.ts";
 import type { Change } from "./ports/change.ts";
 
@@ -66,8 +66,7 @@ export class ListenerSet {
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
     if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;
-    if (mayMove) return listener;
-    return [0, portOf(listener.address)].includes(portOf(address)) ? listener : undefined;
+    return mayMove || !isPortMoved(address, listener.address) ? listener : undefined;
   }
 
   #offer(listeners: readonly (readonly [string, OpenListener])[], change: Change): void {

@@ -1,5 +1,4 @@
 import { hostname } from "node:os";
-import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { splitHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
@@ -16,7 +15,7 @@ import { isHeldByThisProcess } from "../../../io/listener/bound-port.ts";
 import { listen } from "../../../io/listener/listen.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ApplicationConfig } from "../application/config.ts";
-import type { CacheDirectory } from "../runtime/io/state-directory.ts";
+import { type CacheDirectory, hasHostsFile, hostsPathIn } from "../runtime/io/state-directory.ts";
 import type { Change } from "../runtime/ports/change.ts";
 import { type CaptureOptions, captureRules, tableOf } from "./core/capture-rules.ts";
 import { accepts, capture, defaultGateways, KeptCapture } from "./io/capture.ts";
@@ -90,7 +89,7 @@ export class Upstreams {
     drained: () => Promise<void>,
   ): void {
     const placing = placingOf(config, this.#salt);
-    if (!isDeepStrictEqual(placed, this.placed))
+    if (change.isStart || !isDeepStrictEqual(placed, this.placed))
       change.onPrepare(() => this.#prepareNames(placed, placing, change));
     if (config.capture) {
       const options = captureOptionsOf(config, placing, this.#options.isInPod);
@@ -136,18 +135,21 @@ export class Upstreams {
 
   /** Writes the hosts file for an application that a supervisor starts. @returns how the application gets the file */
   #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
-    const { cache } = this.#options;
-    const path = resolve(join(cache.path, "hosts"));
-    const [former, wanted] = [hostsOf(this.placed), hostsOf(placed)];
+    const { cache, log } = this.#options;
+    const path = hostsPathIn(cache);
+    const wanted = hostsOf(placed);
     if (!cache.mayWrite()) return "another agent uses its state directory";
-    if (former.size + wanted.size === 0) return "";
-    // A takeover that fails must leave the file of the running agent as it was.
-    change.onRollback(restorerOf(path));
+    if (wanted.size === 0 && !hasHostsFile(cache)) return "";
     try {
+      // A takeover that fails must leave the file of the running agent as it was.
+      change.onRollback(restorerOf(path));
       makeFolder(cache.path);
       writeHosts(path, wanted);
     } catch (error) {
-      throw storageFailed("write", path, error);
+      const failure = storageFailed("write", path, error);
+      // An agent that needs no hosts file must still start with a read-only state directory.
+      if (wanted.size > 0 || !change.isStart) throw failure;
+      log.warn({}, `the hosts file may contain names of removed upstreams: ${failure.message}`);
     }
     return `it does not start the program; with systemd, give that BindReadOnlyPaths=${path}:/etc/hosts`;
   }

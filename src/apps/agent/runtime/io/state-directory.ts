@@ -1,5 +1,5 @@
 import { existsSync, rmdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { hash64 } from "../../../../core/model/hash.ts";
 import { isHeldByAnother, lockFolder } from "../../../../io/file/folder-lock.ts";
 import { makeFolder } from "../../../../io/file/make-folder.ts";
@@ -85,6 +85,16 @@ export function claimStateDirectory(
       if (!isFirst) removeIfEmpty(subdirectory);
     },
   };
+}
+
+/** The absolute path of the hosts file for applications that a supervisor starts. */
+export function hostsPathIn({ path }: CacheDirectory): string {
+  return resolve(path, "hosts");
+}
+
+/** Whether this run or an earlier one has written a hosts file. */
+export function hasHostsFile(cache: CacheDirectory): boolean {
+  return existsSync(hostsPathIn(cache));
 }
 
 /** A start that failed must not move the agent to a subdirectory for good. */
