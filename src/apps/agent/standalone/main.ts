@@ -4,8 +4,10 @@ import { settingsForCommand } from "../application/config.ts";
 import { type ApplicationOptions, openApplication } from "../application/main.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
 import { openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
+import { isDefault } from "../runtime/settings.ts";
 import { openWorkloads } from "../workload/main.ts";
 import type { StandaloneConfig } from "./config.ts";
+import { hasYieldedDefaultPort, recordDefaultPort } from "./io/default-port-record.ts";
 import { choosePorts } from "./port-choice.ts";
 import { takenPorts } from "./taken-ports.ts";
 
@@ -32,10 +34,11 @@ export async function startStandalone(
   const hasCommand = program !== undefined;
   const name = { address: given.listen, program };
   const runtime = await openRuntime(given, softwareVersion, name, cleanup);
-  const { log, joined } = runtime;
+  const { log, joined, cache } = runtime;
   const config = withKnownReplicas(given, joined);
   const identity = joined?.identity ?? givenIdentity;
-  const circumstances = { hasCommand, hasIdentity: identity !== undefined };
+  const hasYielded = hasYieldedDefaultPort(cache);
+  const circumstances = { hasCommand, hasIdentity: identity !== undefined, hasYielded };
   if (hasCommand)
     for (const warning of await takenPorts(config, systemNetwork)) log.warn({}, warning);
   await openWorkloads(config, identity, log, cleanup);
@@ -49,12 +52,18 @@ export async function startStandalone(
   };
   const application = await openApplication(config, runtime, options, cleanup);
   const agent = await startApplication(config.role, application, runtime, cleanup);
-  const { listen: taken } = agent.movedPorts;
-  if (taken !== undefined && identity !== undefined && !hasCommand)
-    log.warn(
-      { listen: agent.listenAddress },
-      `another process listens on ${taken}, so requests to that port do not use this agent's identity. Give each agent its own --listen`,
-    );
+  if (movesDefaultPorts && identity !== undefined && !hasCommand && isDefault(config, "listen")) {
+    const isOwned = !hasYielded && agent.movedPorts.listen === undefined;
+    recordDefaultPort(cache, isOwned, log);
+    const cause = hasYielded
+      ? `another process listened on ${config.listen} when this agent first started`
+      : `another process listens on ${config.listen}`;
+    if (!isOwned)
+      log.warn(
+        { listen: agent.listenAddress },
+        `${cause}, so requests to that port do not use this agent's identity. Give each agent its own --listen`,
+      );
+  }
   const unused = hasCommand ? [] : settingsForCommand(config);
   if (unused.length > 0)
     log.warn({ unused }, "these settings apply only to a command: weir agent -- COMMAND");

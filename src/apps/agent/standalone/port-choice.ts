@@ -5,6 +5,8 @@ import type { PortChoice } from "../application/main.ts";
 export interface Circumstances {
   readonly hasCommand: boolean;
   readonly hasIdentity: boolean;
+  /** Whether the agent left the default request port to another process at its first start. */
+  readonly hasYielded?: boolean;
 }
 
 /**
@@ -14,11 +16,11 @@ export interface Circumstances {
  * count as defaults: they often apply to a whole machine, and the command finds its agent through its own environment.
  *
  * The request port lends the agent's identity to every local caller. An agent with an identity therefore leaves the default port
- * to others if it has a command, and insists on the port if it exists only for callers that expect it there.
+ * to others if it has a command or has left the port before, and insists on the port if it exists only for callers that expect it there.
  */
 export function choosePorts(
   config: ApplicationConfig,
-  { hasCommand, hasIdentity }: Circumstances,
+  { hasCommand, hasIdentity, hasYielded = false }: Circumstances,
 ): PortChoice {
   const sourceOf = (name: string): string =>
     config.sources.find((one) => one.name === name)?.source ?? "";
@@ -30,6 +32,6 @@ export function choosePorts(
     mayMoveAdmin: isMovable("admin"),
   };
   if (!hasIdentity || sourceOf("listen") !== "default") return choice;
-  if (hasCommand) return { ...choice, listen: "127.0.0.1:0" };
+  if (hasCommand || hasYielded) return { ...choice, listen: "127.0.0.1:0" };
   return { ...choice, mayMoveListen: config.instances.length > 0 };
 }

@@ -1,0 +1,28 @@
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { makeFolder } from "../../../../io/file/make-folder.ts";
+import { storageFailed } from "../../../../io/file/storage-error.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
+
+/** Empty files, of which an agent writes one at its first start. */
+const OWNED = "default-port-owned";
+const YIELDED = "default-port-yielded";
+
+/** Whether the agent found the default request port in use at its first start. */
+export function hasYieldedDefaultPort({ path }: CacheDirectory): boolean {
+  return existsSync(join(path, YIELDED));
+}
+
+/** Records the result of the first start, so that a reboot in another order does not give the port another identity. */
+export function recordDefaultPort(cache: CacheDirectory, isOwned: boolean, log: Log): void {
+  if (!cache.mayWrite() || [OWNED, YIELDED].some((name) => existsSync(join(cache.path, name))))
+    return;
+  const path = join(cache.path, isOwned ? OWNED : YIELDED);
+  try {
+    makeFolder(cache.path);
+    writeFileSync(path, "");
+  } catch (error) {
+    log.warn({}, storageFailed("write", path, error).message);
+  }
+}
