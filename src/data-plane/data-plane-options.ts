@@ -8,7 +8,7 @@ import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { AgentHello } from "../ports/watch-source.ts";
 import type { DataPlaneConfig } from "./settings.ts";
 import type { AccessLog } from "./telemetry/access-log.ts";
-import type { Tracing } from "./telemetry/request-trace.ts";
+import type { Tracer } from "./telemetry/request-trace.ts";
 
 /** What a program tells its data plane. */
 export interface DataPlaneOptions {
@@ -34,7 +34,7 @@ export interface DataPlaneOptions {
   readonly passesOutside?: boolean;
   readonly maxInFlight?: number;
   /** Writes spans of requests. Default: none are written. */
-  readonly tracing?: Tracing | undefined;
+  readonly tracing?: Tracer | undefined;
   /** What local instances served since the last call. Default: it is not known. */
   readonly takeServed?: () => readonly ServiceTraffic[];
   /** Answers the control plane's taps. Default: this program cannot be tapped. */

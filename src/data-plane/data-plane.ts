@@ -379,12 +379,16 @@ export class DataPlane {
   #newTable(): ServiceTable {
     const { config } = this.#options;
     const { clock, log, random, retirePool } = this.#deps;
-    const seed = config.pool.maxEndpoints === undefined ? 0 : random() * 2 ** 32;
+    let seed: number | undefined;
     return new ServiceTable({
       clock,
       log,
       wantsAll: config.subscribeAll,
-      settingsOf: (key) => settingsFor(this.#options.config, key, seed),
+      settingsOf: (key) => {
+        const current = this.#options.config;
+        if (current.pool.maxEndpoints !== undefined) seed ??= random() * 2 ** 32;
+        return settingsFor(current, key, seed);
+      },
       sockets: this.#sockets,
       modeOf: () => this.#deps.identity?.trust().mode,
       sessionDrains: this.#sessionDrains,

@@ -112,7 +112,7 @@ export const dataPlaneShape = {
     nameField.default("default"),
     "<name> namespace to use for service names that do not include a namespace",
   ),
-  locality: locality.prefault({}),
+  locality: setting(locality.prefault({}), "where this proxy and its local instances run", LIVE),
   subscribe: setting(
     words.pipe(z.array(z.union([z.literal("*"), serviceField]))).default([]),
     "<services> services whose endpoints are watched from startup, or * for all services. Other services are looked up on their first request",
@@ -177,20 +177,24 @@ export const dataPlaneShape = {
     "timeouts for connections and requests",
     LIVE,
   ),
-  pool: z
-    .strictObject({
-      maxConnectionsPerEndpoint: setting(
-        wholeNumber(1, 65_535).default(256),
-        "<n> maximum number of connections to each instance",
-      ),
-      // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
-      maxEndpoints: setting(
-        wholeNumber(12, 65_535).optional(),
-        "<n> maximum number of instances per service to which this proxy connects",
-        { default: "no limit" },
-      ),
-    })
-    .prefault({}),
+  pool: setting(
+    z
+      .strictObject({
+        maxConnectionsPerEndpoint: setting(
+          wholeNumber(1, 65_535).default(256),
+          "<n> maximum number of connections to each instance",
+        ),
+        // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
+        maxEndpoints: setting(
+          wholeNumber(12, 65_535).optional(),
+          "<n> maximum number of instances per service to which this proxy connects",
+          { default: "no limit" },
+        ),
+      })
+      .prefault({}),
+    "limits of the connection pools",
+    LIVE,
+  ),
   // None, because an instance that fails one check may serve its open connections well.
   closeConnectionsOn: setting(
     closeOccasions.default([]),

@@ -31,7 +31,7 @@ import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { recordedOf } from "../telemetry/access-record.ts";
 import { resultOf } from "../telemetry/request-result.ts";
-import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
+import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import { FAILURES } from "./failures.ts";
@@ -47,7 +47,7 @@ export interface InboundPathOptions {
   /** Proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustedProxies?: () => TrustedProxies;
   /** Writes spans of requests. Default: none are written. */
-  readonly tracing?: Tracing | undefined;
+  readonly tracing?: Tracer | undefined;
 }
 
 /** Long, because callers have timeouts of their own, which break off a request here as well. */
@@ -88,7 +88,7 @@ export class InboundPath implements ExchangeHandler {
   readonly served: ServedLoad;
   /** For the control plane. */
   readonly counter = new ServedCounter();
-  readonly tracing: Tracing | undefined;
+  readonly tracing: Tracer | undefined;
   readonly #gate: AccessGate | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;

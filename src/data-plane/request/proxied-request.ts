@@ -17,7 +17,7 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
-import type { RequestTrace, Tracing } from "../telemetry/request-trace.ts";
+import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
@@ -46,7 +46,7 @@ export interface ProxiedRequestContext extends SentContext {
   /** Keeps clients at their endpoints, if the service's policy says so. */
   readonly sessions: Sessions | undefined;
   /** Writes spans of requests; `undefined` while that is off. */
-  readonly tracing: Tracing | undefined;
+  readonly tracing: Tracer | undefined;
   /** Called exactly once per request, at its end. */
   ended(): void;
 }

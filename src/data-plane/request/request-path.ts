@@ -23,7 +23,7 @@ import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
-import type { Tracing } from "../telemetry/request-trace.ts";
+import type { Tracer } from "../telemetry/request-trace.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { affinityKey } from "./affinity-key.ts";
@@ -70,7 +70,7 @@ export interface RequestPathOptions {
   /** Keeps clients at their endpoints. Default: policies with sessions balance without them. */
   readonly sessions?: Sessions | undefined;
   /** Writes spans of requests. Default: none are written. */
-  readonly tracing?: Tracing | undefined;
+  readonly tracing?: Tracer | undefined;
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
   readonly outside?: OutsideHosts | undefined;
   /** Finds the services among such hosts. Default: none is one. */
@@ -93,7 +93,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   readonly ejections: Ejections;
   trustedProxies: TrustedProxies;
   readonly sessions: Sessions | undefined;
-  readonly tracing: Tracing | undefined;
+  readonly tracing: Tracer | undefined;
   readonly caller: () => string;
   readonly origins: Origins;
   readonly #table: ServiceLookup;

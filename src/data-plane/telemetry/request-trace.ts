@@ -46,6 +46,9 @@ export class Tracing {
   }
 }
 
+/** What request paths need of `Tracing`. */
+export type Tracer = Pick<Tracing, "begin">;
+
 interface Parent {
   readonly traceId: string;
   /** `""` for the first span of a trace. */

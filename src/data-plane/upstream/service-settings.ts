@@ -45,3 +45,10 @@ export function requestTimeoutOf(settings: ServiceSettings, route: RouteMatch | 
   const isSpared = settings.sparesUndeclared === true && route?.isUndeclared === true;
   return isSpared ? Number.POSITIVE_INFINITY : settings.requestTimeoutMs;
 }
+
+/** Whether a balancer that was built for one of the settings also fits the other. */
+export function isBalancedAlike(one: ServiceSettings, other: ServiceSettings): boolean {
+  const keyOf = ({ policy, maxLoad, locality, subset }: ServiceSettings): string =>
+    JSON.stringify([policy, maxLoad, locality, subset]);
+  return keyOf(one) === keyOf(other);
+}

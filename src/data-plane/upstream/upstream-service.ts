@@ -25,7 +25,7 @@ import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
 import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
-import { quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
+import { isBalancedAlike, quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
 import { Transport } from "./transport.ts";
 import { whyEmpty } from "./why-empty.ts";
 
@@ -222,11 +222,11 @@ export class UpstreamService {
 
   /** Changes the settings and keeps the load of each endpoint. */
   setSettings(settings: ServiceSettings): void {
-    const { policy, maxLoad } = this.#settings;
+    const former = this.#settings;
     this.#settings = settings;
     this.#quickLimits = quickLimitsOf(settings);
     if (settings.retryBudget !== undefined) this.retryBudget.setOptions(settings.retryBudget);
-    if (policy === settings.policy && maxLoad === settings.maxLoad) return;
+    if (isBalancedAlike(former, settings)) return;
     this.#whole = this.#newChoice();
     this.#subsets = new WeakMap();
     this.selectAgain();

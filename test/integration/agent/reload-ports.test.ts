@@ -1,15 +1,20 @@
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
 import { anAgent } from "../../support/agent.ts";
+import { aCollector } from "../../support/collector.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ask } from "../../support/http-client.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
 import { IS_LINUX } from "../../support/requirements.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
+import { testAuthority } from "../../support/test-identity.ts";
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;
 
@@ -122,4 +127,71 @@ test("a connection that waits for a commit keeps its bytes and its half-close", 
     "heard []",
     "heard [hello]",
   ]);
+});
+
+test.runIf(IS_LINUX)(
+  "a restart removes the names of former upstreams from the hosts file",
+  async () => {
+    const { address } = await aControlPlaneServer();
+    const stateDir = scratchFolder();
+    const hosts = () => readFileSync(join(stateDir, "hosts"), "utf8");
+    await (await anAgent(address, `upstream: ["ledger:${await freePort()}"]`, { stateDir })).stop();
+    expect(hosts()).toContain("ledger");
+    await anAgent(address, "", { stateDir });
+    expect(hosts()).not.toContain("ledger");
+  },
+);
+
+test("the first start decides which of two identities has the default port, in any later order", async () => {
+  const [{ address: controlPlane }, authority] = [
+    await aControlPlaneServer(),
+    await testAuthority(),
+  ];
+  const [listen, folder, port] = [await anAddress(), scratchFolder(), await aProgram("any")];
+  const ownerAfter = async (...services: string[]) => {
+    const agents = [];
+    for (const service of services) {
+      const flags = {
+        controlPlane,
+        service,
+        port: String(port),
+        admin: "127.0.0.1:0",
+        drainDeadline: "0s",
+        stateDir: join(folder, service),
+      };
+      // A free port stands in for the default one, which other tests may hold.
+      const config = { ...agentConfigFrom({ flags, env: {} }), listen };
+      const agent = await runAgent(config, "test", {
+        identity: await authority.identity(service),
+        movesDefaultPorts: true,
+      });
+      onTestFinished(agent.stop);
+      agents.push(agent);
+    }
+    const owner = services[agents.findIndex(({ listenAddress }) => listenAddress === listen)];
+    await Promise.all(agents.map((agent) => agent.stop()));
+    return owner;
+  };
+  expect(await ownerAfter("web", "cart")).toBe("web");
+  expect(await ownerAfter("cart", "web")).toBe("web");
+});
+
+test("a reload applies traces, the locality and the pool limits", async () => {
+  const instances = [{ service: "app", id: "app", port: await aProgram("first") }];
+  const { agent, reload, call } = await aReloadedAgent({ instances });
+  const collector = await aCollector();
+  await expect.poll(() => call()).toBe("first");
+  const changed = {
+    traces: collector.url,
+    traceRate: 1,
+    locality: { zone: "north" },
+    pool: { maxEndpoints: 12 },
+  };
+  expect((await reload({ instances, ...changed })).needRestart).toEqual([]);
+  await expect
+    .poll(async () => (await fetch(`http://${agent.adminAddress}/endpoints`)).text())
+    .toContain("north");
+  await expect.poll(() => call()).toBe("first");
+  await reload({ instances });
+  await expect.poll(() => collector.spans.length).toBeGreaterThan(0);
 });

@@ -7,7 +7,6 @@ const LIVE: readonly string[] = liveKeysOf(agentSchema.shape);
 
 const DEPENDENTS: Dependents = {
   namespace: ["routes", "instances", "upstream", "tcp"],
-  locality: ["instances"],
   capture: ["instances", "captureAllow"],
   tls: ["listen"],
   tokenFile: ["listen"],

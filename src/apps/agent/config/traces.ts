@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { setting } from "../../../config/setting.ts";
+import { LIVE, setting } from "../../../config/setting.ts";
 
 /** Where collectors take spans. Source: the specification of OTLP. */
 const SPANS_PATH = "v1/traces";
@@ -14,7 +14,7 @@ export const tracesShape = {
       })
       .optional(),
     "<url> export trace spans to this OpenTelemetry collector (OTLP over HTTP)",
-    { default: "OTEL_EXPORTER_OTLP_ENDPOINT" },
+    { default: "OTEL_EXPORTER_OTLP_ENDPOINT", ...LIVE },
   ),
   // None, because only callers know which of their requests belong together.
   traceRate: setting(
@@ -24,6 +24,7 @@ export const tracesShape = {
       .max(1, { error: "must be a number from 0 to 1" })
       .default(0),
     "<0..1> fraction of untraced requests for which a new trace is started",
+    LIVE,
   ),
 };
 

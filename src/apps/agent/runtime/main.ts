@@ -167,6 +167,7 @@ export async function openProxy(
     workers,
   });
   cleanup.defer(() => proxy.adminListeners.close());
+  cleanup.defer(() => proxy.traces.stop());
   cleanup.defer(() => proxy.plane.stop());
   cleanup.defer(() => Promise.all([proxy.closeListeners(), workers?.stop()]));
   cleanup.defer(() => proxy.leave());

@@ -1,16 +1,14 @@
 import type { SettingSource } from "../../../config/parse-settings.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
-import { portOf } from "../../../core/model/host-port.ts";
+import { isPortMoved, portOf } from "../../../core/model/host-port.ts";
 import type { MetricFamily } from "../../../core/model/metrics-text.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { DataPlane, type DataPlaneDependencies } from "../../../data-plane/data-plane.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "../../../data-plane/request/request-path.ts";
 import { AccessLog, type Tap } from "../../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
-import { Tracing } from "../../../data-plane/telemetry/request-trace.ts";
 import type { PlainRoutes } from "../../../ports/admin-http.ts";
 import type { ListenerSpec } from "../../../ports/listener.ts";
-import type { SpanWriter } from "../../../ports/span-writer.ts";
 import { agentMetrics, type ProcessStats } from "../admin/metrics.ts";
 import { adminPages } from "../admin/pages.ts";
 import { whyNotServing } from "../admin/readiness.ts";
@@ -21,12 +19,14 @@ import { IDLE_GRACE_MS, ListenerSet } from "./listener-set.ts";
 import { type InstanceDependencies, LocalInstances } from "./local-instances.ts";
 import type { Change } from "./ports/change.ts";
 import { type ProxyConfig, type ProxyPlan, type ProxyTraits, perProcess } from "./settings.ts";
+import { type TraceDependencies, TraceExport } from "./trace-export.ts";
 
 /** The outside world of a proxy. */
-export interface ProxyDependencies extends DataPlaneDependencies, InstanceDependencies {
+export interface ProxyDependencies
+  extends DataPlaneDependencies,
+    InstanceDependencies,
+    TraceDependencies {
   readonly processStats: () => ProcessStats;
-  /** Receives the spans of requests; `undefined` for none. */
-  readonly spans: SpanWriter | undefined;
   /** Replaces the proxy's own tap in a worker process. */
   readonly tap?: Tap;
   /** Set in the primary process of an agent with workers. */
@@ -46,6 +46,7 @@ export interface StatusSource {
 export class MeshProxy {
   readonly plane: DataPlane;
   readonly tap: RequestTap;
+  readonly traces: TraceExport;
   readonly instances: LocalInstances;
   /** The listeners for the role's requests. The port of the first one is part of the default agent id. */
   readonly listeners = new ListenerSet(() => this.#config.closeTimeout);
@@ -60,13 +61,14 @@ export class MeshProxy {
 
   /** Opens no port and no connection. The first committed change starts the proxy. */
   constructor(config: ProxyConfig, traits: ProxyTraits, deps: ProxyDependencies) {
-    const { clock, log, random, spans, workers } = deps;
+    const { clock, log, workers } = deps;
     this.#config = config;
     this.#deps = deps;
     this.tap = new RequestTap(clock);
     const accessLog = new AccessLog(log, config.accessLog, deps.tap ?? this.tap);
     this.#accessLog = accessLog;
-    const tracing = spans && new Tracing({ writer: spans, clock, random, rate: config.traceRate });
+    const tracing = new TraceExport(deps);
+    this.traces = tracing;
     const services = () => this.plane.table.entries();
     const taps = new TapAnswers({ clock, tap: this.tap, services, workers });
     this.plane = new DataPlane(
@@ -131,6 +133,7 @@ export class MeshProxy {
         upstreams,
       });
     });
+    this.traces.prepare(config, change);
     this.listeners.prepare(listeners, change);
     const register = await this.instances.prepare(instances, change);
     change.onCommit(() => {
@@ -231,9 +234,7 @@ export class MeshProxy {
     const bound = this.listeners.addresses.get("listen");
     return this.#config.sources.map((one) => {
       const hasMoved =
-        one.name === "listen" &&
-        bound !== undefined &&
-        ![0, portOf(bound)].includes(portOf(String(one.value)));
+        one.name === "listen" && bound !== undefined && isPortMoved(String(one.value), bound);
       return hasMoved ? { ...one, value: bound } : one;
     });
   }

@@ -121,6 +121,7 @@ async function start({
     },
   });
   const changes = new ChangeQueue();
+  cleanup.defer(() => proxy.traces.stop());
   cleanup.defer(() => proxy.plane.stop());
   cleanup.defer(() => proxy.closeListeners());
   cleanup.defer(() => changes.close());

@@ -21,7 +21,6 @@ export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 export async function requestDependencies(
   settings: {
     readonly sessionKeyFile?: string | undefined;
-    readonly traces: string | undefined;
     readonly stateDir: string;
   },
   deps: {
@@ -36,16 +35,12 @@ export async function requestDependencies(
     () => new EndpointPools(identity),
     (open) => open.destroy(),
   );
-  const spans = await cleanup.open(
-    () => openOtlpSpanWriter({ url: settings.traces, softwareVersion, log }),
-    (writer) => writer?.stop(),
-  );
   return {
     pools,
     identity,
     network: systemNetwork,
     signer: sessionSigner(settings.sessionKeyFile),
-    spans,
+    openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
       openInbound(spec, { ...bind, pools, identity }),
     retirePool: pools.retire.bind(pools),

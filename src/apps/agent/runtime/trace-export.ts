@@ -1,0 +1,51 @@
+import {
+  type Tracer,
+  Tracing,
+  type TracingOptions,
+} from "../../../data-plane/telemetry/request-trace.ts";
+import type { SpanWriter } from "../../../ports/span-writer.ts";
+import type { Change } from "./ports/change.ts";
+import type { ProxyConfig } from "./settings.ts";
+
+/** The outside world of `TraceExport`. */
+export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {
+  /** @returns `undefined` without a URL, or if the URL cannot be used */
+  openSpans(url: string | undefined): Promise<SpanWriter | undefined>;
+}
+
+/** Sends the spans of a proxy to the collector that its current configuration names. */
+export class TraceExport implements Tracer {
+  readonly #deps: TraceDependencies;
+  #url: string | undefined;
+  #tracing: Tracing | undefined;
+
+  constructor(deps: TraceDependencies) {
+    this.#deps = deps;
+  }
+
+  readonly begin: Tracer["begin"] = (exchange, kind, nowMs) =>
+    this.#tracing?.begin(exchange, kind, nowMs);
+
+  /** Keeps the connection to a collector whose URL has not changed. */
+  prepare({ traces: url, traceRate: rate }: ProxyConfig, change: Change): void {
+    const { clock, random, openSpans } = this.#deps;
+    const former = this.#tracing?.writer;
+    let writer = former;
+    if (url !== this.#url) {
+      change.onPrepare(async () => {
+        writer = await openSpans(url);
+        change.onRollback(() => writer?.stop());
+      });
+      change.onRetire(() => former?.stop());
+    }
+    change.onCommit(() => {
+      this.#url = url;
+      this.#tracing = writer && new Tracing({ writer, clock, random, rate });
+    });
+  }
+
+  /** Sends the remaining spans. */
+  async stop(): Promise<void> {
+    await this.#tracing?.writer.stop();
+  }
+}
