@@ -2,8 +2,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { gunzipSync } from "node:zlib";
-import { RequestStatsStore } from "../../src/core/telemetry/request-stats-store.ts";
-import { TrafficStatsStore } from "../../src/core/telemetry/traffic-stats-store.ts";
+import { TrafficStore } from "../../src/core/telemetry/traffic-store.ts";
 import { dashboardFiles } from "../../src/io/http/dashboard-files.ts";
 import { round } from "../median.ts";
 import { cpuMs, end, startBareWeirServer, startChild } from "../processes.ts";
@@ -105,19 +104,17 @@ function memoryMb(): number {
     return heapUsed + arrayBuffers;
   };
   const before = heldBytes();
-  const [statsStore, requests] = [new TrafficStatsStore(), new RequestStatsStore()];
+  const store = new TrafficStore();
   for (let second = 0; second < 3_600; second += 10) {
     for (let service = 0; service < SERVICES; service++) {
       for (const source of ["default/a", "default/b", "default/c"]) {
         const traffic = trafficOf(`service-${service}`, source, 10);
-        statsStore.record(traffic, second * 1_000);
-        requests.record(traffic, true, second * 1_000);
+        store.record(traffic, "all", second * 1_000);
       }
     }
   }
   const after = heldBytes();
-  const counts = [statsStore.services(3_600_000).length, requests.called(3_600_000).length];
-  if (counts.some((count) => count !== SERVICES)) throw new Error("services are missing");
+  if (store.services().length !== SERVICES) throw new Error("services are missing");
   return (after - before) / 1e6;
 }
 

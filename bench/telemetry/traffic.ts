@@ -1,16 +1,24 @@
 /** One second of traffic, as an agent tells it. */
 
 import { SUCCESS } from "../../src/core/model/request-outcome.ts";
-import { halfBucketsOf, LatencyHistogram } from "../../src/core/telemetry/latency-histogram.ts";
-import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
+import { type LatencySum, recordLatency } from "../../src/core/telemetry/latency-histogram.ts";
+import { SENT_NOTHING, type ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 
-const histogram = new LatencyHistogram();
-for (let ms = 1; ms <= 20; ms++) histogram.record(ms);
+const histogram: LatencySum = { latency: [], latencySumMs: 0 };
+for (let ms = 1; ms <= 20; ms++) recordLatency(histogram, ms);
 
 export function trafficOf(service: string, source: string, endpoints: number): ServiceTraffic {
-  const { counts: latency, sumMs: latencySumMs } = histogram;
-  const counted = { succeeded: 19, failed: 1, cancelled: 0, latency, latencySumMs };
+  const { latency, latencySumMs } = histogram;
+  const counted = {
+    succeeded: 19,
+    clientErrors: 0,
+    failed: 1,
+    cancelled: 0,
+    latency,
+    latencySumMs,
+  };
   return {
+    ...SENT_NOTHING,
     namespace: "default",
     service,
     source,
@@ -24,11 +32,9 @@ export function trafficOf(service: string, source: string, endpoints: number): S
       const at = { operation: `GET /things/:id/part-${i}`, endpoint: `${service}-${i}` };
       const failed = { outcome: "server_error", cause: "500", count: 1 } as const;
       return [
-        { ...at, ...SUCCESS, count: 19, latency: halfBucketsOf(latency), latencySumMs },
+        { ...at, ...SUCCESS, count: 19, latency, latencySumMs },
         { ...at, ...failed, latency: [], latencySumMs: 0 },
       ];
     }).flat(),
-    retries: 0,
-    unavailable: 0,
   };
 }

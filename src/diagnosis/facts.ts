@@ -3,7 +3,7 @@ import type { ServiceCallers } from "../api/callers.ts";
 import type { ClusterSummary } from "../api/cluster.ts";
 import type { CaFacts } from "../core/identity/trust.ts";
 import type { CertificateState } from "../core/model/gateway-report.ts";
-import type { BadRequests } from "../core/telemetry/request-stats-store.ts";
+import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
 import type { CertificateFacts } from "../ports/check-probe.ts";
 import type {
   AgentSummary,

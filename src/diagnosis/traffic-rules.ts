@@ -1,5 +1,5 @@
 import { resultText } from "../core/model/request-outcome.ts";
-import type { BadRequests } from "../core/telemetry/request-stats-store.ts";
+import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
 import type { ServiceMeasures } from "./facts.ts";
 import { type Rule, someOf, weir } from "./rule.ts";
 import { nameOf, ofServices } from "./service-rules.ts";

@@ -4,8 +4,8 @@ import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TapBatch } from "../core/tap/tap.ts";
-import type { RequestStats } from "../core/telemetry/recent-requests.ts";
 import type { TrafficStats } from "../core/telemetry/recent-traffic.ts";
+import type { RequestStats } from "../core/telemetry/request-stats.ts";
 import type { RouteTrafficStats } from "../core/telemetry/route-stats-store.ts";
 import type { RolloutStatus } from "../gen/weir/v1/route.ts";
 import type { Finding } from "./finding.ts";
@@ -33,10 +33,7 @@ export interface AdminPages {
     Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
   >;
   readonly "traffic?": {
-    readonly endpoints: readonly (Stats & {
-      readonly id: string;
-      readonly requests?: RequestsRow | undefined;
-    })[];
+    readonly endpoints: readonly (FiguresRow & { readonly id: string })[];
     readonly callers: ServiceRow["callers"];
     /** Failing ones first. */
     readonly operations: readonly {
@@ -80,17 +77,20 @@ export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
   readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }
 
+/** The current statistics of a service, an instance or a caller. */
+export interface FiguresRow extends Stats {
+  readonly requests?: RequestsRow | undefined;
+}
+
 /** With its instances by state; without figures when it had no traffic during the last hour. */
-export interface ServiceRow extends Partial<Stats>, Readonly<Record<EndpointState, number>> {
+export interface ServiceRow extends Partial<FiguresRow>, Readonly<Record<EndpointState, number>> {
   readonly namespace: string;
   readonly name: string;
   readonly instances: number;
   /** What its instances ask for, or `""`. */
   readonly balancing: string;
-  readonly requests?: RequestsRow | undefined;
-  readonly callers: readonly (Stats & {
+  readonly callers: readonly (FiguresRow & {
     readonly source: string;
-    readonly requests?: RequestsRow | undefined;
     readonly isEncrypted?: boolean;
   })[];
 }

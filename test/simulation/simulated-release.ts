@@ -4,6 +4,7 @@ import { ABANDONED, isAnswered, type RequestResult } from "../../src/core/model/
 import { resultOfStatus } from "../../src/core/resilience/outcome.ts";
 import { RequestCounter } from "../../src/core/telemetry/request-counter.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
+import { aReport } from "../support/traffic-reports.ts";
 
 /** How one version serves, beyond the failures that every service has. */
 interface Behaviour {
@@ -138,7 +139,7 @@ export class SimulatedService {
       retries: 0,
       unavailable: 0,
     };
-    return { ...names, endpoints: [...attempts.values()], requests: this.#counter.take() };
+    return aReport({ ...names, endpoints: [...attempts.values()], requests: this.#counter.take() });
   }
 }
 

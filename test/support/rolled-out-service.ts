@@ -3,10 +3,10 @@ import { AlarmCollector } from "../../src/apps/control-plane/alarms/alarm-facts.
 import type { RolloutAction } from "../../src/apps/control-plane/rollouts/core/commands.ts";
 import { DEFAULT_PLAN } from "../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import type { RegistrationId, ServiceKey } from "../../src/core/model/names.ts";
-import { LatencyHistogram } from "../../src/core/telemetry/latency-histogram.ts";
 import { ROLLOUT_RULES } from "../../src/diagnosis/rollout-rules.ts";
 import { aControlPlane, anInput } from "./control-plane.ts";
 import { FakeClock } from "./fake-clock.ts";
+import { aReport, latenciesOf } from "./traffic-reports.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
 export const ANN = { name: "ann", peer: "" };
@@ -33,13 +33,6 @@ export function aService(...versions: string[]) {
     async run(seconds: number, traffic: Record<string, Second> = {}, isServed = false) {
       for (let i = 0; i < seconds; i++) {
         const endpoints = Object.entries(traffic).map(([id, [requests, failed = 0, ms = 20]]) => {
-          const times = new LatencyHistogram();
-          for (let n = 0; n < requests; n++) times.record(ms);
-          const latency = {
-            latency: times.counts,
-            latencyLower: times.lowerCounts,
-            latencySumMs: times.sumMs,
-          };
           return {
             id,
             succeeded: requests - failed,
@@ -47,11 +40,13 @@ export function aService(...versions: string[]) {
             cancelled: 0,
             inFlight: 0,
             ejectedBy: 0,
-            ...latency,
+            ...latenciesOf(requests, ms),
           };
         });
         const names = { namespace: "default", service: "orders", source: "" };
-        plane.traffic.reported({ ...names, endpoints, retries: 0, unavailable: 0, isServed });
+        plane.traffic.reported(
+          aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed }),
+        );
         service.versions.forEach(register);
         clock.advance(1_000);
         await new Promise(setImmediate);

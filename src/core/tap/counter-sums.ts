@@ -1,3 +1,4 @@
+import { addBuckets, bucketsSince } from "../telemetry/latency-histogram.ts";
 import type {
   AttemptCounters,
   EndpointCounters,
@@ -111,25 +112,23 @@ function change(
     begun: since(after.begun, before?.begun) / seconds,
     succeeded: since(after.succeeded, before?.succeeded),
     failed: since(after.failed, before?.failed),
-    latencyCounts: after.latencyCounts.map((count, i) => since(count, before?.latencyCounts[i])),
-    latencyLowerCounts: after.latencyLowerCounts?.map((count, i) =>
-      since(count, before?.latencyLowerCounts?.[i]),
-    ),
+    latencyCounts: bucketsSince(after.latencyCounts, before?.latencyCounts),
+    latencyLowerCounts:
+      after.latencyLowerCounts &&
+      bucketsSince(after.latencyLowerCounts, before?.latencyLowerCounts),
   };
 }
 
 function added(a: AttemptCounters, b: AttemptCounters): AttemptCounters {
-  const each = (x: readonly number[], y: readonly number[]): number[] =>
-    Array.from({ length: Math.max(x.length, y.length) }, (_, i) => (x[i] ?? 0) + (y[i] ?? 0));
   return {
     inFlight: a.inFlight + b.inFlight,
     begun: a.begun + b.begun,
     succeeded: a.succeeded + b.succeeded,
     failed: a.failed + b.failed,
-    latencyCounts: each(a.latencyCounts, b.latencyCounts),
+    latencyCounts: addBuckets([...a.latencyCounts], b.latencyCounts),
     latencyLowerCounts:
       a.latencyLowerCounts &&
       b.latencyLowerCounts &&
-      each(a.latencyLowerCounts, b.latencyLowerCounts),
+      addBuckets([...a.latencyLowerCounts], b.latencyLowerCounts),
   };
 }

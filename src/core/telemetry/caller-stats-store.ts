@@ -1,14 +1,12 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
-import type { CallerTraffic, ServiceTraffic } from "./traffic-report.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { type CallerTraffic, type InboundTraffic, MAX_CALLERS } from "./traffic-report.ts";
 
 /** Long enough to see a job that runs once a week. */
 const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
 
 /** Agents repeat an open port every few seconds. */
 const FORGET_PORT_AFTER_MS = 20_000;
-
-/** Of callers with an identity, of those without, and of open ports, for each service. The least recent give way. */
-const MAX_ROWS = 1_000;
 
 /** One caller of a service, with its counts since this replica started. */
 export interface SeenCaller extends CallerTraffic {
@@ -17,73 +15,85 @@ export interface SeenCaller extends CallerTraffic {
   readonly allowedAtMs: number | undefined;
 }
 
+type Writable<Row> = { -readonly [Name in keyof Row]: Row[Name] };
+
 interface Entry {
   /** Apart, so that a flood of addresses cannot displace identities. */
-  readonly identified: Map<string, SeenCaller>;
-  readonly anonymous: Map<string, SeenCaller>;
-  readonly openPorts: Map<string, number>;
+  readonly identified: BoundedTable<Writable<SeenCaller>>;
+  readonly anonymous: BoundedTable<Writable<SeenCaller>>;
+  readonly openPorts: BoundedTable<{ seenAtMs: number }>;
 }
 
 /** The callers of each service, as the inbound ports of its instances see them. */
 export class CallerStatsStore {
   readonly #services = new Map<ServiceKey, Entry>();
 
-  record(traffic: ServiceTraffic, nowMs: number): void {
-    const { namespace, service, callers = [], openPorts = [] } = traffic;
+  record(traffic: InboundTraffic, nowMs: number): void {
+    const { namespace, service, callers, openPorts } = traffic;
     if (callers.length + openPorts.length === 0) return;
     const key = serviceKey(namespace, service);
     const entry = this.#services.get(key) ?? newEntry();
     this.#services.set(key, entry);
-    for (const port of openPorts) touch(entry.openPorts, port, nowMs);
-    for (const caller of callers) {
-      const { id, address, allowed, refused } = caller;
-      const rows = id === "" ? entry.anonymous : entry.identified;
-      const former = rows.get(id || address);
-      const allowedAtMs = allowed > 0 || refused === 0 ? nowMs : former?.allowedAtMs;
-      touch(rows, id || address, { ...sumOfCallers(former, caller), seenAtMs: nowMs, allowedAtMs });
+    for (const port of openPorts) {
+      const row = entry.openPorts.use(port, () => ({ seenAtMs: nowMs }), nowMs);
+      if (row !== undefined) row.seenAtMs = nowMs;
     }
+    for (const caller of callers) recordCaller(entry, caller, nowMs);
   }
 
   callersOf(key: ServiceKey): SeenCaller[] {
     const { identified, anonymous } = this.#services.get(key) ?? newEntry();
-    return [...identified.values(), ...anonymous.values()];
+    return [...identified.rows(), ...anonymous.rows()];
   }
 
   openPortsOf(key: ServiceKey, nowMs: number): string[] {
-    const ports = [...(this.#services.get(key)?.openPorts ?? [])];
-    return ports.filter(([, atMs]) => nowMs - atMs < FORGET_PORT_AFTER_MS).map(([port]) => port);
+    const ports = this.#services.get(key)?.openPorts.entries() ?? [];
+    return ports
+      .filter(([, { seenAtMs }]) => nowMs - seenAtMs < FORGET_PORT_AFTER_MS)
+      .map(([port]) => port);
   }
 
   forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean): void {
     for (const [key, { identified, anonymous }] of this.#services) {
       if (!exists(key)) this.#services.delete(key);
-      for (const rows of [identified, anonymous])
-        for (const [name, { seenAtMs }] of rows)
-          if (nowMs - seenAtMs > FORGET_AFTER_MS) rows.delete(name);
+      for (const rows of [identified, anonymous]) rows.expire(nowMs - FORGET_AFTER_MS);
     }
   }
 }
 
-export function sumOfCallers(
-  former: CallerTraffic | undefined,
-  { id, address, allowed, refused, audited }: CallerTraffic,
-): CallerTraffic {
-  return {
-    id,
-    address,
-    allowed: allowed + (former?.allowed ?? 0),
-    refused: refused + (former?.refused ?? 0),
-    audited: audited + (former?.audited ?? 0),
-  };
+/** The counts of one caller, to which more can be added. */
+export type CallerSum = Writable<CallerTraffic>;
+
+/** Creates an empty sum for the same caller. */
+export function newCallerSum({ id, address }: CallerTraffic): CallerSum {
+  return { id, address, allowed: 0, refused: 0, audited: 0 };
+}
+
+/** Merges `more` into `sum`. */
+export function addCallerCounts(sum: CallerSum, more: CallerTraffic): void {
+  sum.allowed += more.allowed;
+  sum.refused += more.refused;
+  sum.audited += more.audited;
+}
+
+function recordCaller(entry: Entry, caller: CallerTraffic, nowMs: number): void {
+  const { id, address, allowed, refused } = caller;
+  const newRow = (): SeenCaller => ({
+    ...newCallerSum(caller),
+    seenAtMs: nowMs,
+    allowedAtMs: undefined,
+  });
+  const row = (id === "" ? entry.anonymous : entry.identified).use(id || address, newRow, nowMs);
+  if (row === undefined) return;
+  addCallerCounts(row, caller);
+  row.seenAtMs = nowMs;
+  if (allowed > 0 || refused === 0) row.allowedAtMs = nowMs;
 }
 
 function newEntry(): Entry {
-  return { identified: new Map(), anonymous: new Map(), openPorts: new Map() };
-}
-
-function touch<Row>(rows: Map<string, Row>, name: string, row: Row): void {
-  rows.delete(name);
-  rows.set(name, row);
-  const [oldest = name] = rows.keys();
-  if (rows.size > MAX_ROWS) rows.delete(oldest);
+  return {
+    identified: new BoundedTable(MAX_CALLERS, "evict"),
+    anonymous: new BoundedTable(MAX_CALLERS, "evict"),
+    openPorts: new BoundedTable(MAX_CALLERS, "evict"),
+  };
 }

@@ -19,28 +19,60 @@ export const LATENCY_BUCKETS = BOUND_COUNT + 1;
 /** From the middle of a half bucket to its ends: 9.1 %, the largest error of a quantile. */
 const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
 
-/** Latencies in fixed, log-spaced buckets; nothing is allocated when counting. */
-export class LatencyHistogram {
-  /** Count per bucket, not cumulative; the last one is above every bound. */
-  readonly counts = new Uint32Array(LATENCY_BUCKETS);
-  /** Of `counts`, those in the lower half of their bucket, on the logarithmic scale. */
-  readonly lowerCounts = new Uint32Array(LATENCY_BUCKETS);
-  count = 0;
-  sumMs = 0;
+/** A histogram of latencies. Whole buckets appear only in published formats, through `bucketsOf`. */
+export interface Latencies {
+  /** Counts by half bucket. Empty buckets at the end may be missing. */
+  readonly latency: readonly number[];
+  readonly latencySumMs: number;
+}
 
-  record(latencyMs: number): void {
-    const half = halfBucketOf(latencyMs);
-    const index = (half + 1) >> 1;
-    if (half & 1) this.lowerCounts[index] = (this.lowerCounts[index] ?? 0) + 1;
-    this.counts[index] = (this.counts[index] ?? 0) + 1;
-    this.count += 1;
-    this.sumMs += latencyMs;
-  }
+/** A histogram to which latencies can be added. */
+export interface LatencySum extends Latencies {
+  readonly latency: number[];
+  latencySumMs: number;
+}
 
-  /** See `quantileOf`. */
-  quantileMs(q: number): number | undefined {
-    return quantileOf(this.counts, this.lowerCounts, q);
-  }
+/** Counts one latency. It allocates only for a latency above all earlier ones. */
+export function recordLatency(sum: LatencySum, latencyMs: number): void {
+  const half = halfBucketOf(latencyMs);
+  while (sum.latency.length <= half) sum.latency.push(0);
+  sum.latency[half] = (sum.latency[half] ?? 0) + 1;
+  sum.latencySumMs += latencyMs;
+}
+
+/** Merges `more` into `sum`. */
+export function addLatencies(sum: LatencySum, more: Latencies): void {
+  sum.latencySumMs += more.latencySumMs;
+  addBuckets(sum.latency, more.latency);
+}
+
+/** Adds `counts` to `sums` bucket by bucket, and returns `sums`. */
+export function addBuckets(sums: number[], counts: readonly number[]): number[] {
+  while (sums.length < counts.length) sums.push(0);
+  for (let i = 0; i < counts.length; i++) sums[i] = (sums[i] ?? 0) + (counts[i] ?? 0);
+  return sums;
+}
+
+/** Returns the growth of each bucket between two readings. */
+export function bucketsSince(now: readonly number[], earlier: readonly number[] = []): number[] {
+  return now.map((count, i) => Math.max(0, count - (earlier[i] ?? 0)));
+}
+
+/** The percentiles that Weir displays. They are accurate to 10 %, and `undefined` without samples. */
+export interface Percentiles {
+  readonly p50Ms: number | undefined;
+  readonly p95Ms: number | undefined;
+  readonly p99Ms: number | undefined;
+}
+
+/** A percentile beyond the last bound is infinite. */
+export function percentilesOf(histogram: Latencies): Percentiles {
+  const { latency, latencyLower } = bucketsOf(histogram.latency);
+  return {
+    p50Ms: quantileOf(latency, latencyLower, 0.5),
+    p95Ms: quantileOf(latency, latencyLower, 0.95),
+    p99Ms: quantileOf(latency, latencyLower, 0.99),
+  };
 }
 
 /**
@@ -77,7 +109,7 @@ export function halfBucketsOf(
   lowerCounts: ArrayLike<number> = [],
 ): number[] {
   const halves = [counts[0] ?? 0];
-  for (let i = 1; i < counts.length; i++) {
+  for (let i = 1; i < Math.min(counts.length, LATENCY_BUCKETS); i++) {
     const lower = Math.min(lowerCounts[i] ?? 0, counts[i] ?? 0);
     halves.push(lower, (counts[i] ?? 0) - lower);
   }

@@ -1,20 +1,29 @@
-import type { TrafficCounts } from "./traffic-report.ts";
-import { TrafficSum } from "./traffic-sum.ts";
+import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
+import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogram.ts";
+import {
+  addResult,
+  mergedResults,
+  type RequestStats,
+  type RequestSum,
+  type ResultCount,
+  requestStatsOf,
+} from "./request-stats.ts";
+import { SlidingWindow } from "./sliding-window.ts";
+import type { RequestCount } from "./traffic-report.ts";
 
-/** Figures are about the last one to two of these. */
-const WINDOW_MS = 10_000;
+/** Displayed statistics cover the last 10 to 20 seconds. */
+export const STATS_WINDOW = { sliceMs: 10_000, pastSlices: 1 } as const;
+
+/** Alarms evaluate the last two minutes. */
+const ALARM_WINDOW = { sliceMs: 10_000, pastSlices: 12 } as const;
 
 /** What clients see of a service or an endpoint now. */
-export interface TrafficStats {
+export interface TrafficStats extends Percentiles {
   readonly perSecond: number;
   /** 0 to 1; 0 without requests. */
   readonly failedShare: number;
   /** The same for responses with a 4xx status, which are no failures of the service. */
   readonly refusedShare: number;
-  /** In milliseconds, within 10 %; `undefined` without requests. */
-  readonly p50Ms: number | undefined;
-  readonly p95Ms: number | undefined;
-  readonly p99Ms: number | undefined;
   /** Requests in flight, as a mean. */
   readonly inFlight: number;
   /** How many agents leave it out, as a mean. */
@@ -30,63 +39,91 @@ interface Gauges {
   readonly retries?: number;
 }
 
-interface Window {
-  readonly sinceMs: number;
-  readonly sum: TrafficSum;
-  inFlight: number;
-  ejectedBy: number;
-  retries: number;
+class AttemptSlice extends AttemptCounter {
+  inFlight = 0;
+  ejectedBy = 0;
+  retries = 0;
+
+  addWithGauges(counts: AttemptCounts, { inFlight, ejectedBy, retries = 0 }: Gauges): void {
+    this.add(counts);
+    this.inFlight += inFlight;
+    this.ejectedBy += ejectedBy;
+    this.retries += retries;
+  }
 }
 
-/** Sums of the last seconds, in two windows: when the newer one is full, the older one is dropped. */
+const ATTEMPTS = { ...STATS_WINDOW, newSlice: (): AttemptSlice => new AttemptSlice() };
+const REQUESTS = {
+  ...STATS_WINDOW,
+  newSlice: (): RequestSum => ({ results: [], latency: [], latencySumMs: 0 }),
+};
+const RESULTS = { ...ALARM_WINDOW, newSlice: (): ResultCount[] => [] };
+
+/** The current statistics of a service, an instance or a caller. */
+export interface Figures {
+  readonly traffic: TrafficStats;
+  /** It is `undefined` until a request has ended. */
+  readonly requests: RequestStats | undefined;
+}
+
+/** The recent traffic of a service, or of one of its instances, callers or operations. */
 export class RecentTraffic {
-  heardAtMs: number;
-  #former: Window;
-  #present: Window;
+  readonly #sinceMs: number;
+  readonly #attempts = new SlidingWindow(ATTEMPTS);
+  #firstAttemptAtMs: number | undefined;
+  #requests: SlidingWindow<RequestSum> | undefined;
+  readonly #results: SlidingWindow<ResultCount[]> | undefined;
 
-  constructor(nowMs: number) {
-    this.heardAtMs = nowMs;
-    this.#former = newWindow(nowMs);
-    this.#present = newWindow(nowMs);
+  /**
+   * @param sinceMs when the counting began for the service
+   * @param isForAlarms whether to keep the results for `lastMinutes`
+   */
+  constructor(sinceMs: number, isForAlarms: boolean = false) {
+    this.#sinceMs = sinceMs;
+    this.#results = isForAlarms ? new SlidingWindow(RESULTS) : undefined;
   }
 
-  add(counts: TrafficCounts, { inFlight, ejectedBy, retries = 0 }: Gauges, nowMs: number): void {
-    this.#moveTo(nowMs);
-    this.heardAtMs = nowMs;
-    this.#present.sum.add(counts);
-    this.#present.inFlight += inFlight;
-    this.#present.ejectedBy += ejectedBy;
-    this.#present.retries += retries;
+  addAttempts(counts: AttemptCounts, gauges: Gauges, nowMs: number): void {
+    this.#firstAttemptAtMs ??= nowMs;
+    this.#attempts.current(nowMs).addWithGauges(counts, gauges);
   }
 
-  stats(nowMs: number): TrafficStats {
-    this.#moveTo(nowMs);
-    const [former, present] = [this.#former, this.#present];
-    const seconds = Math.max(1, (nowMs - former.sinceMs) / 1_000);
-    const sum = new TrafficSum();
-    sum.add(former.sum);
-    sum.add(present.sum);
+  addRequests(row: RequestCount, nowMs: number): void {
+    this.#requests ??= new SlidingWindow(REQUESTS);
+    const sum = this.#requests.current(nowMs);
+    addResult(sum.results, row);
+    addLatencies(sum, row);
+    if (this.#results !== undefined) addResult(this.#results.current(nowMs), row);
+  }
+
+  figures(nowMs: number): Figures {
     return {
-      perSecond: sum.ended / seconds,
-      failedShare: sum.ended === 0 ? 0 : sum.failed / sum.ended,
-      refusedShare: sum.ended === 0 ? 0 : sum.refused / sum.ended,
-      p50Ms: sum.quantileMs(0.5),
-      p95Ms: sum.quantileMs(0.95),
-      p99Ms: sum.quantileMs(0.99),
-      inFlight: (former.inFlight + present.inFlight) / seconds,
-      ejectedBy: (former.ejectedBy + present.ejectedBy) / seconds,
-      retriesPerSecond: (former.retries + present.retries) / seconds,
+      traffic: this.#attemptStats(nowMs),
+      requests: this.#requests && this.requestStats(nowMs),
     };
   }
 
-  #moveTo(nowMs: number): void {
-    const ageMs = nowMs - this.#present.sinceMs;
-    if (ageMs < WINDOW_MS) return;
-    this.#former = ageMs < 2 * WINDOW_MS ? this.#present : newWindow(nowMs - WINDOW_MS);
-    this.#present = newWindow(nowMs);
+  requestStats(nowMs: number): RequestStats {
+    const seconds = this.#requests?.seconds(nowMs, this.#sinceMs) ?? 1;
+    return requestStatsOf(this.#requests?.slices(nowMs) ?? [], seconds);
   }
-}
 
-function newWindow(sinceMs: number): Window {
-  return { sinceMs, sum: new TrafficSum(), inFlight: 0, ejectedBy: 0, retries: 0 };
+  lastMinutes(nowMs: number): ResultCount[] {
+    return mergedResults(this.#results?.slices(nowMs).flat() ?? []);
+  }
+
+  #attemptStats(nowMs: number): TrafficStats {
+    const seconds = this.#attempts.seconds(nowMs, this.#firstAttemptAtMs ?? nowMs);
+    const sum = new AttemptSlice();
+    for (const slice of this.#attempts.slices(nowMs)) sum.addWithGauges(slice, slice);
+    return {
+      perSecond: sum.ended / seconds,
+      failedShare: sum.ended === 0 ? 0 : sum.failed / sum.ended,
+      refusedShare: sum.ended === 0 ? 0 : sum.clientErrors / sum.ended,
+      ...percentilesOf(sum),
+      inFlight: sum.inFlight / seconds,
+      ejectedBy: sum.ejectedBy / seconds,
+      retriesPerSecond: sum.retries / seconds,
+    };
+  }
 }

@@ -1,5 +1,5 @@
 import { noOutcomes, type RequestResult } from "../model/request-outcome.ts";
-import { halfBucketOf } from "./latency-histogram.ts";
+import { recordLatency } from "./latency-histogram.ts";
 import { OperationNames } from "./operation-names.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { RequestCount } from "./traffic-report.ts";
@@ -23,11 +23,7 @@ export class RequestCounter {
     this.totals[result.outcome] += 1;
     const row = this.#rows.rowOf(this.#names.admit(operation, result), endpoint, result);
     row.count += 1;
-    if (result.outcome !== "success") return;
-    const half = halfBucketOf(latencyMs);
-    while (row.latency.length <= half) row.latency.push(0);
-    row.latency[half] = (row.latency[half] ?? 0) + 1;
-    row.latencySumMs += latencyMs;
+    if (result.outcome === "success") recordLatency(row, latencyMs);
   }
 
   /** @returns what ended since the last call */

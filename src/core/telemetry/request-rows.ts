@@ -5,21 +5,15 @@ import {
   RESULT_OF_ATTEMPT,
   type RequestResult,
 } from "../model/request-outcome.ts";
-import { bucketsOf, halfBucketsOf } from "./latency-histogram.ts";
-import type { RequestCount, ServiceTraffic, TrafficCounts } from "./traffic-report.ts";
+import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
+import { addLatencies, type LatencySum } from "./latency-histogram.ts";
+import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
 
 /** Of one service in one report, so that it fits a message. Further requests lose their endpoint, and then all detail. */
 const MAX_ROWS_BY_ENDPOINT = 1_500;
 const MAX_ROWS = 2_000;
 
-/** Successes, with their times. */
-export interface Latencies {
-  /** Counts by half bucket, without empty ones at the end. */
-  readonly latency: number[];
-  latencySumMs: number;
-}
-
-interface Row extends RequestResult, Latencies {
+interface Row extends RequestResult, LatencySum {
   readonly operation: string;
   readonly endpoint: string;
   count: number;
@@ -52,50 +46,42 @@ export class RequestRows {
   }
 }
 
-export function addLatencies(
-  sum: Latencies,
-  more: Pick<RequestCount, "latency" | "latencySumMs">,
-): void {
-  sum.latencySumMs += more.latencySumMs;
-  for (let i = 0; i < more.latency.length; i++)
-    sum.latency[i] = (sum.latency[i] ?? 0) + (more.latency[i] ?? 0);
-}
-
-/** The requests of a report. Of an earlier release, which counts only attempts, those stand in for them. */
-export function requestsOf(traffic: ServiceTraffic): readonly RequestCount[] {
-  if (traffic.requests !== undefined) return traffic.requests;
+/** Estimates requests from attempts, for a report that does not count requests. */
+export function requestsOfAttempts(
+  endpoints: readonly EndpointTraffic[],
+  unavailable: number = 0,
+): RequestCount[] {
   const none = { operation: "", endpoint: "", latency: [], latencySumMs: 0 };
-  const rows = traffic.endpoints.flatMap((counts): RequestCount[] => {
-    const { succeeded, refused = 0, failed, cancelled, latencySumMs } = counts;
+  const rows = endpoints.flatMap((counts): RequestCount[] => {
+    const { succeeded, clientErrors, failed, cancelled, latencySumMs } = counts;
     const at = { ...none, endpoint: counts.id };
-    const share = (succeeded - refused) / Math.max(1, succeeded + failed);
-    const latency = scaled(halfBucketsOf(counts.latency, counts.latencyLower), share);
+    const share = (succeeded - clientErrors) / Math.max(1, succeeded + failed);
+    const latency = scaled(counts.latency, share);
     const times = { latency, latencySumMs: latencySumMs * share };
     return [
-      { ...at, ...RESULT_OF_ATTEMPT.success, count: succeeded - refused, ...times },
-      { ...at, ...RESULT_OF_ATTEMPT.client_error, count: refused },
+      { ...at, ...RESULT_OF_ATTEMPT.success, count: succeeded - clientErrors, ...times },
+      { ...at, ...RESULT_OF_ATTEMPT.client_error, count: clientErrors },
       { ...at, ...RESULT_OF_ATTEMPT.failure, count: failed },
       { ...at, ...RESULT_OF_ATTEMPT.cancelled, count: cancelled },
     ];
   });
-  rows.push({ ...none, ...NO_INSTANCE, count: traffic.unavailable });
+  rows.push({ ...none, ...NO_INSTANCE, count: unavailable });
   return rows.filter(({ count }) => count > 0);
 }
 
 export function findsNoInstance(traffic: ServiceTraffic): boolean {
-  return requestsOf(traffic).some(({ cause }) => cause === NO_INSTANCE.cause);
+  return traffic.requests.some(({ cause }) => cause === NO_INSTANCE.cause);
 }
 
 /** Requests in the form of attempts, with the latencies of the successes. */
-export function countsOfRequests(rows: readonly RequestCount[]): TrafficCounts {
-  const counts = { succeeded: 0, failed: 0, cancelled: 0 };
-  const times: Latencies = { latency: [], latencySumMs: 0 };
+export function countsOfRequests(rows: readonly RequestCount[]): AttemptCounts {
+  const counts = new AttemptCounter();
   for (const row of rows) {
     if (isAnswered(row.outcome)) counts.succeeded += row.count;
     else counts[row.outcome === "abandoned" ? "cancelled" : "failed"] += row.count;
-    addLatencies(times, row);
+    addLatencies(counts, row);
   }
-  return { ...counts, ...bucketsOf(times.latency), latencySumMs: times.latencySumMs };
+  return counts;
 }
 
 /** Whole counts whose running sum follows that of `counts` times `share`. */

@@ -1,37 +1,29 @@
 import { expect, test } from "vitest";
-import { serviceKey } from "../model/names.ts";
 import { RouteStatsStore } from "./route-stats-store.ts";
-import { SERVED_NOTHING } from "./traffic-report.ts";
 
-const KEY = serviceKey("default", "orders");
 const ROUTE = { rule: "api", backend: "v2", succeeded: 45, failed: 5, latencySumMs: 200 };
-
-const report = (...routes: (typeof ROUTE)[]) => ({
-  ...{ namespace: "default", service: "orders", routes },
-  ...SERVED_NOTHING,
-});
 
 test("figures are of all replicas, and totals of this one's agents", () => {
   const statsStore = new RouteStatsStore();
   for (let second = 0; second < 30; second++)
-    for (const isOwn of [true, false]) statsStore.record(report(ROUTE), isOwn, second * 1_000);
-  expect(statsStore.statsOf(KEY, 29_500)).toMatchObject([
+    for (const isOwn of [true, false]) statsStore.record([ROUTE], isOwn, second * 1_000);
+  expect(statsStore.stats(29_999)).toMatchObject([
     {
       perSecond: expect.closeTo(100, -0.5),
       failedShare: expect.closeTo(0.1),
       meanMs: expect.closeTo(4),
     },
   ]);
-  expect([...statsStore.totals()]).toMatchObject([[KEY, { succeeded: 30 * 45, failed: 30 * 5 }]]);
+  expect(statsStore.totals()).toMatchObject([{ succeeded: 30 * 45, failed: 30 * 5 }]);
 });
 
 test("agents cannot fill it, and silent rules are forgotten", () => {
   const statsStore = new RouteStatsStore();
   const many = Array.from({ length: 5_000 }, (_, i) => ({ ...ROUTE, rule: `r${i}` }));
-  statsStore.record(report({ ...ROUTE, rule: "x".repeat(600) }, ...many), true, 0);
+  statsStore.record([{ ...ROUTE, rule: "x".repeat(600) }, ...many], true, 0);
   statsStore.forgetSilent(600_000);
-  const stats = statsStore.statsOf(KEY, 0);
+  const stats = statsStore.stats(0);
   expect([stats.length, stats[0]?.rule]).toEqual([4_000, "r0"]);
   statsStore.forgetSilent(600_001);
-  expect(statsStore.statsOf(KEY, 0)).toEqual([]);
+  expect(statsStore.stats(0)).toEqual([]);
 });

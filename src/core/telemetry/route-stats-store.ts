@@ -1,17 +1,16 @@
-import { type ServiceKey, serviceKey } from "../model/names.ts";
-import type { RouteTraffic, ServiceTraffic } from "./traffic-report.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { STATS_WINDOW } from "./recent-traffic.ts";
+import { SlidingWindow } from "./sliding-window.ts";
+import type { RouteTraffic } from "./traffic-report.ts";
 
 /** Of one service: agents choose the names. A thousand rules with four backends each fit. */
-const MAX_ROUTES = 4_000;
-const MAX_NAME_LENGTH = 512;
-
-/** Figures are means over about this time. */
-const RECENT_MS = 10_000;
+export const MAX_ROUTES = 4_000;
 
 /** A rule without requests for this long is forgotten, with its metric series. */
 const FORGET_AFTER_MS = 600_000;
 
-type Counts = { -readonly [Name in "succeeded" | "failed" | "latencySumMs"]: number };
+/** The counts of one rule and backend, to which more can be added. */
+export type RouteSum = { -readonly [Name in keyof RouteTraffic]: RouteTraffic[Name] };
 
 /** What one rule sends to one backend now. */
 export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"> {
@@ -20,91 +19,71 @@ export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"
   readonly meanMs: number;
 }
 
-/** Sums by rule and backend, within a limit. */
-export class RouteSums<Sum extends RouteTraffic & Counts> {
-  readonly byName = new Map<string, Sum>();
-
-  /** @param begin makes a sum from one without counts. @returns `undefined` when there is no room */
-  of(
-    { rule, backend }: RouteTraffic,
-    begin: (empty: RouteTraffic & Counts) => Sum,
-  ): Sum | undefined {
-    const name = `${rule} ${backend}`;
-    const known = this.byName.get(name);
-    if (known !== undefined || this.byName.size >= MAX_ROUTES || name.length > MAX_NAME_LENGTH)
-      return known;
-    const sum = begin({ rule, backend, succeeded: 0, failed: 0, latencySumMs: 0 });
-    this.byName.set(name, sum);
-    return sum;
-  }
+/** The key of a rule and backend in a table. */
+export function routeName({ rule, backend }: RouteTraffic): string {
+  return `${rule} ${backend}`;
 }
 
-export function addCounts(sum: Counts | undefined, more: RouteTraffic): void {
-  if (sum === undefined) return;
+/** Creates an empty sum for the same rule and backend. */
+export function newRouteSum({ rule, backend }: RouteTraffic): RouteSum {
+  return { rule, backend, succeeded: 0, failed: 0, latencySumMs: 0 };
+}
+
+/** Merges `more` into `sum`. */
+export function addRouteCounts(sum: RouteSum, more: RouteTraffic): void {
   sum.succeeded += more.succeeded;
   sum.failed += more.failed;
   sum.latencySumMs += more.latencySumMs;
 }
 
-/** Its own counts are totals of this replica's agents; `recent` fades, and holds those of all replicas. */
-type Entry = RouteTraffic &
-  Counts & { readonly recent: Counts; readonly sinceMs: number; heardAtMs: number };
+interface Entry {
+  /** Only this replica's agents add to the total. */
+  readonly total: RouteSum;
+  readonly recent: SlidingWindow<RouteSum>;
+  readonly sinceMs: number;
+}
 
-/** The traffic of all services by rule and backend. */
+/** The traffic of one service by rule and backend. */
 export class RouteStatsStore {
-  readonly #services = new Map<ServiceKey, RouteSums<Entry>>();
+  readonly #entries = new BoundedTable<Entry>(MAX_ROUTES);
 
   /** @param isOwn the agents of this replica reported it */
-  record({ namespace, service, routes = [] }: ServiceTraffic, isOwn: boolean, nowMs: number): void {
-    if (routes.length === 0) return;
-    const key = serviceKey(namespace, service);
-    const sums = this.#services.get(key) ?? new RouteSums<Entry>();
-    this.#services.set(key, sums);
+  record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number): void {
     for (const route of routes) {
-      const entry = sums.of(route, (empty) => ({
-        ...empty,
-        recent: { ...empty },
-        sinceMs: nowMs,
-        heardAtMs: nowMs,
-      }));
+      const entry = this.#entries.use(routeName(route), () => newEntry(route, nowMs), nowMs);
       if (entry === undefined) continue;
-      const kept = Math.exp((entry.heardAtMs - nowMs) / RECENT_MS);
-      for (const name of ["succeeded", "failed", "latencySumMs"] as const)
-        entry.recent[name] *= kept;
-      entry.heardAtMs = nowMs;
-      addCounts(entry.recent, route);
-      if (isOwn) addCounts(entry, route);
+      addRouteCounts(entry.recent.current(nowMs), route);
+      if (isOwn) addRouteCounts(entry.total, route);
     }
   }
 
-  *totals(): Iterable<readonly [ServiceKey, RouteTraffic]> {
-    for (const [key, { byName }] of this.#services)
-      for (const entry of byName.values()) yield [key, entry];
+  totals(): RouteTraffic[] {
+    return this.#entries.rows().map(({ total }) => total);
   }
 
-  statsOf(key: ServiceKey, nowMs: number): RouteTrafficStats[] {
-    return Array.from(this.#services.get(key)?.byName.values() ?? [], (entry) => {
-      const { rule, backend, recent, sinceMs, heardAtMs } = entry;
-      const ended = recent.succeeded + recent.failed;
-      // The first report covers the second before it.
-      const seconds = (RECENT_MS / 1_000) * (1 - Math.exp((sinceMs - 1_000 - nowMs) / RECENT_MS));
-      const perSecond = (ended * Math.exp((heardAtMs - nowMs) / RECENT_MS)) / seconds;
-      const mean = (sum: number): number => (ended === 0 ? 0 : sum / ended);
+  stats(nowMs: number): RouteTrafficStats[] {
+    return this.#entries.rows().map(({ total, recent, sinceMs }) => {
+      const sum = newRouteSum(total);
+      for (const slice of recent.slices(nowMs)) addRouteCounts(sum, slice);
+      const ended = sum.succeeded + sum.failed;
       return {
-        rule,
-        backend,
-        perSecond,
-        failedShare: mean(recent.failed),
-        meanMs: mean(recent.latencySumMs),
+        rule: sum.rule,
+        backend: sum.backend,
+        perSecond: ended / recent.seconds(nowMs, sinceMs),
+        failedShare: sum.failed / Math.max(1, ended),
+        meanMs: sum.latencySumMs / Math.max(1, ended),
       };
     });
   }
 
   forgetSilent(nowMs: number): void {
-    for (const [key, { byName }] of this.#services) {
-      for (const [name, { heardAtMs }] of byName)
-        if (nowMs - heardAtMs > FORGET_AFTER_MS) byName.delete(name);
-      if (byName.size === 0) this.#services.delete(key);
-    }
+    this.#entries.expire(nowMs - FORGET_AFTER_MS);
   }
+}
+
+function newEntry(route: RouteTraffic, nowMs: number): Entry {
+  const total = newRouteSum(route);
+  const recent = new SlidingWindow({ ...STATS_WINDOW, newSlice: () => newRouteSum(total) });
+  // The first report covers the second before it.
+  return { total, recent, sinceMs: nowMs - 1_000 };
 }

@@ -44,6 +44,11 @@ export class SlidingWindow<Slice> {
     return this.#originMs + (this.#indexAt(nowMs) - pastSlices) * sliceMs;
   }
 
+  /** Returns the divisor for rates: the length of that period after `sinceMs`, and at least one second. */
+  seconds(nowMs: number, sinceMs: number): number {
+    return Math.max(1, (nowMs - Math.max(sinceMs, this.startMs(nowMs))) / 1_000);
+  }
+
   #indexAt(nowMs: number): number {
     return Math.floor((nowMs - this.#originMs) / this.#options.sliceMs);
   }

@@ -1,35 +1,20 @@
 /** What agents tell of the requests that they sent; the sums of several agents have the same form. */
-import type { RequestResult } from "../model/request-outcome.ts";
 
-/** Requests with the same result. Each counts once, whatever its attempts. */
-export interface RequestCount extends RequestResult {
+import type { RequestResult } from "../model/request-outcome.ts";
+import type { AttemptCounts } from "./attempt-counter.ts";
+import type { Latencies } from "./latency-histogram.ts";
+
+/** Requests with the same result. Each counts once, whatever its attempts. Only successes have latencies. */
+export interface RequestCount extends RequestResult, Latencies {
   /** `""` when it is not known. */
   readonly operation: string;
   /** That had their last attempt; `""` without one. */
   readonly endpoint: string;
   readonly count: number;
-  /** Of successes, by half bucket; empty ones at the end are left out. */
-  readonly latency: readonly number[];
-  readonly latencySumMs: number;
-}
-
-/** Ended attempts, by outcome and latency. */
-export interface TrafficCounts {
-  readonly succeeded: number;
-  /** Of those that succeeded, the ones with a 4xx status. Default: 0. */
-  readonly refused?: number;
-  readonly failed: number;
-  readonly cancelled: number;
-  /** Of those that succeeded or failed, by bucket of `LATENCY_BOUNDS_MS`; empty buckets at the end are left out. */
-  readonly latency: ArrayLike<number>;
-  /** Of `latency`, those in the lower half of their bucket. Default: none, as from an earlier release. */
-  readonly latencyLower?: ArrayLike<number>;
-  /** The sum of their times in milliseconds. */
-  readonly latencySumMs: number;
 }
 
 /** What one endpoint got. */
-export interface EndpointTraffic extends TrafficCounts {
+export interface EndpointTraffic extends AttemptCounts {
   readonly id: string;
   /** Now. */
   readonly inFlight: number;
@@ -58,37 +43,63 @@ export interface RouteTraffic {
   readonly latencySumMs: number;
 }
 
-/** What one service got from another one. */
-export interface ServiceTraffic {
+/** The endpoints of one service that a sum or a store keeps. No service is larger in practice. */
+export const MAX_ENDPOINTS = 10_000;
+
+/** The callers, or the open ports, of one service that a sum or a store keeps. */
+export const MAX_CALLERS = 1_000;
+
+interface CommonTraffic {
   readonly namespace: string;
   readonly service: string;
-  /** The service that asked, as `NAMESPACE/SERVICE`; `""` when the agent serves none, or several. */
-  readonly source: string;
   readonly endpoints: readonly EndpointTraffic[];
+  readonly requests: readonly RequestCount[];
+}
+
+/** The traffic that one caller sent to a service. */
+export interface OutboundTraffic extends CommonTraffic {
+  readonly isServed: false;
+  /** The calling service, as `NAMESPACE/SERVICE`. It is `""` if the agent serves no service or several. */
+  readonly source: string;
   readonly retries: number;
   /** Requests that no endpoint could take. */
   readonly unavailable: number;
-  /** Missing from an earlier release: read them with `requestsOf`. */
-  readonly requests?: readonly RequestCount[] | undefined;
-  /** The source has sent requests to instances of it before, so its name is no mistake. */
-  readonly hadInstances?: boolean;
-  /** Of a service with rules. */
-  readonly routes?: readonly RouteTraffic[];
-  /** Counted beside the instances, for all of their callers, some of which report the same requests. */
-  readonly isServed?: boolean;
-  /** With `isServed`, from programs that have an identity. A row without counts has open connections. */
-  readonly callers?: readonly CallerTraffic[];
-  /** With `isServed`: programs that other machines can reach around their inbound port, as `ID at HOST:PORT`. */
-  readonly openPorts?: readonly string[];
-  /** Whether the source reaches all endpoints by TLS. Default: `false`. */
-  readonly isEncrypted?: boolean;
+  /** The caller has reached instances of the service before, so the name is not a typo. */
+  readonly hadInstances: boolean;
+  readonly routes: readonly RouteTraffic[];
+  /** Whether the caller reaches all endpoints by TLS. */
+  readonly isEncrypted: boolean;
 }
 
-/** A report from beside the instances, without a request. */
-export const SERVED_NOTHING = {
-  source: "",
+/** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
+export interface InboundTraffic extends CommonTraffic {
+  readonly isServed: true;
+  /** Only programs with an identity report callers. A row without counts has open connections. */
+  readonly callers: readonly CallerTraffic[];
+  /** Programs that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
+  readonly openPorts: readonly string[];
+}
+
+export type ServiceTraffic = OutboundTraffic | InboundTraffic;
+
+/** The fields of an empty outbound report. */
+export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
+  isServed: false,
   endpoints: [],
+  requests: [],
+  source: "",
   retries: 0,
   unavailable: 0,
+  hadInstances: false,
+  routes: [],
+  isEncrypted: false,
+};
+
+/** The fields of an empty inbound report. */
+export const SERVED_NOTHING: Omit<InboundTraffic, "namespace" | "service"> = {
   isServed: true,
-} as const;
+  endpoints: [],
+  requests: [],
+  callers: [],
+  openPorts: [],
+};

@@ -1,18 +1,16 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { LatencyHistogram } from "./latency-histogram.ts";
-import type { TrafficCounts } from "./traffic-report.ts";
+import { latenciesOf } from "../../../test/support/traffic-reports.ts";
+import type { AttemptCounts } from "./attempt-counter.ts";
 import { TrafficSeries } from "./traffic-series.ts";
 
-function counts(succeeded: number, failed: number, latencyMs: number): TrafficCounts {
-  const histogram = new LatencyHistogram();
-  for (let i = 0; i < succeeded + failed; i++) histogram.record(latencyMs);
+function counts(succeeded: number, failed: number, latencyMs: number): AttemptCounts {
   return {
     succeeded,
+    clientErrors: 0,
     failed,
     cancelled: 0,
-    latency: histogram.counts,
-    latencySumMs: histogram.sumMs,
+    ...latenciesOf(succeeded + failed, latencyMs),
   };
 }
 

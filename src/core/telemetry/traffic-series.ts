@@ -1,5 +1,5 @@
-import type { TrafficCounts } from "./traffic-report.ts";
-import { TrafficSum } from "./traffic-sum.ts";
+import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
+import { percentilesOf } from "./latency-histogram.ts";
 
 /** Requests within one step. */
 export interface TrafficPoint {
@@ -22,7 +22,7 @@ export class TrafficSeries {
   readonly #length: number;
   /** A ring: the step that begins at `n * stepMs` is at `n % length`. */
   readonly #steps: Float32Array;
-  readonly #open = new TrafficSum();
+  #open = new AttemptCounter();
   /** Number of the step that `#open` counts; -1 before the first one. */
   #current = -1;
 
@@ -33,7 +33,7 @@ export class TrafficSeries {
   }
 
   /** @param nowMs never less than before */
-  add(counts: TrafficCounts, nowMs: number): void {
+  add(counts: AttemptCounts, nowMs: number): void {
     this.#moveTo(nowMs);
     this.#open.add(counts);
   }
@@ -60,8 +60,9 @@ export class TrafficSeries {
   #close(step: number): void {
     const sum = this.#open;
     if (sum.ended === 0) return;
-    this.#write(step, sum.ended, sum.failed, sum.quantileMs(0.5) ?? 0, sum.quantileMs(0.99) ?? 0);
-    sum.clear();
+    const { p50Ms = 0, p99Ms = 0 } = percentilesOf(sum);
+    this.#write(step, sum.ended, sum.failed, p50Ms, p99Ms);
+    this.#open = new AttemptCounter();
   }
 
   #write(step: number, ...fields: [number, number, number, number]): void {

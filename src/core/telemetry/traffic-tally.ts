@@ -1,21 +1,22 @@
-import { sumOfCallers } from "./caller-stats-store.ts";
-import { RequestRows, requestsOf } from "./request-rows.ts";
-import { addCounts, RouteSums } from "./route-stats-store.ts";
-import type {
-  CallerTraffic,
-  EndpointTraffic,
-  RequestCount,
-  RouteTraffic,
-  ServiceTraffic,
+import { AttemptCounter } from "./attempt-counter.ts";
+import { BoundedTable } from "./bounded-table.ts";
+import { addCallerCounts, type CallerSum, newCallerSum } from "./caller-stats-store.ts";
+import { RequestRows } from "./request-rows.ts";
+import {
+  addRouteCounts,
+  MAX_ROUTES,
+  newRouteSum,
+  type RouteSum,
+  routeName,
+} from "./route-stats-store.ts";
+import {
+  type EndpointTraffic,
+  type InboundTraffic,
+  MAX_CALLERS,
+  MAX_ENDPOINTS,
+  type OutboundTraffic,
+  type ServiceTraffic,
 } from "./traffic-report.ts";
-import { TrafficSum } from "./traffic-sum.ts";
-
-/** Endpoints of a service that one sum names. No service is larger in practice. */
-const MAX_ENDPOINTS = 10_000;
-
-/** Callers and open ports of a service that one sum names, and the length of each name: agents choose them. */
-const MAX_NAMES = 1_000;
-const MAX_NAME_LENGTH = 512;
 
 /** Adds the reports of many agents up, so that later work does not grow with their number. */
 export class TrafficTally {
@@ -30,96 +31,71 @@ export class TrafficTally {
       this.#services.set(key, sum);
     }
     sum.add(traffic);
-    sum.addSecurity(traffic);
   }
 
   /** @returns the sums since the last call. */
   take(): ServiceTraffic[] {
-    const sums = [...this.#services.values()];
+    const sums = Array.from(this.#services.values(), (sum) => sum.report());
     this.#services = new Map();
     return sums;
   }
 }
 
-class ServiceSum implements ServiceTraffic {
-  readonly namespace: string;
-  readonly service: string;
-  readonly source: string;
-  readonly isServed: boolean;
-  retries = 0;
-  unavailable = 0;
-  isEncrypted = true;
-  hadInstances = false;
+/** The sum of reports that have the same service, direction and source. */
+class ServiceSum {
+  readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();
-  readonly #callers = new Map<string, CallerTraffic>();
-  readonly #openPorts = new Set<string>();
-  readonly #endpoints = new Map<string, EndpointSum>();
-  readonly #routes = new RouteSums();
+  readonly #endpoints = new BoundedTable<EndpointSum>(MAX_ENDPOINTS);
+  readonly #outbound = { retries: 0, unavailable: 0, isEncrypted: true, hadInstances: false };
+  readonly #routes = new BoundedTable<RouteSum>(MAX_ROUTES);
+  readonly #callers = new BoundedTable<CallerSum>(MAX_CALLERS);
+  readonly #openPorts = new BoundedTable<string>(MAX_CALLERS);
 
-  constructor({ namespace, service, source, isServed = false }: ServiceTraffic) {
-    this.isServed = isServed;
-    this.namespace = namespace;
-    this.service = service;
-    this.source = source;
-  }
-
-  get endpoints(): readonly EndpointTraffic[] {
-    return [...this.#endpoints.values()];
-  }
-
-  get routes(): readonly RouteTraffic[] {
-    return [...this.#routes.byName.values()];
-  }
-
-  get requests(): readonly RequestCount[] {
-    return this.#requests.all;
+  constructor(first: ServiceTraffic) {
+    this.#first = first;
   }
 
   add(traffic: ServiceTraffic): void {
-    const { endpoints, retries, unavailable, routes = [], hadInstances = false } = traffic;
-    this.hadInstances ||= hadInstances;
-    for (const row of requestsOf(traffic)) this.#requests.add(row);
-    for (const route of routes)
-      addCounts(
-        this.#routes.of(route, (empty) => empty),
-        route,
-      );
-    this.retries += retries;
-    this.unavailable += unavailable;
-    for (const endpoint of endpoints) this.#sumOf(endpoint.id)?.addEndpoint(endpoint);
+    for (const row of traffic.requests) this.#requests.add(row);
+    for (const endpoint of traffic.endpoints)
+      this.#endpoints.use(endpoint.id, newEndpointSum)?.addEndpoint(endpoint);
+    if (traffic.isServed) this.#addInbound(traffic);
+    else this.#addOutbound(traffic);
   }
 
-  get callers(): readonly CallerTraffic[] {
-    return [...this.#callers.values()];
+  report(): ServiceTraffic {
+    const first = this.#first;
+    const rows = { endpoints: this.#endpoints.rows(), requests: this.#requests.all };
+    return first.isServed
+      ? { ...first, ...rows, callers: this.#callers.rows(), openPorts: this.#openPorts.rows() }
+      : { ...first, ...rows, ...this.#outbound, routes: this.#routes.rows() };
   }
 
-  get openPorts(): readonly string[] {
-    return [...this.#openPorts];
-  }
-
-  addSecurity({ callers = [], openPorts = [], isEncrypted = false }: ServiceTraffic): void {
-    this.isEncrypted &&= isEncrypted;
-    for (const port of openPorts)
-      if (port.length <= MAX_NAME_LENGTH && this.#openPorts.size < MAX_NAMES)
-        this.#openPorts.add(port);
-    for (const caller of callers) {
-      const name = `${caller.id} ${caller.address}`;
-      const former = this.#callers.get(name);
-      const hasRoom = name.length <= MAX_NAME_LENGTH && this.#callers.size < MAX_NAMES;
-      if (former !== undefined || hasRoom) this.#callers.set(name, sumOfCallers(former, caller));
+  #addOutbound(traffic: OutboundTraffic): void {
+    this.#outbound.retries += traffic.retries;
+    this.#outbound.unavailable += traffic.unavailable;
+    this.#outbound.isEncrypted &&= traffic.isEncrypted;
+    this.#outbound.hadInstances ||= traffic.hadInstances;
+    for (const route of traffic.routes) {
+      const sum = this.#routes.use(routeName(route), () => newRouteSum(route));
+      if (sum !== undefined) addRouteCounts(sum, route);
     }
   }
 
-  #sumOf(id: string): EndpointSum | undefined {
-    const known = this.#endpoints.get(id);
-    if (known !== undefined || this.#endpoints.size >= MAX_ENDPOINTS) return known;
-    const sum = new EndpointSum(id);
-    this.#endpoints.set(id, sum);
-    return sum;
+  #addInbound({ callers, openPorts }: InboundTraffic): void {
+    for (const port of openPorts) this.#openPorts.use(port, () => port);
+    for (const caller of callers) {
+      const sum = this.#callers.use(`${caller.id} ${caller.address}`, () => newCallerSum(caller));
+      if (sum !== undefined) addCallerCounts(sum, caller);
+    }
   }
 }
 
-class EndpointSum extends TrafficSum implements EndpointTraffic {
+function newEndpointSum(id: string): EndpointSum {
+  return new EndpointSum(id);
+}
+
+class EndpointSum extends AttemptCounter implements EndpointTraffic {
   readonly id: string;
   inFlight = 0;
   ejectedBy = 0;

@@ -1,13 +1,14 @@
 import { expect, test } from "vitest";
+import { aReport } from "../../../test/support/traffic-reports.ts";
+import { AttemptCounter } from "./attempt-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
-import { TrafficSum } from "./traffic-sum.ts";
 import { UnreportedTraffic } from "./unreported-traffic.ts";
 
 type Report = readonly [second: number, side: "served" | "sent", counts: Partial<EndpointTraffic>];
 
-function unreportedOf(reports: readonly Report[]): TrafficSum {
+function unreportedOf(reports: readonly Report[]): AttemptCounter {
   const traffic = new UnreportedTraffic();
-  const sum = new TrafficSum();
+  const sum = new AttemptCounter();
   for (let second = 0; second < 30; second++) {
     for (const [, side, counts] of reports.filter(([at]) => at === second)) {
       const { succeeded = 0, failed = 0 } = counts;
@@ -16,7 +17,7 @@ function unreportedOf(reports: readonly Report[]): TrafficSum {
       const endpoints = [{ id: "a", succeeded, failed, ...times, ...gauges, ...counts }];
       const names = { namespace: "default", service: "orders", source: "" };
       const rest = { retries: 0, unavailable: 0, isServed: side === "served" };
-      traffic.add({ ...names, endpoints, ...rest }, second * 1_000);
+      traffic.add(aReport({ ...names, endpoints, ...rest }), second * 1_000);
     }
     for (const one of traffic.take(second * 1_000).flatMap((rest) => rest.endpoints)) sum.add(one);
   }
@@ -46,5 +47,5 @@ test.each([
 ])("each request counts once when %s", (_name, reports, succeeded, failed) => {
   const sum = unreportedOf(reports);
   expect(sum).toMatchObject({ succeeded, failed, cancelled: 0, latencySumMs: succeeded + failed });
-  expect(sum.latency[1]).toBe(succeeded + failed);
+  expect(sum.latency[1] ?? 0).toBe(succeeded + failed);
 });

@@ -1,7 +1,13 @@
 import { isAnswered } from "../model/request-outcome.ts";
-import { countOf } from "./recent-requests.ts";
-import { requestsOf, scaled } from "./request-rows.ts";
-import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
+import { scaled } from "./request-rows.ts";
+import { countOf } from "./request-stats.ts";
+import {
+  type EndpointTraffic,
+  type OutboundTraffic,
+  type RequestCount,
+  SENT_NOTHING,
+  type ServiceTraffic,
+} from "./traffic-report.ts";
 
 /** Both reports of a request wait up to a second in an agent, and another one in a replica. */
 const MAX_SKEW_MS = 3_000;
@@ -13,10 +19,10 @@ interface Heard {
 }
 
 /** With whether an agent of this replica counted it. */
-type Unreported = ServiceTraffic & { readonly isOwn: boolean };
+type Unreported = OutboundTraffic & { readonly isOwn: boolean };
 
 const NOTHING = {
-  ...{ succeeded: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
+  ...{ succeeded: 0, clientErrors: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
   ...{ latency: [], latencySumMs: 0 },
 };
 
@@ -63,7 +69,7 @@ export class UnreportedTraffic {
     const sent = (this.#sent.get(key) ?? []).flatMap(({ traffic }) => traffic.endpoints);
     const sentTo = Map.groupBy(sent, ({ id }) => id);
     return served.flatMap(({ traffic, isOwn }) => {
-      const rowsAt = Map.groupBy(requestsOf(traffic), ({ endpoint }) => endpoint);
+      const rowsAt = Map.groupBy(traffic.requests, ({ endpoint }) => endpoint);
       const counted = new Map(traffic.endpoints.map((one) => [one.id, one]));
       const rests = [...new Set([...counted.keys(), ...rowsAt.keys()])].flatMap((id) => {
         const rows = rowsAt.get(id) ?? [];
@@ -75,8 +81,7 @@ export class UnreportedTraffic {
       const { namespace, service } = traffic;
       const endpoints = rests.map(({ rest }) => rest);
       const requests = rests.flatMap((one) => one.requests);
-      const none = { source: "", retries: 0, unavailable: 0 };
-      return { namespace, service, endpoints, requests, isOwn, ...none };
+      return { ...SENT_NOTHING, namespace, service, endpoints, requests, isOwn };
     });
   }
 
@@ -101,8 +106,7 @@ export class UnreportedTraffic {
     return {
       ...{ id: served.id, succeeded, failed, cancelled: others - failed, inFlight, ejectedBy: 0 },
       latency: scaled(served.latency, share),
-      latencyLower: scaled(served.latencyLower ?? [], share),
-      refused: Math.round(((served.refused ?? 0) * succeeded) / Math.max(1, served.succeeded)),
+      clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
     };
   }

@@ -11,7 +11,7 @@ test("cancelled attempts count, but not in the latency", () => {
   expect([stats.begun, stats.succeeded, stats.failed, stats.cancelled, stats.inFlight]).toEqual([
     4, 1, 1, 1, 1,
   ]);
-  expect([stats.latency.count, stats.latency.sumMs]).toEqual([2, 12]);
+  expect([stats.latency.reduce((a, b) => a + b), stats.latencySumMs]).toEqual([2, 12]);
 });
 
 test("counts each endpoint separately", () => {

@@ -1,38 +1,19 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
-import { LatencyHistogram } from "../../core/telemetry/latency-histogram.ts";
+import { AttemptCounter } from "../../core/telemetry/attempt-counter.ts";
 import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
 
 /** What happened to the attempts that went to one endpoint, or to any of a service. */
-export class AttemptStats {
+export class AttemptStats extends AttemptCounter {
   /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
   begun = 0;
-  succeeded = 0;
-  /** Of those that succeeded, the ones with a 4xx status. */
-  refused = 0;
-  failed = 0;
-  cancelled = 0;
-  /** Of ended attempts that were not cancelled. */
-  readonly latency = new LatencyHistogram();
 
   get inFlight(): number {
-    return this.begun - this.succeeded - this.failed - this.cancelled;
+    return this.begun - this.ended;
   }
 
   begin(): void {
     this.begun += 1;
-  }
-
-  end(outcome: AttemptOutcome, latencyMs: number): void {
-    if (outcome === "cancelled") {
-      this.cancelled += 1;
-      return;
-    }
-    if (outcome === "failure") this.failed += 1;
-    else this.succeeded += 1;
-    if (outcome === "client_error") this.refused += 1;
-    this.latency.record(latencyMs);
   }
 }
 
@@ -54,7 +35,7 @@ export class ServiceStats extends AttemptStats {
   refusedByMesh(load: EndpointLoad): void {
     for (const stats of [this, this.of(load)]) {
       stats.succeeded -= 1;
-      stats.refused -= 1;
+      stats.clientErrors -= 1;
       stats.failed += 1;
     }
   }

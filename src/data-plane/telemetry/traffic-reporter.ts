@@ -1,6 +1,7 @@
 import type { LocalInstance } from "../../client/local-instance.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
+import { AttemptCounter } from "../../core/telemetry/attempt-counter.ts";
 import { RequestRows } from "../../core/telemetry/request-rows.ts";
 import type { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import {
@@ -10,17 +11,6 @@ import {
 } from "../../core/telemetry/traffic-report.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { AttemptStats, ServiceStats } from "./service-stats.ts";
-
-/** Counts that were told already. */
-interface Told {
-  succeeded: number;
-  refused: number;
-  failed: number;
-  cancelled: number;
-  readonly latency: Uint32Array;
-  readonly latencyLower: Uint32Array;
-  readonly latencySumMs: number;
-}
 
 interface ToldOfService {
   ended: number;
@@ -33,7 +23,7 @@ interface ToldOfService {
 /** Tells what happened since it was asked last, from counters that only grow: requests cost nothing more. */
 export class TrafficReporter {
   readonly #services = new WeakMap<UpstreamService, ToldOfService>();
-  readonly #endpoints = new WeakMap<AttemptStats, Told>();
+  readonly #endpoints = new WeakMap<AttemptStats, AttemptCounter>();
 
   /**
    * @param source the service on whose behalf the requests were sent; `""` when it is not known
@@ -51,8 +41,7 @@ export class TrafficReporter {
   #of(service: UpstreamService, source: string): ServiceTraffic | undefined {
     const { stats, key } = service;
     const former = this.#services.get(service) ?? NOTHING;
-    const { retries, unavailable } = stats;
-    const ended = endedOf(stats);
+    const { retries, unavailable, ended } = stats;
     const routes = service.rules && [...stats.routes.all()].flatMap((one) => one.takeNew() ?? []);
     const isIdle =
       ended === former.ended && stats.inFlight === 0 && unavailable === former.unavailable;
@@ -62,14 +51,15 @@ export class TrafficReporter {
     this.#services.set(service, { ended, retries, unavailable, loads });
     return {
       ...splitServiceKey(key),
+      isServed: false,
       source,
       endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
       requests,
       hadInstances: stats.begun > 0,
-      ...(routes && { routes }),
+      routes: routes ?? [],
       retries: retries - former.retries,
       unavailable: unavailable - former.unavailable,
-      ...(isEncrypted(service) && { isEncrypted: true }),
+      isEncrypted: isEncrypted(service),
     };
   }
 
@@ -78,29 +68,15 @@ export class TrafficReporter {
   }
 
   #endpoint(load: EndpointLoad, stats: AttemptStats): EndpointTraffic | undefined {
-    const { succeeded, refused, failed, cancelled } = stats;
-    const { counts, lowerCounts, sumMs: latencySumMs } = stats.latency;
-    const former = this.#endpoints.get(stats);
-    const isSilent = endedOf(stats) === (former === undefined ? 0 : endedOf(former));
+    const reported = this.#endpoints.get(stats) ?? new AttemptCounter();
+    this.#endpoints.set(stats, reported);
+    const isSilent = stats.ended === reported.ended;
     if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
-    this.#endpoints.set(stats, {
-      succeeded,
-      refused,
-      failed,
-      cancelled,
-      latency: counts.slice(),
-      latencyLower: lowerCounts.slice(),
-      latencySumMs,
-    });
+    const counts = stats.since(reported);
+    reported.add(counts);
     return {
       id: load.endpoint.id,
-      succeeded: succeeded - (former?.succeeded ?? 0),
-      refused: refused - (former?.refused ?? 0),
-      failed: failed - (former?.failed ?? 0),
-      cancelled: cancelled - (former?.cancelled ?? 0),
-      latency: counts.map((count, i) => count - (former?.latency[i] ?? 0)),
-      latencyLower: lowerCounts.map((count, i) => count - (former?.latencyLower[i] ?? 0)),
-      latencySumMs: latencySumMs - (former?.latencySumMs ?? 0),
+      ...counts,
       inFlight: load.inFlight,
       ejectedBy: load.ejection === undefined ? 0 : 1,
     };
@@ -122,7 +98,7 @@ export function servedTraffic(
 /** For a process whose setting `operations` is off. */
 export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   const rows = new RequestRows();
-  for (const row of traffic.requests ?? []) rows.add({ ...row, operation: "" });
+  for (const row of traffic.requests) rows.add({ ...row, operation: "" });
   return { ...traffic, requests: rows.all };
 }
 
@@ -131,11 +107,3 @@ function isEncrypted({ candidates, transport }: UpstreamService): boolean {
 }
 
 const NOTHING: ToldOfService = { ended: 0, retries: 0, unavailable: 0, loads: new Set() };
-
-function endedOf({
-  succeeded,
-  failed,
-  cancelled,
-}: Pick<Told, "succeeded" | "failed" | "cancelled">): number {
-  return succeeded + failed + cancelled;
-}

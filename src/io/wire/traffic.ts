@@ -1,7 +1,21 @@
 import { MAX_OPERATION_LENGTH, OTHER } from "../../core/model/operation.ts";
-import { LATENCY_BUCKETS } from "../../core/telemetry/latency-histogram.ts";
-import type { RequestCount, ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import {
+  bucketsOf,
+  halfBucketsOf,
+  LATENCY_BUCKETS,
+} from "../../core/telemetry/latency-histogram.ts";
+import { requestsOfAttempts } from "../../core/telemetry/request-rows.ts";
+import {
+  type EndpointTraffic,
+  type InboundTraffic,
+  type OutboundTraffic,
+  type RequestCount,
+  SENT_NOTHING,
+  SERVED_NOTHING,
+  type ServiceTraffic,
+} from "../../core/telemetry/traffic-report.ts";
+import {
+  type EndpointTraffic as EndpointMessage,
   type RequestCount as RequestMessage,
   type ServiceTraffic as ServiceMessage,
   TrafficReport,
@@ -25,41 +39,97 @@ export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
 }
 
 function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
+  // Both directions share one message.
+  const fields = { ...SENT_NOTHING, ...SERVED_NOTHING, ...traffic };
   return {
-    ...traffic,
-    requests: (traffic.requests ?? []).map((row) => ({
+    ...fields,
+    requests: traffic.requests.map((row) => ({
       ...row,
       outcome: outcomeToWire(row.outcome),
       latency: [...row.latency],
     })),
-    countsRequests: traffic.requests !== undefined,
-    hadInstances: traffic.hadInstances === true,
-    routes: [...(traffic.routes ?? [])],
-    callers: [...(traffic.callers ?? [])],
-    openPorts: [...(traffic.openPorts ?? [])],
-    isEncrypted: traffic.isEncrypted === true,
-    endpoints: traffic.endpoints.map((endpoint) => ({
-      ...endpoint,
-      refused: endpoint.refused ?? 0,
-      latency: withoutEmptyEnd(endpoint.latency),
-      latencyLower: withoutEmptyEnd(endpoint.latencyLower ?? []),
-    })),
+    countsRequests: true,
+    routes: [...fields.routes],
+    callers: [...fields.callers],
+    openPorts: [...fields.openPorts],
+    endpoints: traffic.endpoints.map(endpointToWire),
   };
 }
 
-export function trafficFromWire({ services, served }: TrafficReport): ServiceTraffic[] {
-  const sent = services.map(serviceFromWire);
-  return [...sent, ...served.map((one) => ({ ...serviceFromWire(one), isServed: true }))];
+function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
+  const { latency, latencyLower } = bucketsOf(endpoint.latency);
+  return {
+    ...endpoint,
+    refused: endpoint.clientErrors,
+    latency: withoutEmptyEnd(latency),
+    latencyLower: withoutEmptyEnd(latencyLower),
+  };
 }
 
-function serviceFromWire({ requests, countsRequests, ...rest }: ServiceMessage): ServiceTraffic {
-  if (!countsRequests) return rest;
-  return { ...rest, requests: requests.filter(({ count }) => count > 0).map(requestsFromWire) };
+/** A replica decodes the reports of all its agents, so these functions list their fields: object spreads are much slower. */
+export function trafficFromWire({ services, served }: TrafficReport): ServiceTraffic[] {
+  return [...services.map(outboundFromWire), ...served.map(inboundFromWire)];
+}
+
+function outboundFromWire(message: ServiceMessage): OutboundTraffic {
+  const endpoints = message.endpoints.map(endpointFromWire);
+  return {
+    isServed: false,
+    namespace: message.namespace,
+    service: message.service,
+    endpoints,
+    requests: requestsIn(message, endpoints),
+    source: message.source,
+    retries: message.retries,
+    unavailable: message.unavailable,
+    hadInstances: message.hadInstances,
+    routes: message.routes,
+    isEncrypted: message.isEncrypted,
+  };
+}
+
+function inboundFromWire(message: ServiceMessage): InboundTraffic {
+  const endpoints = message.endpoints.map(endpointFromWire);
+  return {
+    isServed: true,
+    namespace: message.namespace,
+    service: message.service,
+    endpoints,
+    requests: requestsIn(message, endpoints),
+    callers: message.callers,
+    openPorts: message.openPorts,
+  };
+}
+
+function endpointFromWire(message: EndpointMessage): EndpointTraffic {
+  return {
+    id: message.id,
+    succeeded: message.succeeded,
+    clientErrors: message.refused,
+    failed: message.failed,
+    cancelled: message.cancelled,
+    latency: halfBucketsOf(message.latency, message.latencyLower),
+    latencySumMs: message.latencySumMs,
+    inFlight: message.inFlight,
+    ejectedBy: message.ejectedBy,
+  };
+}
+
+/** Earlier releases count only attempts. */
+function requestsIn(
+  message: ServiceMessage,
+  endpoints: readonly EndpointTraffic[],
+): RequestCount[] {
+  if (!message.countsRequests) return requestsOfAttempts(endpoints, message.unavailable);
+  return message.requests.filter(({ count }) => count > 0).map(requestsFromWire);
+}
+
+function fits(text: string, maxLength: number): boolean {
+  return text === "" || (text.length <= maxLength && PRINTABLE.test(text));
 }
 
 /** These names reach terminals and metrics, and agents choose them. */
 function requestsFromWire(row: RequestMessage): RequestCount {
-  const fits = (text: string, length: number) => text.length <= length && PRINTABLE.test(text);
   return {
     operation: fits(row.operation, MAX_OPERATION_LENGTH) ? row.operation : OTHER,
     endpoint: row.endpoint.length <= MAX_ENDPOINT_LENGTH ? row.endpoint : "",
@@ -77,8 +147,8 @@ export const trafficCodec: TrafficCodec = {
     let services: ServiceTraffic[] = [];
     let endpointCount = 0;
     for (const sum of sums) {
-      const { endpoints, callers = [], routes = [], requests = [] } = sum;
-      const size = endpoints.length + callers.length + routes.length + 2 * requests.length;
+      const otherRows = sum.isServed ? sum.callers : sum.routes;
+      const size = sum.endpoints.length + otherRows.length + 2 * sum.requests.length;
       if (services.length > 0 && endpointCount + size > MAX_ENDPOINTS_A_MESSAGE) {
         yield TrafficReport.encode(trafficToWire(services)).finish();
         services = [];

@@ -80,12 +80,11 @@ test("a gateway without an identity calls under the name of its Route, and is kn
   await mesh.apply("Route", { rules: [{ backends: [{ service: "orders" }] }] }, { name: "edge" });
   await mesh.beside(undefined, (await aServer((_, response) => void response.end())).port);
   const [port = 0] = await aGateway(mesh.address, { route: "edge", http: "127.0.0.1:0" });
-  const { statsStore, clock } = mesh.plane.traffic;
+  const { store, clock } = mesh.plane.traffic;
   const callers = async (): Promise<string[]> => {
     await ask({ port }, { headers: { host: "shop" } });
-    return statsStore
-      .callersOf(serviceKey("default", "orders"), clock.nowMs())
-      .map(({ source }) => source);
+    const stats = store.of(serviceKey("default", "orders"), clock.nowMs());
+    return (stats?.callers(clock.nowMs()) ?? []).map(({ source }) => source);
   };
   await expect.poll(callers, { timeout: WITHIN_MS }).toEqual(["default/edge"]);
   const request = { path: "", query: new Map(), caller: { name: "me", peer: "127.0.0.1:1" } };

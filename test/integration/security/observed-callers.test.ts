@@ -63,8 +63,10 @@ test("an edge is encrypted while its source reaches all endpoints by TLS", async
   const edgeIs = (isEncrypted: boolean) =>
     waitUntil("the edge", WITHIN_MS, async () => {
       await web.ask();
-      const { statsStore } = mesh.plane.traffic;
-      return statsStore.isEncrypted("default/orders" as ServiceKey, "default/web") === isEncrypted;
+      const { traffic } = mesh.plane;
+      const callers =
+        traffic.of("default/orders" as ServiceKey)?.callers(traffic.clock.nowMs()) ?? [];
+      return callers.some((one) => one.source === "default/web" && one.isEncrypted) === isEncrypted;
     });
   await edgeIs(true);
   await registered(mesh.address, "old", port);

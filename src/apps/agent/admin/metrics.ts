@@ -2,7 +2,7 @@ import type { ConnectionState } from "../../../client/connection-loop.ts";
 import { type MetricFamily, MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
-import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
@@ -156,8 +156,12 @@ function attempts(text: MetricsText, services: readonly ServiceEntry[]): void {
     "Duration of request attempts, excluding cancelled attempts. For HTTP/1.1, the duration includes the whole response body or WebSocket connection.",
     BOUNDS_SECONDS,
     services.map(({ key, upstream }) => {
-      const { counts, sumMs } = upstream.stats.latency;
-      return { labels: { service: key }, counts, sum: sumMs / 1_000 };
+      const { latency, latencySumMs } = upstream.stats;
+      return {
+        labels: { service: key },
+        counts: bucketsOf(latency).latency,
+        sum: latencySumMs / 1_000,
+      };
     }),
   );
 }

@@ -4,7 +4,7 @@ import type {
   EndpointCounters,
   TrafficCounters,
 } from "../../../core/tap/traffic-counters.ts";
-import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
 import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
@@ -31,8 +31,6 @@ function endpointCounters(load: EndpointLoad, { stats }: UpstreamService): Endpo
 
 function countersOf(stats: AttemptStats): AttemptCounters {
   const { inFlight, begun, succeeded, failed, latency } = stats;
-  const last = latency.counts.findLastIndex((count) => count > 0);
-  const latencyCounts = Array.from(latency.counts.subarray(0, last + 1));
-  const latencyLowerCounts = Array.from(latency.lowerCounts.subarray(0, last + 1));
+  const { latency: latencyCounts, latencyLower: latencyLowerCounts } = bucketsOf(latency);
   return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts };
 }

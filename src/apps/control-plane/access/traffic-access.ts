@@ -11,6 +11,8 @@ import type { Guard } from "../rights/guard.ts";
 import { serviceCallers } from "../service-access/service-callers.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
+const NO_FIGURES = { traffic: undefined, requests: undefined } as const;
+
 /** The traffic of the mesh, for callers that may list its services. */
 export class TrafficAccess implements TrafficService {
   readonly #guard: Guard;
@@ -44,28 +46,21 @@ export class TrafficAccess implements TrafficService {
     this.#guard.allow(caller, "list", key);
     const isRouted = this.#routedOnly("").includes(key);
     const records = isRouted ? [] : this.#replica.listInstances(key, NO_METADATA, EVERYTHING).items;
-    const { statsStore, requests, clock } = this.#traffic;
-    const nowMs = clock.nowMs();
-    const stats = new Map(statsStore.endpointsOf(key, nowMs).map((one) => [one.id, one]));
+    const stats = this.#traffic.of(key);
+    const nowMs = this.#traffic.clock.nowMs();
+    const byId = new Map(stats?.endpoints(nowMs).map((one) => [one.id, one]));
     const serving = records.filter(
       ({ endpoint: { state } }) => state === "healthy" || state === "suspect",
     );
     return {
       service: this.#measured(key, records.length, serving.length),
-      instances: records.map(({ id, endpoint }) => {
-        return {
-          id,
-          state: endpoint.state,
-          traffic: stats.get(id),
-          requests: requests.statsAt(key, id, nowMs),
-        };
-      }),
-      callers: statsStore.callersOf(key, nowMs).map(({ source, ...traffic }) => ({
-        source,
-        traffic,
-        requests: requests.statsOf(key, nowMs, source),
+      instances: records.map(({ id, endpoint }) => ({
+        ...(byId.get(id) ?? NO_FIGURES),
+        id,
+        state: endpoint.state,
       })),
-      operations: requests.operationsOf(key, nowMs),
+      callers: stats?.callers(nowMs) ?? [],
+      operations: stats?.operations(nowMs) ?? [],
     };
   }
 
@@ -94,13 +89,11 @@ export class TrafficAccess implements TrafficService {
   }
 
   #measured(key: ServiceKey, instanceCount: number, servingCount: number): MeasuredService {
-    const { statsStore, requests, clock } = this.#traffic;
     return {
       ...splitServiceKey(key),
       instanceCount,
       servingCount,
-      traffic: statsStore.statsOf(key, clock.nowMs()),
-      requests: requests.statsOf(key, clock.nowMs()),
+      ...(this.#traffic.of(key)?.figures(this.#traffic.clock.nowMs()) ?? NO_FIGURES),
     };
   }
 }

@@ -76,7 +76,7 @@ export function adminPages(
   alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
 ): AdminRoutes {
   const { registry, admin, policies } = plane.access;
-  const { statsStore, clock } = plane.traffic;
+  const { store, clock } = plane.traffic;
   const waiting = new WaitingQueries(MAX_WAITING);
   const findings = findingsPage(plane, alarms.report);
   return {
@@ -112,7 +112,7 @@ export function adminPages(
     },
     "/prometheus/targets": targetsPage(plane),
     "/trends": ({ caller }) => {
-      return trendsPage(statsStore, clock, registry.listServices(caller, "", EVERYTHING).items);
+      return trendsPage(store, clock, registry.listServices(caller, "", EVERYTHING).items);
     },
     ...plane.features.pages,
     "/policy": (request) => policyPage(policies, request.caller, serviceIn(request)),

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import { ALARM_RULES } from "../alarms/alarm-rules.ts";
 import { findingsPage } from "./findings-page.ts";
@@ -51,14 +52,16 @@ test("a service that fails stays so while it is not called, and recovers by succ
         latencySumMs: 6,
       },
     ];
-    plane.traffic.reported({
-      namespace: "default",
-      service: "orders",
-      source: "",
-      endpoints,
-      retries: 0,
-      unavailable: 0,
-    });
+    plane.traffic.reported(
+      aReport({
+        namespace: "default",
+        service: "orders",
+        source: "",
+        endpoints,
+        retries: 0,
+        unavailable: 0,
+      }),
+    );
     clock.advance(2_000);
     collector.facts([], []).services?.[0]?.measured;
     clock.advance(30_000);

@@ -1,5 +1,4 @@
 import { MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
-import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
 import type { RegistryReplica } from "../registry-replica.ts";
 import type { Rights } from "../rights/rights.ts";
@@ -23,7 +22,7 @@ export interface MeasuredReplica {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
-  readonly traffic: Pick<Traffic, "requests" | "routes" | "totals">;
+  readonly traffic: Pick<Traffic, "store">;
 }
 
 /** The server's metrics for Prometheus. */
@@ -80,9 +79,8 @@ export function serverMetrics(
     "Current problems with the registry's journal or snapshot file.",
     one(broken),
   );
-  requestMetrics(text, traffic.requests);
-  trafficMetrics(text, traffic.totals);
-  routeMetrics(text, "weir_route", traffic.routes.totals());
+  requestMetrics(text, traffic.store);
+  trafficMetrics(text, traffic.store);
   countMetrics(text, admin.counts());
   resourceMetrics(text, resources);
   const cluster = admin.cluster();

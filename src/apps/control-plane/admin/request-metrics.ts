@@ -1,11 +1,11 @@
 import type { Labels, MetricsText, Sample } from "../../../core/model/metrics-text.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
-import type { RequestStatsStore } from "../../../core/telemetry/request-stats-store.ts";
+import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 
 /** What callers see. Each replica counts what its own agents report: the sum over the replicas is the mesh. */
-export function requestMetrics(text: MetricsText, statsStore: RequestStatsStore): void {
-  const services = [...statsStore.totals()];
+export function requestMetrics(text: MetricsText, store: TrafficStore): void {
+  const services = store.services().map(([key, { totals }]) => [key, totals] as const);
   const operations = services.flatMap(([service, totals]) =>
     Array.from(totals.operations, ([operation, own]) => ({ labels: { service, operation }, own })),
   );
@@ -28,10 +28,10 @@ export function requestMetrics(text: MetricsText, statsStore: RequestStatsStore)
     "weir_request_success_duration_seconds",
     "Time until the response of a successful request began, including retries.",
     LATENCY_BOUNDS_MS.map((ms) => ms / 1_000),
-    services.map(([service, { latency, latencySumMs }]) => ({
+    services.map(([service, { successes }]) => ({
       labels: { service },
-      counts: bucketsOf(latency).latency,
-      sum: latencySumMs / 1_000,
+      counts: bucketsOf(successes.latency).latency,
+      sum: successes.latencySumMs / 1_000,
     })),
   );
   text.counter(

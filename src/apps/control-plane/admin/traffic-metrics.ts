@@ -1,7 +1,7 @@
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
-import type { ServiceKey } from "../../../core/model/names.ts";
-import { LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
-import type { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
+import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
+import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
+import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 
 const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
 
@@ -9,11 +9,8 @@ const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
  * What agents see of the services, so that agents need not be scraped. Each replica counts what its own agents tell: the
  * sum over the replicas is the mesh.
  */
-export function trafficMetrics(
-  text: MetricsText,
-  totals: ReadonlyMap<ServiceKey, TrafficSum>,
-): void {
-  const services = [...totals];
+export function trafficMetrics(text: MetricsText, store: TrafficStore): void {
+  const services = store.services().map(([key, { totals }]) => [key, totals.attempts] as const);
   text.counter(
     "weir_service_requests_total",
     "Request attempts that agents sent, by service and outcome. Failures include 5xx responses, rejections by the mesh and timeouts.",
@@ -29,8 +26,12 @@ export function trafficMetrics(
     BOUNDS_SECONDS,
     services.map(([service, { latency, latencySumMs }]) => ({
       labels: { service },
-      counts: latency,
+      counts: bucketsOf(latency).latency,
       sum: latencySumMs / 1_000,
     })),
   );
+  const routes = store
+    .services()
+    .flatMap(([key, stats]) => stats.routes.totals().map((counts) => [key, counts] as const));
+  routeMetrics(text, "weir_route", routes);
 }

@@ -1,11 +1,14 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
-import type { RequestStats } from "../../../core/telemetry/recent-requests.ts";
+import type { Figures } from "../../../core/telemetry/recent-traffic.ts";
+import type { RequestStats } from "../../../core/telemetry/request-stats.ts";
+import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
 import type { TrafficPoint } from "../../../core/telemetry/traffic-series.ts";
-import type { TrafficStatsStore } from "../../../core/telemetry/traffic-stats-store.ts";
+import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import type {
   AdminPages,
+  FiguresRow,
   HistoryRow,
   RequestsRow,
   ServiceRow,
@@ -15,27 +18,23 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
-type StatsStores = Pick<Traffic, "statsStore" | "requests" | "clock">;
-
 /** `/traffic`: all services, with their instances by state and what their clients see now. */
 export function trafficPage(
-  traffic: StatsStores,
+  traffic: Traffic,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["traffic"]> {
-  const { statsStore, requests, clock } = traffic;
+  const { clock } = traffic;
   const nowMs = clock.nowMs();
-  const stats = new Map(statsStore.services(nowMs).map(({ key, ...of }) => [key, of]));
   const body = services.map(({ key, namespace, name, records, states, defaults }) => {
-    const now = stats.get(key);
+    const stats = traffic.of(key);
     return {
       namespace,
       name,
       instances: records.size,
       ...states,
       balancing: defaults?.policy ?? "",
-      ...(now && asJson(now)),
-      requests: requestsAsJson(requests.statsOf(key, nowMs)),
-      callers: callersAsJson(traffic, key, nowMs),
+      ...(stats && figuresAsJson(stats.figures(nowMs))),
+      callers: callersAsJson(stats, nowMs),
     };
   });
   return { status: 200, body: { services: body } };
@@ -46,26 +45,27 @@ export function trafficPage(
  * `[seconds since 1970, requests a second, share that failed, p50 ms, p99 ms]`.
  */
 export function serviceTrafficPage(
-  traffic: StatsStores,
+  traffic: Traffic,
   key: ServiceKey,
 ): HttpAnswer<AdminPages["traffic?"]> {
-  const { statsStore, requests, clock } = traffic;
+  const { clock } = traffic;
   const nowMs = clock.nowMs();
+  const stats = traffic.of(key);
   const bootMs = clock.wallMs() - nowMs;
   const rows = (steps: "fine" | "coarse") =>
-    statsStore.history(key, steps, nowMs).map((point) => asRow(point, bootMs));
+    (stats?.[steps].points(nowMs) ?? []).map((point) => asRow(point, bootMs));
   return {
     status: 200,
     body: {
-      endpoints: statsStore.endpointsOf(key, nowMs).map(({ id, ...of }) => ({
-        id,
-        ...asJson(of),
-        requests: requestsAsJson(requests.statsAt(key, id, nowMs)),
+      endpoints: (stats?.endpoints(nowMs) ?? []).map((one) => ({
+        id: one.id,
+        ...figuresAsJson(one),
       })),
-      callers: callersAsJson(traffic, key, nowMs),
-      operations: requests
-        .operationsOf(key, nowMs)
-        .map(({ name, requests: of }) => ({ name, requests: requestsAsJson(of) })),
+      callers: callersAsJson(stats, nowMs),
+      operations: (stats?.operations(nowMs) ?? []).map(({ name, requests: of }) => ({
+        name,
+        requests: requestsAsJson(of),
+      })),
       lastMinutes: rows("fine"),
       lastHour: rows("coarse"),
     },
@@ -73,16 +73,18 @@ export function serviceTrafficPage(
 }
 
 function callersAsJson(
-  { statsStore, requests }: StatsStores,
-  key: ServiceKey,
+  stats: ServiceTrafficStats | undefined,
   nowMs: number,
 ): ServiceRow["callers"] {
-  return statsStore.callersOf(key, nowMs).map(({ source, ...of }) => ({
-    source,
-    ...asJson(of),
-    requests: requestsAsJson(requests.statsOf(key, nowMs, source)),
-    ...(statsStore.isEncrypted(key, source) && { isEncrypted: true }),
+  return (stats?.callers(nowMs) ?? []).map((caller) => ({
+    source: caller.source,
+    ...figuresAsJson(caller),
+    ...(caller.isEncrypted && { isEncrypted: true }),
   }));
+}
+
+function figuresAsJson({ traffic, requests }: Figures): FiguresRow {
+  return { ...asJson(traffic), requests: requestsAsJson(requests) };
 }
 
 /** Steps of the history in a minute. */
@@ -90,13 +92,13 @@ const STEPS = 6;
 
 /** `/trends`: the last hour of each service with traffic, in minutes: requests a second, and the share that failed. */
 export function trendsPage(
-  statsStore: TrafficStatsStore,
+  store: TrafficStore,
   clock: Clock,
   services: readonly RegisteredService[],
 ): HttpAnswer<AdminPages["trends"]> {
   const nowMs = clock.nowMs();
   const trends = services.map(({ key }) => {
-    const steps = statsStore.history(key, "coarse", nowMs);
+    const steps = store.of(key, nowMs)?.coarse.points(nowMs) ?? [];
     const minutes: (readonly [perSecond: number, failedShare: number])[] = [];
     for (let end = steps.length; end > 0; end -= STEPS) {
       minutes.unshift(minuteOf(steps.slice(Math.max(0, end - STEPS), end)));

@@ -56,7 +56,7 @@ export class AlarmCollector {
       failingRoutes: this.#failingRoutes(),
       routedOnly: traffic.routedOnly().map((key) => {
         const { namespace, service: name } = splitServiceKey(key);
-        const refused = traffic.requests.badRequests(key, ["refused"], nowMs);
+        const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
         return { name: nameOf({ namespace, name }), refused };
       }),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
@@ -89,18 +89,18 @@ export class AlarmCollector {
   /** @param frozen services whose silent instances are kept, or `fleet` */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
     const { replica, traffic } = this.#plane;
-    const { requests } = traffic;
     for (const key of this.#drainingSinceMs.keys())
       if (!replica.registry.services.has(key)) this.#drainingSinceMs.delete(key);
     return ({ key, states }: RegisteredService): ServiceMeasures => {
       const isFrozen = frozen.has("fleet") || frozen.has(key);
-      const { perSecond = 0, successShare = 0, p99Ms } = requests.statsOf(key, nowMs) ?? {};
+      const stats = traffic.of(key);
+      const { perSecond = 0, successShare = 0, p99Ms } = stats?.figures(nowMs).requests ?? {};
       return {
         usableCount: states.healthy + states.draining + (isFrozen ? states.suspect : 0),
         isMuted: this.#isMuted(key, states.draining > 0, nowMs),
-        failed: requests.badRequests(key, ["server_error", "no_response"], nowMs),
-        refused: requests.badRequests(key, ["refused"], nowMs),
-        abandoned: requests.badRequests(key, ["abandoned"], nowMs),
+        failed: stats?.badRequests(["server_error", "no_response"], nowMs),
+        refused: stats?.badRequests(["refused"], nowMs),
+        abandoned: stats?.badRequests(["abandoned"], nowMs),
         perSecond: perSecond * successShare,
         p99Ms,
       };

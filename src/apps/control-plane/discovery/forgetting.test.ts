@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { XdsTestClient } from "../../../../test/support/xds-client.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../../core/model/names.ts";
 
@@ -27,17 +28,16 @@ test("a service without instances leaves the server after the retention, with it
   const { clock, plane, comeAndGo } = aMesh();
   await comeAndGo("a-1");
   const names = { namespace: "default", service: "orders", source: "" };
-  plane.traffic.reported({ ...names, endpoints: [], retries: 0, unavailable: 1 });
+  plane.traffic.reported(aReport({ ...names, endpoints: [], retries: 0, unavailable: 1 }));
   const sizes = () => [
     plane.discovery.views().length,
-    plane.traffic.totals.size,
-    plane.traffic.statsStore.services(clock.nowMs()).length,
+    plane.traffic.store.services().length,
     plane.replica.registry.tombstones.size,
   ];
   clock.advance(RETENTION_MS - 1_000);
-  expect(sizes()).toEqual([1, 1, 1, 1]);
+  expect(sizes()).toEqual([1, 1, 1]);
   clock.advance(RETENTION_MS);
-  expect(sizes()).toEqual([0, 0, 0, 0]);
+  expect(sizes()).toEqual([0, 0, 0]);
 });
 
 test("a watcher of all services is told, holds nothing of it, and gets the service when it returns", async () => {

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../test/support/consul-listener.ts";
 import { anInput } from "../../../../test/support/control-plane.ts";
 import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
+import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { XdsTestClient } from "../../../../test/support/xds-client.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
@@ -146,7 +147,7 @@ test("an agent reports traffic as its own service only", () => {
   plane.replica.register(anInput());
   clock.advance(10);
   const sums: string[] = [];
-  plane.traffic.listen(({ source, isServed }) => sums.push(isServed ? "served" : source));
+  plane.traffic.listen((sum) => sums.push(sum.isServed ? "served" : sum.source));
   const report = {
     namespace: "default",
     service: "orders",
@@ -156,8 +157,8 @@ test("an agent reports traffic as its own service only", () => {
   };
   const agent = watch(plane, "default/web", ORDERS);
   agent.session.reportTraffic([
-    { ...report, source: "default/cart" },
-    { ...report, source: "", isServed: true },
+    aReport({ ...report, source: "default/cart" }),
+    aReport({ ...report, source: "", isServed: true }),
   ]);
   clock.advance(1_000);
   expect(sums).toEqual(["default/web"]);

@@ -12,7 +12,7 @@ const MAX_ROWS = 50;
 /** `/routes?service=NAME`: its rollout, and its busiest rules by backend. `rollouts` checks the caller's right. */
 export async function routesPage(
   rollouts: RolloutService,
-  { routes: statsStore, clock }: Traffic,
+  traffic: Traffic,
   caller: Principal,
   service: ServiceKey,
 ): Promise<HttpAnswer<AdminPages["routes?"]>> {
@@ -21,7 +21,8 @@ export async function routesPage(
       return undefined;
     throw error;
   });
-  const all = statsStore.statsOf(service, clock.nowMs()).sort((a, b) => b.perSecond - a.perSecond);
+  const all = traffic.of(service)?.routes.stats(traffic.clock.nowMs()) ?? [];
+  all.sort((a, b) => b.perSecond - a.perSecond);
   const routes = all
     .slice(0, MAX_ROWS)
     .sort((a, b) =>

@@ -16,7 +16,7 @@ const MAX_NAMED = 10;
 export function serviceCallers(
   key: ServiceKey,
   discovery: Discovery,
-  { callers: statsStore, clock }: Traffic,
+  { store, clock }: Traffic,
   meshMode: string | undefined,
 ): ServiceCallers {
   const nowMs = clock.nowMs();
@@ -34,8 +34,8 @@ export function serviceCallers(
     unguardedCount: unmarked.length,
     plaintextCount: plaintext.length,
     plaintextInstances: plaintext.slice(0, MAX_NAMED).map(({ id }) => id),
-    openPorts: statsStore.openPortsOf(key, nowMs),
-    callers: statsStore.callersOf(key).map(({ seenAtMs, allowedAtMs, ...counts }) => ({
+    openPorts: store.callers.openPortsOf(key, nowMs),
+    callers: store.callers.callersOf(key).map(({ seenAtMs, allowedAtMs, ...counts }) => ({
       ...counts,
       sinceSeenMs: nowMs - seenAtMs,
       sinceAllowedMs: allowedAtMs === undefined ? undefined : nowMs - allowedAtMs,

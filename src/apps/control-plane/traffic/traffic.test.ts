@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = serviceKey("default", "orders");
 
-const REPORT = {
+const REPORT = aReport({
   namespace: "default",
   service: "orders",
   source: "default/web",
@@ -23,7 +24,7 @@ const REPORT = {
   ],
   retries: 0,
   unavailable: 0,
-};
+});
 
 test("replicas tell each other what their agents saw, once", async () => {
   const pair = new ReplicaPair();
@@ -32,12 +33,12 @@ test("replicas tell each other what their agents saw, once", async () => {
   for (const { traffic } of planes) traffic.reported(REPORT);
   await pair.pass(9_000);
   const countedBy = ({ traffic }: ControlPlane): number => {
-    const points = traffic.statsStore.history(ORDERS, "fine", pair.clock.nowMs());
+    const points = traffic.of(ORDERS)?.fine.points(pair.clock.nowMs()) ?? [];
     return points.reduce((sum, { perSecond }) => sum + perSecond, 0);
   };
   expect(planes.map(countedBy)).toEqual([20, 20]);
   for (const { traffic } of planes) {
-    const [row] = traffic.statsStore.endpointsOf(ORDERS, pair.clock.nowMs());
-    expect(row).toMatchObject({ id: "a", failedShare: 0.1 });
+    const [row] = traffic.of(ORDERS)?.endpoints(pair.clock.nowMs()) ?? [];
+    expect(row).toMatchObject({ id: "a", traffic: { failedShare: 0.1 } });
   }
 });

@@ -2,13 +2,10 @@ import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
-import { CallerStatsStore } from "../../../core/telemetry/caller-stats-store.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
-import { RequestStatsStore } from "../../../core/telemetry/request-stats-store.ts";
-import { RouteStatsStore } from "../../../core/telemetry/route-stats-store.ts";
-import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import { TrafficStatsStore } from "../../../core/telemetry/traffic-stats-store.ts";
-import { TrafficSum } from "../../../core/telemetry/traffic-sum.ts";
+import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
+import type { OutboundTraffic, ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
 import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
 import type { Bus } from "../../../ports/bus.ts";
@@ -30,10 +27,7 @@ export interface TrafficPeers {
 
 /** The mesh's traffic during the last hour, as agents and instances see it. Replicas share sums, so that each knows everything. */
 export class Traffic {
-  readonly statsStore = new TrafficStatsStore();
-  readonly requests = new RequestStatsStore();
-  readonly callers = new CallerStatsStore();
-  readonly routes = new RouteStatsStore();
+  readonly store = new TrafficStore();
   readonly clock: Clock;
   readonly startedAtMs: number;
   readonly #replicaId: string;
@@ -42,8 +36,6 @@ export class Traffic {
   readonly #own = new TrafficTally();
   readonly #unreported = new UnreportedTraffic();
   readonly #listeners: ((sum: ServiceTraffic) => void)[] = [];
-  /** What the agents of this replica saw since its start; other replicas count their own. */
-  readonly totals = new Map<ServiceKey, TrafficSum>();
 
   /** @param peers none for a replica that runs alone */
   constructor(
@@ -81,9 +73,17 @@ export class Traffic {
     this.#listeners.push(listener);
   }
 
+  /** Returns `undefined` for a service without traffic during the last hour. */
+  of(key: ServiceKey): ServiceTrafficStats | undefined {
+    return this.store.of(key, this.clock.nowMs());
+  }
+
   /** Services that are called and that only a Route defines, such as that of a gateway. */
   routedOnly(): ServiceKey[] {
-    const called = this.requests.called(this.clock.nowMs());
+    const nowMs = this.clock.nowMs();
+    const called = this.store
+      .services()
+      .flatMap(([key, stats]) => (stats.isCalled(nowMs) ? key : []));
     return called.filter((key) => !this.#registry.services.has(key)).sort();
   }
 
@@ -98,40 +98,24 @@ export class Traffic {
   /** A service's history and metric series end with it. */
   #forget(): void {
     const exists = (key: ServiceKey): boolean => this.#registry.services.has(key);
-    this.statsStore.forgetSilent(this.clock.nowMs(), exists);
-    this.requests.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
-    this.callers.forgetSilent(this.clock.nowMs(), exists);
-    this.routes.forgetSilent(this.clock.nowMs());
-    for (const key of this.totals.keys()) if (!exists(key)) this.totals.delete(key);
+    this.store.forgetSilent(this.clock.nowMs(), exists, this.#registry.retentionMs);
   }
 
   #share(): void {
     const sums = this.#own.take();
     this.#record(sums, true);
     const nowMs = this.clock.nowMs();
-    for (const rest of this.#unreported.take(nowMs)) {
-      this.statsStore.record(rest, nowMs);
-      this.requests.record(rest, rest.isOwn, nowMs);
-    }
-    for (const sum of sums) if (!sum.isServed) this.#count(sum);
+    for (const rest of this.#unreported.take(nowMs))
+      this.store.record(rest, rest.isOwn ? "requests" : "none", nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
     const subject = subjects.of("traffic", this.#replicaId);
     for (const message of codec.encode(sums)) bus.publish(subject, message);
   }
 
-  #count({ namespace, service, endpoints, unavailable }: ServiceTraffic): void {
-    const key = serviceKey(namespace, service);
-    const total = this.totals.get(key) ?? new TrafficSum();
-    this.totals.set(key, total);
-    for (const endpoint of endpoints) total.add(endpoint);
-    total.failed += unavailable;
-  }
-
-  #recordSent(sum: ServiceTraffic, isOwn: boolean, nowMs: number): void {
+  /** A service stays listed while callers still miss its instances. */
+  #noteMissed(sum: OutboundTraffic): void {
     const { namespace, service, hadInstances } = sum;
-    this.statsStore.record(sum, nowMs);
-    this.requests.record(sum, isOwn, nowMs);
     const isKnown = hadInstances || this.#registry.services.has(serviceKey(namespace, service));
     if (isKnown && findsNoInstance(sum)) this.#registry.missed(namespace, service);
   }
@@ -139,9 +123,8 @@ export class Traffic {
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
-      if (!sum.isServed) this.#recordSent(sum, isOwn, nowMs);
-      else this.callers.record(sum, nowMs);
-      this.routes.record(sum, isOwn, nowMs);
+      this.store.record(sum, isOwn ? "all" : "none", nowMs);
+      if (!sum.isServed) this.#noteMissed(sum);
       this.#unreported.add(sum, nowMs, isOwn);
       for (const listener of this.#listeners) listener(sum);
     }

@@ -95,7 +95,7 @@ export class OpenWatch implements WatchSession {
         ? this.#context.discovery.find(keyOf(one))
         : this.#watcher.subscriptions.get(keyOf(one))?.view;
       // A restart makes a replica forget a service without instances, while its outage goes on.
-      const isMissed = one.hadInstances === true && findsNoInstance(one);
+      const isMissed = !one.isServed && one.hadInstances && findsNoInstance(one);
       if (view !== undefined && (view.exists || isMissed)) this.#context.traffic?.(one);
     }
     const toWatch = traffic

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../../core/model/names.ts";
 import type { ControlPlane } from "../start.ts";
 import type { WeightSettings } from "./core/effective-weight.ts";
@@ -35,7 +36,7 @@ function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): v
     ...{ latency: [50], latencySumMs: 50 * ms },
   }));
   const names = { namespace: "default", service: "orders", source: "" };
-  traffic.reported({ ...names, endpoints, retries: 0, unavailable: 0, isServed: true });
+  traffic.reported(aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed: true }));
 }
 
 const V2 = { metadata: new Map([["version", "v2"]]) };

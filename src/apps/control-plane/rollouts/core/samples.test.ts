@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { aReport } from "../../../../../test/support/traffic-reports.ts";
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
 import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";
@@ -10,7 +11,7 @@ import { samplesOf } from "./samples.ts";
 /** 300 requests that end so in turn; 0 for one that is abandoned. Only successes take time. */
 function version(statuses: readonly number[], retriedCount = 0): Samples {
   const counter = new RequestCounter();
-  const attempts = { succeeded: 0, refused: 0, failed: retriedCount, cancelled: 0 };
+  const attempts = { succeeded: 0, failed: retriedCount, cancelled: 0 };
   for (let i = 0; i < 300; i++) {
     const status = statuses[i % statuses.length] ?? 0;
     counter.add("GET /", "a", status === 0 ? ABANDONED : resultOfStatus(status), 60);
@@ -21,7 +22,7 @@ function version(statuses: readonly number[], retriedCount = 0): Samples {
     { id: "a", ...attempts, latency: [], latencySumMs: 0, inFlight: 0, ejectedBy: 0 },
   ];
   const names = { namespace: "default", service: "orders", source: "", retries: 0, unavailable: 0 };
-  return samplesOf({ ...names, endpoints, requests: counter.take() })[0]?.[1] as Samples;
+  return samplesOf(aReport({ ...names, endpoints, requests: counter.take() }))[0]?.[1] as Samples;
 }
 
 test.each([

@@ -1,11 +1,7 @@
 import { isAnswered, RESULT_OF_ATTEMPT } from "../../../../core/model/request-outcome.ts";
-import { countOf } from "../../../../core/telemetry/recent-requests.ts";
-import {
-  addLatencies,
-  type Latencies,
-  requestsOf,
-  scaled,
-} from "../../../../core/telemetry/request-rows.ts";
+import { addLatencies, type LatencySum } from "../../../../core/telemetry/latency-histogram.ts";
+import { requestsOfAttempts, scaled } from "../../../../core/telemetry/request-rows.ts";
+import { countOf } from "../../../../core/telemetry/request-stats.ts";
 import type { RequestCount, ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 import type { Sample, Samples } from "./sample.ts";
 
@@ -14,15 +10,13 @@ import type { Sample, Samples } from "./sample.ts";
  * no other version would take the retry.
  */
 export function samplesOf(traffic: ServiceTraffic): [instanceId: string, Samples][] {
-  const all = requestsOf(traffic);
+  const all = traffic.requests;
   const rowsAt = Map.groupBy(all, ({ endpoint }) => endpoint);
   return traffic.endpoints.map((attempts) => {
     const own = rowsAt.get(attempts.id) ?? [];
     // The rows of a very large report lose their endpoint.
-    const isWhole = countOf(own) >= attempts.succeeded - (attempts.refused ?? 0);
-    const rows = isWhole
-      ? own
-      : requestsOf({ ...traffic, endpoints: [attempts], unavailable: 0, requests: undefined });
+    const isWhole = countOf(own) >= attempts.succeeded - attempts.clientErrors;
+    const rows = isWhole ? own : requestsOfAttempts([attempts]);
     const lastFailures = rows.filter(({ outcome: how }) => !isAnswered(how) && how !== "abandoned");
     const retried = retriedRows(attempts.failed - countOf(lastFailures), isWhole ? all : []);
     const byOperation = Map.groupBy([...rows, ...retried], ({ operation }) => operation);
@@ -45,7 +39,7 @@ function retriedRows(count: number, all: readonly RequestCount[]): RequestCount[
 }
 
 function sampleOf(rows: readonly RequestCount[]): Sample {
-  const times: Latencies = { latency: [], latencySumMs: 0 };
+  const times: LatencySum = { latency: [], latencySumMs: 0 };
   for (const row of rows) addLatencies(times, row);
   const failed = countOf(rows.filter(({ outcome }) => !isAnswered(outcome)));
   return { requests: countOf(rows), failed, latency: times.latency };

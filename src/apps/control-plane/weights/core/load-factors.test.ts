@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../../../test/support/seeded-random.ts";
+import { aReport } from "../../../../../test/support/traffic-reports.ts";
 import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";
@@ -53,7 +54,10 @@ function run(fleet: Fleet, seconds: number, seed: number): number[][] {
       open.push({ endMs, tookMs: endMs - atMs, outcome: "success" });
     }
     const names = { namespace: "default", service: "orders", source: "" };
-    costs.add({ ...names, endpoints: late, retries: 0, unavailable: 0, isServed: true }, nowMs);
+    costs.add(
+      aReport({ ...names, endpoints: late, retries: 0, unavailable: 0, isServed: true }),
+      nowMs,
+    );
     late = instances.flatMap((one) => {
       for (const { endMs, outcome, tookMs } of one.open)
         if (endMs <= nowMs) one.counter.end(outcome, tookMs);

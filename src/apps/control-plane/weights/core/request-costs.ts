@@ -1,6 +1,6 @@
-import { LATENCY_BOUNDS_MS } from "../../../../core/telemetry/latency-histogram.ts";
+import { AttemptCounter } from "../../../../core/telemetry/attempt-counter.ts";
+import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../../core/telemetry/latency-histogram.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
-import { TrafficSum } from "../../../../core/telemetry/traffic-sum.ts";
 
 /** Older figures say nothing about an instance. */
 export const STALE_AFTER_MS = 30_000;
@@ -27,7 +27,7 @@ export interface Cost {
 }
 
 interface Meter {
-  readonly sum: TrafficSum;
+  sum: AttemptCounter;
   sinceMs: number;
   cost: Cost | undefined;
 }
@@ -45,7 +45,7 @@ export class RequestCosts {
     const meters = isServed ? this.#served : this.#sent;
     for (const endpoint of endpoints) {
       const meter = meters.get(endpoint.id) ?? {
-        sum: new TrafficSum(),
+        sum: new AttemptCounter(),
         sinceMs: nowMs,
         cost: undefined,
       };
@@ -72,7 +72,7 @@ function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, Cost> {
   for (const [id, meter] of meters) {
     if (meter.sum.ended >= MIN_REQUESTS) {
       meter.cost = costOf(meter.sum, nowMs);
-      meter.sum.clear();
+      meter.sum = new AttemptCounter();
       meter.sinceMs = nowMs;
     }
     if (nowMs - meter.sinceMs > STALE_AFTER_MS) meters.delete(id);
@@ -82,10 +82,10 @@ function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, Cost> {
 }
 
 /** Errors are never rewarded: a quick one lowers the mean latency by at most the share of successes, which counts twice. */
-function costOf(sum: TrafficSum, atMs: number): Cost | undefined {
-  const { succeeded, refused, failed, ended, latencySumMs } = sum;
+function costOf(sum: AttemptCounter, atMs: number): Cost | undefined {
+  const { succeeded, clientErrors, failed, ended, latencySumMs } = sum;
   const meanMs = latencySumMs / Math.max(1, succeeded + failed);
-  const successShare = Math.max(MIN_SUCCESS_SHARE, Math.max(0, succeeded - refused) / ended);
+  const successShare = Math.max(MIN_SUCCESS_SHARE, Math.max(0, succeeded - clientErrors) / ended);
   // Without one success, the latency is that of errors, and may be far below that of real work.
   const isFailing = successShare === MIN_SUCCESS_SHARE;
   const logMs = Math.log((meanMs + LATENCY_FLOOR_MS) / successShare ** (isFailing ? 4 : 2));
@@ -94,13 +94,13 @@ function costOf(sum: TrafficSum, atMs: number): Cost | undefined {
   const ofErrors = isFailing ? 0 : (4 * (1 - successShare)) / successShare;
   return {
     logMs,
-    variance: (CORRELATION * relativeVariance(sum.latency) + ofErrors) / ended,
+    variance: (CORRELATION * relativeVariance(bucketsOf(sum.latency).latency) + ofErrors) / ended,
     atMs,
   };
 }
 
 /** Of single latencies: their variance divided by the square of their mean. */
-function relativeVariance(counts: Float64Array): number {
+function relativeVariance(counts: readonly number[]): number {
   let [count, sum, squares] = [0, 0, 0];
   for (const [i, inBucket] of counts.entries()) {
     const ms = LATENCY_BOUNDS_MS[Math.min(i, LATENCY_BOUNDS_MS.length - 1)] ?? 0;

@@ -1,0 +1,56 @@
+/** Agents choose the names, so their length needs a limit too. */
+const MAX_NAME_LENGTH = 512;
+
+/** A table of named rows with a size limit, whose rows can expire when they are no longer used. */
+export class BoundedTable<Row> {
+  readonly #maxRows: number;
+  readonly #evictsOldest: boolean;
+  readonly #entries = new Map<string, { readonly row: Row; usedAtMs: number }>();
+
+  /** @param whenFull whether a new name is rejected, or replaces the least recently used row */
+  constructor(maxRows: number, whenFull: "reject" | "evict" = "reject") {
+    this.#maxRows = maxRows;
+    this.#evictsOldest = whenFull === "evict";
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get(name: string): Row | undefined {
+    return this.#entries.get(name)?.row;
+  }
+
+  /** Finds or creates a row, and marks it as used. Returns `undefined` if the table has no room for the name. */
+  use(name: string, newRow: (name: string) => Row, nowMs: number = 0): Row | undefined {
+    const known = this.#entries.get(name);
+    if (known === undefined && !this.#makeRoom(name)) return undefined;
+    const entry = known ?? { row: newRow(name), usedAtMs: nowMs };
+    entry.usedAtMs = nowMs;
+    // A Map keeps the order of insertion, so inserting again moves the row to the end.
+    if (this.#evictsOldest) this.#entries.delete(name);
+    if (this.#evictsOldest || known === undefined) this.#entries.set(name, entry);
+    return entry.row;
+  }
+
+  rows(): Row[] {
+    return Array.from(this.#entries.values(), ({ row }) => row);
+  }
+
+  entries(): [name: string, row: Row][] {
+    return Array.from(this.#entries, ([name, { row }]) => [name, row]);
+  }
+
+  /** Removes the rows that were last used before `cutoffMs`. */
+  expire(cutoffMs: number): void {
+    for (const [name, { usedAtMs }] of this.#entries)
+      if (usedAtMs < cutoffMs) this.#entries.delete(name);
+  }
+
+  #makeRoom(name: string): boolean {
+    if (name.length > MAX_NAME_LENGTH) return false;
+    if (this.#entries.size < this.#maxRows) return true;
+    const [oldest = ""] = this.#entries.keys();
+    return this.#evictsOldest && this.#entries.delete(oldest);
+  }
+}

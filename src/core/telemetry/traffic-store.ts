@@ -1,0 +1,50 @@
+import { type ServiceKey, serviceKey } from "../model/names.ts";
+import { CallerStatsStore } from "./caller-stats-store.ts";
+import { type Exported, ServiceTrafficStats } from "./service-traffic-stats.ts";
+import type { ServiceTraffic } from "./traffic-report.ts";
+
+/** A service has no statistics once its history is empty. Its metrics remain. */
+const HISTORY_MS = 3_610_000;
+
+/** The longest time for which a silent service stays after it has left the registry. */
+const MAX_RETENTION_MS = 600_000;
+
+/** The traffic statistics of all services at one replica. */
+export class TrafficStore {
+  /** The identities that inbound listeners observed. They are kept much longer than the statistics. */
+  readonly callers = new CallerStatsStore();
+  readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
+
+  /** @param nowMs never less than before */
+  record(traffic: ServiceTraffic, exported: Exported, nowMs: number): void {
+    if (traffic.isServed) {
+      this.callers.record(traffic, nowMs);
+      return;
+    }
+    const key = serviceKey(traffic.namespace, traffic.service);
+    const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs);
+    this.#services.set(key, stats);
+    stats.record(traffic, exported, nowMs);
+  }
+
+  /** Returns `undefined` for a service without traffic during the last hour. */
+  of(key: ServiceKey, nowMs: number): ServiceTrafficStats | undefined {
+    const stats = this.#services.get(key);
+    return stats !== undefined && nowMs - stats.heardAtMs <= HISTORY_MS ? stats : undefined;
+  }
+
+  /** Returns every service that has metrics. */
+  services(): [ServiceKey, ServiceTrafficStats][] {
+    return [...this.#services];
+  }
+
+  /** Call it about once a minute. @param retentionMs how long a silent service stays after it has left the registry */
+  forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean, retentionMs: number): void {
+    this.callers.forgetSilent(nowMs, exists);
+    for (const [key, stats] of this.#services) {
+      const isSilent = nowMs - stats.heardAtMs > Math.min(retentionMs, MAX_RETENTION_MS);
+      if (isSilent && !exists(key)) this.#services.delete(key);
+      else stats.forgetSilent(nowMs);
+    }
+  }
+}

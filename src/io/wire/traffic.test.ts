@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { aReport, latenciesOf } from "../../../test/support/traffic-reports.ts";
+import { trafficCodec, trafficFromWire, trafficToWire } from "./traffic.ts";
+
+const endpoints = [
+  { succeeded: 5, clientErrors: 1, failed: 2, cancelled: 1, ...latenciesOf(7, 3) },
+];
+
+test("reports of both directions survive the encoding", () => {
+  const reports = [aReport({ endpoints, retries: 2 }), aReport({ endpoints, isServed: true })];
+  expect([...trafficCodec.encode(reports)].flatMap(trafficCodec.decode)).toEqual(reports);
+});
+
+test("the attempts of an earlier release stand in for its requests", () => {
+  const message = trafficToWire([aReport({ endpoints, unavailable: 1, requests: [] })]);
+  const services = message.services.map((service) => ({ ...service, countsRequests: false }));
+  const [report] = trafficFromWire({ ...message, services });
+  expect(report?.requests.map(({ outcome, count }) => `${count} ${outcome}`)).toEqual([
+    "4 success",
+    "1 client_error",
+    "2 server_error",
+    "1 abandoned",
+    "1 no_response",
+  ]);
+});
