@@ -1,4 +1,4 @@
-import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import type { VerifiedPeer } from "./verified-peer.ts";
 
@@ -12,11 +12,11 @@ const CUT_AFTER_MS = 7_000;
 
 /** A connection with mutual TLS. */
 export interface MeshConnection {
-  readonly socket: Socket;
-  /** The certificate that this side presented. */
-  readonly own: Svid;
-  /** `undefined` for a peer that was refused from the start. */
-  readonly peer: VerifiedPeer | undefined;
+  readonly socket: TLSSocket;
+  /** The certificate that this side presented last, at the handshake or in a renewal. */
+  own: Svid;
+  /** The certificate that the peer presented last; `undefined` for a peer that was refused from the start. */
+  peer: VerifiedPeer | undefined;
   /** Has new requests use another connection. Called at most once. */
   replace(): void;
 }
@@ -27,14 +27,22 @@ interface Lifetime {
   cutAtMs: number;
 }
 
-/** Keeps connections from outliving their certificates: TLS itself checks them only at the handshake. */
+/** Closes connections whose peer no longer has a valid certificate: TLS itself checks them only at the handshake. */
 export class ConnectionLifetimes {
   readonly #identity: MeshIdentity;
   readonly #open = new Map<MeshConnection, Lifetime>();
   #stop: (() => void) | undefined;
 
-  constructor(identity: MeshIdentity) {
+  readonly #onLasting: ((lasting: readonly MeshConnection[]) => void) | undefined;
+
+  /** @param onLasting regularly receives the connections that have stayed open after `replace` */
+  constructor(identity: MeshIdentity, onLasting?: (lasting: readonly MeshConnection[]) => void) {
     this.#identity = identity;
+    this.#onLasting = onLasting;
+  }
+
+  get connections(): Iterable<MeshConnection> {
+    return this.#open.keys();
   }
 
   add(connection: MeshConnection): void {
@@ -65,7 +73,9 @@ export class ConnectionLifetimes {
     const nowMs = Date.now();
     const trust = this.#identity.trust();
     const svids = this.#identity.svids();
+    const lasting: MeshConnection[] = [];
     for (const [connection, lifetime] of this.#open) {
+      if (lifetime.isReplaced) lasting.push(connection);
       const { socket, own, peer } = connection;
       const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
       // A renewal replaces connections at once, because the root of the former certificate may be removed next.
@@ -79,5 +89,6 @@ export class ConnectionLifetimes {
       // A program that took an upgraded socket over may not listen for errors.
       if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
     }
+    this.#onLasting?.(lasting);
   }
 }

@@ -15,6 +15,8 @@ import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { clientContext, MESH_TLS, serverIdentity } from "../listener/tls-options.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
+import { ConnectionRenewer } from "./connection-renewer.ts";
+import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
 /** One connection to open. */
@@ -33,6 +35,7 @@ export interface TlsDial {
 export class TlsDialer {
   readonly #identity: MeshIdentity | undefined;
   readonly #lifetimes: ConnectionLifetimes | undefined;
+  readonly #renewer: ConnectionRenewer | undefined;
   /** A shared context saves a quarter of a handshake. */
   #mesh:
     | { readonly own: Svid; readonly roots: string; readonly context: SecureContext }
@@ -42,7 +45,9 @@ export class TlsDialer {
   /** @param identity without it only endpoints outside the mesh can be dialled */
   constructor(identity?: MeshIdentity) {
     this.#identity = identity;
-    this.#lifetimes = identity && new ConnectionLifetimes(identity);
+    this.#lifetimes =
+      identity && new ConnectionLifetimes(identity, (lasting) => this.#renewer?.renewDue(lasting));
+    this.#renewer = identity && new ConnectionRenewer(identity);
   }
 
   connect({ tls, address, protocols, options, replace }: TlsDial): TLSSocket {
@@ -57,10 +62,26 @@ export class TlsDialer {
         checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
       });
     }
+    const socket: TLSSocket = this.#connectMesh(tls, protocols, options, (own, peer) => {
+      const connection = { socket, own, peer, replace };
+      this.#lifetimes?.add(connection);
+      this.#renewer?.add(connection, (host, port, verified) =>
+        this.#connectMesh(tls, [RENEWAL_PROTOCOL], { host, port }, verified),
+      );
+    });
+    return socket;
+  }
+
+  #connectMesh(
+    tls: EndpointTls & { kind: "mesh" },
+    protocols: readonly string[],
+    options: TlsDial["options"],
+    verified: (own: Svid, peer: VerifiedPeer) => void,
+  ): TLSSocket {
     const identity = this.#identity;
     invariant(identity !== undefined, "mutual TLS is chosen only with an identity");
     const { own, context } = this.#meshContext(identity);
-    const socket: TLSSocket = connect({
+    return connect({
       ...options,
       ALPNProtocols: tls.isTcp ? [...protocols, MESH_TCP_PROTOCOL] : [...protocols],
       secureContext: context,
@@ -73,12 +94,11 @@ export class TlsDialer {
           peer?.identity.id === wanted
             ? peer.whyDistrusted(trust, Date.now())
             : `it is ${peer?.identity.id ?? "no member of the mesh"}, and not ${wanted}; its agent must join with a token for that service`;
-        if (why !== undefined) return new Error(why);
-        this.#lifetimes?.add({ socket, own, peer, replace });
+        if (why !== undefined || peer === undefined) return new Error(why);
+        verified(own, peer);
         return undefined;
       },
     });
-    return socket;
   }
 
   #meshContext(identity: MeshIdentity): { readonly own: Svid; readonly context: SecureContext } {

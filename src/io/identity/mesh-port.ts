@@ -9,6 +9,7 @@ import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { takeClientChain } from "../listener/client-chain.ts";
 import { ConnectionLifetimes } from "./connection-lifetimes.ts";
 import { identityIn } from "./peer-identity.ts";
+import { answerRenewal, bindingOf, isRenewal } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
 /** Limits the handshakes of a caller that never gets an identity. */
@@ -52,8 +53,12 @@ export class MeshPort {
     const leaf = takeClientChain(socket);
     if (leaf === undefined) return new AnonymousCaller(replace);
     const peer = socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    if (peer !== undefined) {
+      const connection = { socket, own: this.#own, peer, replace };
+      this.#lifetimes.add(connection);
+      return new VerifiedCaller(connection, this.#identity);
+    }
     this.#lifetimes.add({ socket, own: this.#own, peer, replace });
-    if (peer !== undefined) return new VerifiedCaller(peer, this.#identity);
     const fault = socket.authorized ? "it names no identity" : String(socket.authorizationError);
     const name = identityIn(leaf)?.id;
     const remedy =
@@ -62,6 +67,29 @@ export class MeshPort {
         : "join this cluster with a token of it";
     const whose = name === undefined ? "its certificate" : `its certificate for ${name}`;
     return { id: "", distrust: `${whose} is not valid in this mesh (${fault}); ${remedy}` };
+  }
+
+  /** Handles a connection that only renews others. Call it before `accepted`. @returns `false` for any other connection */
+  takesRenewal(socket: Socket): boolean {
+    if (!isRenewal(socket)) return false;
+    socket.disableRenegotiation();
+    const leaf = takeClientChain(socket);
+    const peer = leaf && socket.authorized ? VerifiedPeer.of(leaf) : undefined;
+    if (peer === undefined) socket.destroy();
+    else void answerRenewal(socket, (bindings) => this.#renew(peer, bindings));
+    return true;
+  }
+
+  #renew(peer: VerifiedPeer, bindings: ReadonlySet<string>): string[] {
+    if (peer.whyDistrusted(this.#identity.trust(), Date.now()) !== undefined) return [];
+    const renewed: string[] = [];
+    for (const connection of this.#lifetimes.connections) {
+      const binding = peer.hasHolderOf(connection.peer) ? bindingOf(connection.socket) : undefined;
+      if (binding === undefined || !bindings.has(binding)) continue;
+      connection.peer = peer;
+      renewed.push(binding);
+    }
+    return renewed;
   }
 
   #current(): Svid | undefined {
@@ -92,17 +120,18 @@ class AnonymousCaller implements Caller {
 
 class VerifiedCaller implements Caller {
   readonly id: string;
-  readonly #peer: VerifiedPeer;
+  /** A renewal replaces its `peer`. */
+  readonly #connection: { readonly peer: VerifiedPeer };
   readonly #identity: MeshIdentity;
 
-  constructor(peer: VerifiedPeer, identity: MeshIdentity) {
-    this.id = peer.identity.id;
-    this.#peer = peer;
+  constructor(connection: { readonly peer: VerifiedPeer }, identity: MeshIdentity) {
+    this.id = connection.peer.identity.id;
+    this.#connection = connection;
     this.#identity = identity;
   }
 
   get distrust(): string | undefined {
-    return this.#peer.whyDistrusted(this.#identity.trust(), Date.now());
+    return this.#connection.peer.whyDistrusted(this.#identity.trust(), Date.now());
   }
 }
 

@@ -53,6 +53,12 @@ export class VerifiedPeer {
     return this.#why;
   }
 
+  /** Whether both certificates have the same identity and stem from the same join, so that one revocation covers both. */
+  hasHolderOf(other: VerifiedPeer | undefined): boolean {
+    const { id, holder } = this.identity;
+    return other?.identity.id === id && other.identity.holder === holder;
+  }
+
   /** Checks signatures, because a peer can send certificates that the handshake did not use. */
   #whyUnrooted({ roots: pem }: Trust): string | undefined {
     if (pem !== parsedRoots.pem)

@@ -4,6 +4,7 @@ import type { InboundListenerSpec } from "../../ports/inbound-listener-spec.ts";
 import type { BindOptions, OpenListener } from "../../ports/listener.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
+import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
 import { type ListenOptions, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import type { TlsOrPlaintext } from "../listener/tls-or-plaintext.ts";
@@ -55,9 +56,10 @@ export async function openInbound(
       requiredProtocol: MESH_TCP_PROTOCOL,
       silenceMs: () => SILENCE_MS[spec.isStrict() ? "strict" : "permissive"],
     }),
-    protocols: [TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
+    protocols: [RENEWAL_PROTOCOL, TUNNEL_STATUS_PROTOCOL, MESH_TCP_PROTOCOL],
   } as const;
   const listener = await listen(spec.listen, options, (socket) => {
+    if (mesh?.takesRenewal(socket)) return;
     handler.handle(new TcpExchange(service, tunnelClient(socket, mesh), pools));
   });
   return { address: listener.bound, stop: (graceMs) => listener.stop(graceMs) };
@@ -75,7 +77,7 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
   return {
     socket,
     address: socket.remoteAddress ?? "",
-    // A tunnel cannot be replaced: it lasts until its certificate ends.
+    // A tunnel cannot be replaced: its caller renews it instead.
     caller: mesh?.accepted(socket, () => undefined),
     preamble: NOTHING,
     status: 0,

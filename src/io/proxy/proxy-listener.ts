@@ -4,6 +4,7 @@ import type { BindOptions } from "../../ports/listener.ts";
 import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
+import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
 import { dialAgain, neverDial } from "../listener/dial.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
@@ -87,7 +88,10 @@ export class ProxyListener {
    * @throws MeshError when it cannot be bound.
    */
   async listen(address: string, options: Partial<ListenOptions> = {}): Promise<string> {
-    const protocols = this.#mesh === undefined ? PORT.protocols : [MUX_PROTOCOL, ...PORT.protocols];
+    const protocols =
+      this.#mesh === undefined
+        ? PORT.protocols
+        : [RENEWAL_PROTOCOL, MUX_PROTOCOL, ...PORT.protocols];
     const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
     const listener = await listen(address, port, (socket) => this.#accept(socket));
     return this.#opened(listener);
@@ -145,6 +149,7 @@ export class ProxyListener {
   }
 
   #accept(socket: Socket): void {
+    if (this.#mesh?.takesRenewal(socket)) return;
     const drain = (one: Socket): void => this.#relays.get(one)?.drain();
     const caller = this.#mesh?.accepted(socket, () => drain(socket));
     if (!("alpnProtocol" in socket) || socket.alpnProtocol !== MUX_PROTOCOL) {

@@ -1,0 +1,26 @@
+/** What the caller's side of a connection knows about its certificates. Times are milliseconds since 1970. */
+export interface RenewalState {
+  /** The time of the handshake, or of the last attempt to renew the connection. */
+  readonly triedAtMs: number;
+  /** When the first of the two certificates expires. */
+  readonly expiresAtMs: number;
+  /** Attempts in a row that the peer has not confirmed. */
+  readonly failures: number;
+  /** The caller has a certificate that the peer has not seen on this connection. */
+  readonly isOwnRenewed: boolean;
+  /** The peer's certificate is no longer accepted, so the connection is about to be closed. */
+  readonly isPeerDistrusted: boolean;
+}
+
+const SHORTEST_MS = 500;
+
+/**
+ * When to renew a connection. The caller shows its own new certificate immediately, because the previous root may be removed next.
+ * The caller is not told when the peer renews, so it asks whenever half of the remaining time has passed.
+ */
+export function renewalDueAtMs(state: RenewalState): number {
+  const { triedAtMs, expiresAtMs, failures, isOwnRenewed, isPeerDistrusted } = state;
+  const halfMs = isPeerDistrusted ? 0 : (expiresAtMs - triedAtMs) / 2;
+  const waitMs = isOwnRenewed ? Math.min(halfMs, SHORTEST_MS * 2 ** failures) : halfMs;
+  return triedAtMs + Math.max(SHORTEST_MS, waitMs);
+}

@@ -1,0 +1,80 @@
+/**
+ * Lets an open connection outlast the certificates of its handshake. TLS 1.3 has no renegotiation, so the caller makes a second
+ * handshake, in which both sides show their current certificates. The caller then sends one line with the bindings of its open
+ * connections, and the instance's agent answers with those that it holds. See docs/internals/adr/0018-connection-renewal.md.
+ */
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+
+/** The ALPN protocol of a renewal. The application never sees such a connection. */
+export const RENEWAL_PROTOCOL = "weir-renew";
+
+/** Bounds the line that a peer can make an agent buffer. Further connections are renewed by another handshake. */
+export const MAX_BINDINGS = 4_000;
+
+/** Generous, because both sides may be busy, and no request waits for a renewal. */
+const TIMEOUT_MS = 10_000;
+
+const BINDING_BYTES = 16;
+const MAX_LINE_LENGTH = MAX_BINDINGS * (2 * BINDING_BYTES + 1);
+
+/** Whether the handshake of a connection has selected the renewal protocol. */
+export function isRenewal(socket: Socket): socket is TLSSocket {
+  return "alpnProtocol" in socket && socket.alpnProtocol === RENEWAL_PROTOCOL;
+}
+
+/** A value that only the two ends of a connection know. Source: RFC 8446, 7.5. @returns `undefined` if it has closed */
+export function bindingOf(socket: TLSSocket): string | undefined {
+  try {
+    return socket
+      .exportKeyingMaterial(BINDING_BYTES, "EXPERIMENTAL weir-renew", Buffer.alloc(0))
+      .toString("hex");
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * The caller's side.
+ * @param socket a connection whose handshake has not finished
+ * @returns the bindings that the peer confirms; none if the peer is unreachable or does not know the protocol
+ */
+export async function requestRenewal(
+  socket: TLSSocket,
+  bindings: readonly string[],
+): Promise<ReadonlySet<string>> {
+  socket.once("secureConnect", () => {
+    if (isRenewal(socket)) socket.write(`${bindings.join(" ")}\n`);
+    else socket.destroy();
+  });
+  const confirmed = await readBindings(socket);
+  socket.destroy();
+  return confirmed;
+}
+
+/** The side of the instance's agent. @param renew returns the bindings of the connections that it has renewed */
+export async function answerRenewal(
+  socket: TLSSocket,
+  renew: (bindings: ReadonlySet<string>) => readonly string[],
+): Promise<void> {
+  const bindings = await readBindings(socket);
+  if (socket.writable) socket.end(`${renew(bindings).join(" ")}\n`);
+}
+
+/** Also closes the connection after `TIMEOUT_MS`. Never rejects. */
+function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
+  const timer = setTimeout(() => socket.destroy(), TIMEOUT_MS).unref();
+  let line = "";
+  return new Promise((resolve) => {
+    socket.on("error", () => undefined);
+    socket.once("close", () => {
+      clearTimeout(timer);
+      resolve(new Set());
+    });
+    socket.on("data", (bytes: Buffer) => {
+      line += bytes.toString("latin1");
+      if (line.length > MAX_LINE_LENGTH) socket.destroy();
+      else if (line.endsWith("\n")) resolve(new Set(line.trimEnd().split(" ")));
+    });
+  });
+}
