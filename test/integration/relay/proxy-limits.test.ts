@@ -102,3 +102,19 @@ test("a short answer that comes slowly comes whole", async () => {
   );
   expect((await ask(proxy)).body).toBe("firstlater");
 });
+
+test("open event streams do not take the connections of other requests", async () => {
+  let streamCount = 0;
+  const proxy = await proxyTo(
+    ({ url }, response) =>
+      url === "/events" ? response.write(`data: ${++streamCount}\n\n`) : response.end("page"),
+    { maxConnectionsPerEndpoint: 2, connectTimeoutMs: 20_000, retryAttempts: 0 },
+  );
+  for (let i = 0; i < 6; i++) {
+    const socket = connect(proxy.port, "127.0.0.1").on("error", () => {});
+    onTestFinished(() => void socket.resetAndDestroy());
+    socket.write("GET /events HTTP/1.1\r\nHost: orders.weir\r\n\r\n");
+  }
+  await expect.poll(() => streamCount).toBe(6);
+  expect((await ask(proxy)).body).toBe("page");
+});

@@ -43,6 +43,8 @@ export interface RequestCarrier {
   doubt(): void;
   /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
   upgraded?(): void;
+  /** A response without a length has begun, which may be a stream that lasts for hours. */
+  streamBegan?(): void;
   /** Closes the connection at once, without further events for its user. */
   destroy(): void;
 }
@@ -88,6 +90,8 @@ export class EndpointConnection implements RequestCarrier {
   isEnded = false;
   /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
   isUpgraded = false;
+  /** When its current response began, if that has no length, as `performance.now()` gives it. */
+  streamSinceMs: number | undefined;
   /** For protocols that write frames directly. */
   readonly socket: Socket & { readonly isDeaf?: boolean };
   readonly #owner: ConnectionOwner;
@@ -155,6 +159,10 @@ export class EndpointConnection implements RequestCarrier {
 
   /** Nothing to do: no other request uses the connection, and it is closed after the timeout. */
   doubt(): void {}
+
+  streamBegan(): void {
+    this.streamSinceMs ??= performance.now();
+  }
 
   upgraded(): void {
     this.isUpgraded = true;

@@ -230,6 +230,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         return;
       case "relaying":
         this.#listener.headReceived?.();
+        if (!this.response.hasLength) this.#connection?.streamBegan?.();
         upload.forget();
         this.#enter("relaying", this.#limits.idleTimeoutMs);
         return;

@@ -47,14 +47,17 @@ const DISTRUST_SWEEPS = 60;
  */
 const MAX_HANDSHAKES = 16;
 
+/** In a full pool, a response without a length counts as a stream after this time, which is a small part of the connect timeout. */
+const STREAM_AFTER_MS = 100;
+
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
 export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly target: AttemptTarget;
   readonly heads = new ResponseHeads();
   readonly #idle: EndpointConnection[] = [];
   readonly #all = new Set<EndpointConnection>();
-  /** These of `#all` never carry a request again, and do not count against the limit. */
-  readonly #upgraded = new Set<EndpointConnection>();
+  /** The WebSockets and event streams among `#all`. They do not count against the limit, and are not reused. */
+  readonly #longLived = new Set<EndpointConnection>();
   /** TLS connections to an agent, each of which carries many of `#all`. */
   readonly #shared = new Map<EndpointConnection, MuxClient>();
   /** Whether the next TLS connection is expected to be such a one, so that one handshake is enough. */
@@ -65,6 +68,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   /** Remaining sweeps in which connections are not reused. */
   #distrustSweeps = 0;
   #isRetired = false;
+  #streamCheck: NodeJS.Timeout | undefined;
   /** Limits of the latest request, because settings may change. */
   #limits: AttemptLimits | undefined;
 
@@ -78,7 +82,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    return this.#all.size - this.#upgraded.size - this.#connecting >= maxConnectionsPerEndpoint;
+    return this.#all.size - this.#longLived.size - this.#connecting >= maxConnectionsPerEndpoint;
   }
 
   get connections(): Iterable<EndpointConnection> {
@@ -118,11 +122,12 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     // It may have been paused for a slow client.
     connection.resume();
     connection.answeredCount++;
+    connection.streamSinceMs = undefined;
     connection.idleSweeps = 0;
     connection.maxIdleSweeps = Math.min(keepAliveSeconds, MAX_KEEP_ALIVE_SECONDS) - 1;
     const isKept =
       connection.isUsable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
-    if (isKept) this.#offer(connection);
+    if (isKept && !this.#longLived.has(connection)) this.#offer(connection);
     else connection.destroy();
   }
 
@@ -145,6 +150,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   /** Closes all connections at once. */
   destroy(): void {
+    clearTimeout(this.#streamCheck);
     for (const connection of [...this.#all, ...this.#shared.keys()]) connection.destroy();
   }
 
@@ -162,13 +168,13 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   }
 
   upgraded(connection: EndpointConnection): void {
-    this.#upgraded.add(connection);
+    this.#longLived.add(connection);
     this.#connect();
   }
 
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
-    if (this.#upgraded.delete(connection) || this.#shared.delete(connection)) return;
+    if (this.#longLived.delete(connection) || this.#shared.delete(connection)) return;
     const index = this.#idle.indexOf(connection);
     if (index >= 0) this.#idle.splice(index, 1);
     // Some servers close after every response without announcing it, which would fail the next request.
@@ -190,7 +196,10 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   #connect(): void {
     const limits = this.#limits;
     while (limits !== undefined && this.#connecting < this.#waiting.size) {
-      if (this.#all.size - this.#upgraded.size >= limits.maxConnectionsPerEndpoint) return;
+      if (this.#all.size - this.#longLived.size >= limits.maxConnectionsPerEndpoint) {
+        this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_AFTER_MS / 2).unref();
+        return;
+      }
       const stream = [...this.#shared.values()].find(({ hasRoom }) => hasRoom)?.open();
       const isHandshake = stream === undefined && this.target.tls !== undefined;
       if (isHandshake && this.#connecting >= (this.#mayShare ? 1 : MAX_HANDSHAKES)) return;
@@ -199,6 +208,16 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
       const way = { tls: this.#tls, stream };
       this.#all.add(new EndpointConnection(this.target, timeoutMs, this, way));
     }
+  }
+
+  /** Keeps streams from holding every connection while short requests wait. */
+  #exemptStreams(): void {
+    this.#streamCheck = undefined;
+    const nowMs = performance.now();
+    for (const connection of this.#all)
+      if (nowMs - (connection.streamSinceMs ?? nowMs) >= STREAM_AFTER_MS)
+        this.#longLived.add(connection);
+    this.#connect();
   }
 
   #offer(connection: EndpointConnection): void {

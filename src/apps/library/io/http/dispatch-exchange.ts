@@ -81,6 +81,8 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #timer: NodeJS.Timeout | undefined;
   /** The key of the endpoint, if the attempt shares its connection with others. */
   #sharedKey: string | undefined;
+  /** The key of the pool, if the attempt occupies a whole connection. */
+  #http1Key: string | undefined;
   #isPaused = false;
   #wasSent = false;
   /** Of the response that the program sees; 0 before its head. */
@@ -190,6 +192,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     };
     const http2 = usesHttp2(target, options) ? new Http2Attempt(options, this) : undefined;
     this.#sharedKey = http2 && target.key;
+    this.#http1Key = http2 ? undefined : target.key;
     const pool = this.#context.pools.poolFor(target, limits, http2 !== undefined);
     const sent = http2?.options ?? options;
     if (this.#inContext === undefined) pool.dispatch(sent, http2 ?? this);
@@ -281,6 +284,12 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       this.#stopTimer();
       this.#listener.headReceived?.();
       this.hasLength = headers["content-length"] !== undefined;
+      if (
+        this.#http1Key &&
+        !this.hasLength &&
+        String(headers["content-type"]).startsWith("text/event-stream")
+      )
+        this.#context.pools.streamBegan(this.#http1Key);
       this.#readReport(this.#listener, headers);
       changeParsed(headers, this.#changes?.response);
       addTo(headers, this.#added);

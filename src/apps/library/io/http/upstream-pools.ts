@@ -49,6 +49,8 @@ interface PoolEntry {
   /** Of the latest request: how long connecting may take depends on the other endpoints. */
   limits: AttemptLimits;
   usedSinceSweep: boolean;
+  /** The event streams that have begun in this pool. */
+  streamCount: number;
 }
 
 /** Connection pools, one for each process of an endpoint and version of HTTP. */
@@ -105,7 +107,7 @@ export class UpstreamPools {
     if (target.address.kind === "hostname") {
       this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
     }
-    this.#entries.set(key, { pool, target, limits, usedSinceSweep: true });
+    this.#entries.set(key, { pool, target, limits, usedSinceSweep: true, streamCount: 0 });
     return pool;
   }
 
@@ -116,6 +118,13 @@ export class UpstreamPools {
   retire(key: string): void {
     this.#retire(key);
     this.#retire(key + HTTP2_SUFFIX);
+  }
+
+  /** undici cannot exempt a connection from a pool's limit, so a new pool takes over before event streams can fill this one. */
+  streamBegan(key: string): void {
+    const entry = this.#entries.get(key);
+    if (entry && ++entry.streamCount >= entry.limits.maxConnectionsPerEndpoint / 2)
+      this.#retire(key);
   }
 
   #retire(key: string): void {
