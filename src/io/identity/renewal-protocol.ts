@@ -44,7 +44,7 @@ export async function requestRenewal(
   bindings: readonly string[],
 ): Promise<ReadonlySet<string>> {
   socket.once("secureConnect", () => {
-    if (isRenewal(socket)) socket.write(`${bindings.join(" ")}\n`);
+    if (socket.alpnProtocol === RENEWAL_PROTOCOL) socket.write(`${bindings.join(" ")}\n`);
     else socket.destroy();
   });
   const confirmed = await readBindings(socket);

@@ -298,3 +298,18 @@ test("whatever happens to many requests at once, nothing stays in flight and no 
   const open = () => new Promise<number>((resolve) => server.getConnections((_, n) => resolve(n)));
   await waitUntil("every connection is closed", WITHIN_MS, async () => (await open()) === 0);
 });
+
+test("open event streams do not take the connections of other requests", async () => {
+  const { address } = await aControlPlaneServer();
+  const { port } = await aServer(({ url }, response) =>
+    url === "/events"
+      ? response.writeHead(200, { "content-type": "text/event-stream" }).write("data: 1\n\n")
+      : response.end("page"),
+  );
+  await registered(address, "a", port);
+  const mesh = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 2 } });
+  const streams = [];
+  for (let i = 0; i < 5; i++) streams.push(await mesh.fetch("http://orders.weir/events"));
+  expect(await (await mesh.fetch("http://orders.weir/")).text()).toBe("page");
+  for (const { body } of streams) await body?.cancel();
+});
