@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { type HostPort, joinHostPort, overlaps } from "../../core/model/host-port.ts";
 import type { BindOptions } from "../../ports/listener.ts";
 import { errorParts } from "../error-text.ts";
+import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
@@ -25,10 +26,24 @@ interface BoundPort {
   /** With the host as configured. */
   readonly key: string;
   readonly bound: HostPort;
-  readonly sockets: readonly Server[];
+  /** Empty while the port is suspended. */
+  sockets: readonly Server[];
+  readonly socketCount: number;
+  reservation?: Server | undefined;
+  reopening?: Promise<void> | undefined;
   /** The first one gets the connections. */
   readonly holders: Holder[];
 }
+
+/** One listener's use of a port. */
+export interface HeldPort extends HostPort {
+  /** The holder gets no connection afterwards. */
+  release(): void;
+  /** See `Listener.setAccepting`. @throws Node's error */
+  setAccepting(isAccepting: boolean): Promise<void>;
+}
+
+const SUSPENDED = new WeakSet<Holder>();
 
 const PORTS = new Map<string, BoundPort>();
 
@@ -36,28 +51,88 @@ const PORTS = new Map<string, BoundPort>();
  * Binds a port. A listener that replaces another one in this process shares its sockets, because closing a socket resets the
  * connections in its accept queue.
  *
- * @returns its IP address and number, and `release`, after which `holder` gets no connection
  * @throws Node's error
  */
 export async function holdPort(
   address: HostPort,
   options: SocketOptions,
   holder: Holder,
-): Promise<HostPort & { release(): void }> {
+): Promise<HeldPort> {
   if (options.takeOver && !CAN_SHARE_PORTS)
     throw new Error("taking over a port needs Linux: stop the running agent first");
   const isShared = options.takeOver || options.inherits;
   const held = isShared ? PORTS.get(joinHostPort(address.host, address.port)) : undefined;
   held?.holders.push(holder);
-  const { key, bound, sockets, holders } = held ?? (await openPort(address, options, [holder]));
+  const port = held ?? (await openPort(address, options, [holder]));
+  const { key, bound, holders } = port;
   const release = (): void => {
     if (!holders.includes(holder)) return;
     holders.splice(holders.indexOf(holder), 1);
-    if (holders.length > 0) return;
-    PORTS.delete(key);
-    for (const one of sockets) one.close();
+    if (holders.length === 0) PORTS.delete(key);
+    suspendIfUnwanted(port);
   };
-  return { ...bound, release };
+  const setAccepting = async (isAccepting: boolean): Promise<void> => {
+    if (isAccepting) SUSPENDED.delete(holder);
+    else SUSPENDED.add(holder);
+    suspendIfUnwanted(port);
+    if (port.sockets.length > 0 || !isWanted(port)) return;
+    port.reopening ??= reopen(port).finally(() => {
+      port.reopening = undefined;
+    });
+    await port.reopening;
+  };
+  // An inherited port may be suspended.
+  await setAccepting(true).catch((error: unknown) => {
+    release();
+    throw error;
+  });
+  return { ...bound, release, setAccepting };
+}
+
+function isWanted({ holders }: BoundPort): boolean {
+  return holders.some((holder) => !SUSPENDED.has(holder));
+}
+
+/** The kernel refuses connections only while no socket listens. */
+function suspendIfUnwanted(port: BoundPort): void {
+  if (isWanted(port)) return;
+  if (port.holders.length === 0) port.reservation?.close();
+  else if (CAN_SHARE_PORTS && !port.reservation?.listening)
+    port.reservation = reservePort(port.bound);
+  for (const one of port.sockets) one.close();
+  port.sockets = [];
+}
+
+async function reopen(port: BoundPort): Promise<void> {
+  const { bound, holders, socketCount } = port;
+  const first = await open(newSocket(holders), bound, CAN_SHARE_PORTS);
+  port.sockets = await withFurtherSockets(first, holders, socketCount);
+  suspendIfUnwanted(port);
+}
+
+function newSocket(holders: readonly Holder[]): Server {
+  return createServer({ noDelay: true, pauseOnConnect: true }, (one) => holders[0]?.(one));
+}
+
+function addressOf(server: Server): HostPort {
+  const { address: host, port } = server.address() as AddressInfo;
+  return { host, port };
+}
+
+async function withFurtherSockets(
+  first: Server,
+  holders: readonly Holder[],
+  count: number,
+): Promise<Server[]> {
+  const length = CAN_SHARE_PORTS ? count - 1 : 0;
+  // The port works without the further sockets, so one that cannot be bound is left out.
+  const further = Array.from({ length }, () =>
+    open(newSocket(holders), addressOf(first), true).catch(() => []),
+  );
+  const sockets = [first, ...(await Promise.all(further)).flat()];
+  // For example out of file descriptors: one connection is lost, but the listener keeps working.
+  for (const one of sockets) one.on("error", (error) => process.emitWarning(error));
+  return sockets;
 }
 
 /** Whether a listener of this process is in the way of an address. */
@@ -72,18 +147,17 @@ async function openPort(
   options: SocketOptions,
   holders: Holder[],
 ): Promise<BoundPort> {
-  const newSocket = (): Server =>
-    createServer({ noDelay: true, pauseOnConnect: true }, (one) => holders[0]?.(one));
-  const first = await bind(newSocket(), address, options);
-  const { address: host, port: number } = first.address() as AddressInfo;
-  const bound = { host, port: number };
-  const length = CAN_SHARE_PORTS ? (options.socketCount ?? 1) - 1 : 0;
-  // The port works without the further sockets, so one that cannot be bound is left out.
-  const further = Array.from({ length }, () => open(newSocket(), bound, true).catch(() => []));
-  const sockets = [first, ...(await Promise.all(further)).flat()];
-  // For example out of file descriptors: one connection is lost, but the listener keeps working.
-  for (const one of sockets) one.on("error", (error) => process.emitWarning(error));
-  const port = { key: joinHostPort(address.host, number), bound, sockets, holders };
+  const { socketCount = 1 } = options;
+  const first = await bind(newSocket(holders), address, options);
+  const bound = addressOf(first);
+  const sockets = await withFurtherSockets(first, holders, socketCount);
+  const port = {
+    key: joinHostPort(address.host, bound.port),
+    bound,
+    sockets,
+    socketCount,
+    holders,
+  };
   PORTS.set(port.key, port);
   return port;
 }
@@ -97,8 +171,9 @@ async function bind(
     // Sharing would hide that another program uses the port, so a plain bind is tried first.
     if (!takeOver && !inherits && CAN_SHARE_PORTS && address.port !== 0) {
       const probe = createServer((socket) => socket.destroy());
-      await open(probe, address, false);
+      const bound = addressOf(await open(probe, address, false));
       await once(probe.close(), "close");
+      await refuseReservedPort(bound);
     }
     return await open(server, address, CAN_SHARE_PORTS);
   } catch (error) {

@@ -46,6 +46,11 @@ export interface Listener {
   readonly address: string;
   /** The same with the IP address of that host. */
   readonly bound: string;
+  /**
+   * With `false`, the kernel refuses new connections until a call with `true`. Open connections continue.
+   * @throws MeshError if the port cannot be bound again
+   */
+  setAccepting(isAccepting: boolean): Promise<void>;
   /** Stops accepting, and resolves when all connections are closed. @param graceMs closes the rest after this time */
   stop(graceMs?: number): Promise<void>;
 }
@@ -110,6 +115,10 @@ export async function listen(
   return {
     address: joinHostPort(wanted.host, held.port),
     bound: joinHostPort(held.host, held.port),
+    setAccepting: (isAccepting) =>
+      held.setAccepting(isAccepting).catch((error: unknown) => {
+        throw listenError(address, { ...options, takeOver: undefined }, error);
+      }),
     async stop(graceMs = 0) {
       isStopped = true;
       held.release();

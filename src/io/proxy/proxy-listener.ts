@@ -142,6 +142,11 @@ export class ProxyListener {
     this.#stopSweep?.();
   }
 
+  /** See `Listener.setAccepting`. */
+  async setAccepting(isAccepting: boolean): Promise<void> {
+    await this.#listener?.setAccepting(isAccepting);
+  }
+
   #opened(listener: Listener): string {
     this.#listener = listener;
     this.#stopSweep = sweepEvery(this.#headTimeoutMs, (elapsedMs) => this.#sweep(elapsedMs));

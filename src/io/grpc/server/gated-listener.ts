@@ -19,7 +19,7 @@ export async function listenGated(
   address: string,
   options: ListenOptions,
   connections: Pick<ConnectionGateOptions, "open" | "handshakes">,
-): Promise<Omit<Listener, "bound">> {
+): Promise<Pick<Listener, "address" | "stop">> {
   let { host, port } = splitHostPort(address);
   const found = await lookup(host, { all: true }).catch((error: unknown) => {
     throw listenError(address, options, error);

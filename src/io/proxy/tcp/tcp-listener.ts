@@ -69,6 +69,11 @@ export class TcpListener {
     await closed;
   }
 
+  /** See `Listener.setAccepting`. */
+  async setAccepting(isAccepting: boolean): Promise<void> {
+    await this.#listener?.setAccepting(isAccepting);
+  }
+
   #accept(socket: Socket): void {
     if (!this.#spec.acceptProxyProtocol) {
       this.#connect(socket, addressesOf(socket));
