@@ -1,7 +1,15 @@
+import { isIP } from "node:net";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK, ownAddress } from "../client/own-address.ts";
+import {
+  FROM_LOOPBACK,
+  PORTS_LABEL,
+  SOURCE_LABEL,
+  withAgentLabels,
+} from "../core/model/agent-labels.ts";
 import type { Address } from "../core/model/instance.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../core/model/mesh-tls.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 
@@ -12,6 +20,8 @@ export const NO_INBOUND = "none";
 export interface InboundInstance extends LocalInstance {
   /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
   readonly inbound?: string | undefined;
+  /** The address from which the inbound listener connects to the program. Default: the system chooses, usually 127.0.0.1. */
+  readonly sourceAddress?: string;
   /** Its settings say `inbound: none`. */
   readonly isDirect?: boolean;
   /** Capture keeps other machines from the program's own ports. */
@@ -42,9 +52,48 @@ export async function withInboundAddress(
   if (inbound === AUTO) placed = await atOwnAddress(local, context);
   else if (inbound === undefined && context.isJoined && !staysDirect)
     placed = await byDefault(local, context);
-  if (!context.isJoined || placed.inbound === undefined) return placed;
-  const metadata = withMeshTlsMark(instance.metadata);
+  checkSourceAddress(placed, context.network);
+  if (placed.inbound === undefined) return placed;
+  const marked = context.isJoined ? withMeshTlsMark(instance.metadata) : instance.metadata;
+  const metadata = withAgentLabels(marked, inboundLabels(placed));
   return { ...placed, instance: { ...placed.instance, metadata } };
+}
+
+/** What an inbound listener hides from callers and operators: the program's port numbers, and the address that the program sees. */
+export function inboundLabels({
+  inbound,
+  instance: { ports },
+  sourceAddress,
+  programHost = LOOPBACK,
+}: InboundInstance): Record<string, string | undefined> {
+  if (inbound === undefined) return {};
+  const source = sourceAddress ?? (isThisMachine(programHost) ? FROM_LOOPBACK : "machine");
+  return {
+    [PORTS_LABEL]: ports.length > 1 ? ports.map(({ port }) => port).join() : undefined,
+    [SOURCE_LABEL]: ports.some(({ protocol }) => protocol === "tcp") ? source : undefined,
+  };
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+function checkSourceAddress(
+  { key, inbound, sourceAddress, programHost = LOOPBACK }: InboundInstance,
+  network: LocalNetwork,
+): void {
+  if (sourceAddress === undefined) return;
+  const refuse = (why: string): never => {
+    throw new MeshError("INVALID_ARGUMENT", `the sourceAddress ${sourceAddress} of ${key} ${why}`);
+  };
+  if (inbound === undefined)
+    refuse(
+      "has no effect, because callers connect to the application directly; remove it, or set inbound to auto",
+    );
+  if (!isOwn({ kind: "ip", value: sourceAddress }, network))
+    refuse("is not an address of this machine");
+  const family = isIP(programHost);
+  if (family === 0 || programHost === LOOPBACK) return;
+  const isRemote = !isOwn({ kind: "ip", value: programHost }, network);
+  if (family !== isIP(sourceAddress) || (isRemote && isThisMachine(sourceAddress)))
+    refuse(`cannot reach the application at ${programHost}; use an address of the same network`);
 }
 
 /** The program stays where its settings say, which may be another host. */

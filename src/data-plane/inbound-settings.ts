@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { z } from "zod";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../client/own-address.ts";
@@ -14,10 +15,18 @@ export const inboundField = z
       `${input} is not an address; write auto, none, or HOST:PORT like 10.0.0.7:18080`,
   });
 
+/** The address from which an inbound listener connects to its application. */
+export const sourceAddressField = z
+  .string()
+  .refine((text) => isIP(text) !== 0 && !/^[0.:]+$/.test(text), {
+    error: ({ input }) => `${input} is not an IP address of this machine, like 127.0.0.2`,
+  });
+
 /** An entry of an agent's `instances`. */
 export const inboundInstanceSchema = instanceSchema.extend({
   // Where the agent takes the requests for it, so that it can report the load.
   inbound: inboundField.optional(),
+  sourceAddress: sourceAddressField.optional(),
 });
 
 export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
@@ -32,10 +41,11 @@ export function advertised(entry: InboundInstanceSettings): InboundInstanceSetti
 
 /** Probes go to the program itself, which may accept connections of this machine only. */
 export function behindInbound(
-  local: LocalInstance,
-  inbound: string | undefined,
+  given: LocalInstance,
+  { inbound, sourceAddress }: Pick<InboundInstanceSettings, "inbound" | "sourceAddress">,
   isPortClosed = false,
 ): InboundInstance {
+  const local = sourceAddress === undefined ? given : { ...given, sourceAddress };
   const { probe } = local;
   if (inbound === undefined) return { ...local, inbound };
   if (inbound === NO_INBOUND) return { ...local, inbound: undefined, isDirect: true };

@@ -20,6 +20,8 @@ export interface AttemptTarget {
   readonly key: string;
   /** Default: plaintext. */
   readonly tls?: EndpointTls | undefined;
+  /** The local IP address of the connection. Default: the system chooses. */
+  readonly sourceAddress?: string | undefined;
 }
 
 /** A client of an inbound port with mutual TLS. */

@@ -156,7 +156,8 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     const { hostName } = this.#deps;
     const local = localInstanceFrom(options, { namespace, locality, hostName });
     if (this.#registrations.instances().length === 0) this.#deps.servedPorts.reset();
-    const isDirect = local.inbound === undefined && this.#deps.identity === undefined;
+    const isDirect =
+      (local.inbound ?? local.sourceAddress) === undefined && this.#deps.identity === undefined;
     const served = () => serve(local, this.#config, this.#plane, this.#deps);
     return this.#registrations.add(local, signal, isDirect ? undefined : served);
   }

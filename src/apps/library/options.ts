@@ -124,7 +124,7 @@ export function localInstanceFrom(
   const [local] = instances;
   if (local === undefined) throw new MeshError("INTERNAL", "no instance came of the options");
   return {
-    ...(entry.inbound === undefined ? local : behindInbound(local, entry.inbound)),
+    ...behindInbound(local, entry),
     isLookedFor: settings.probe === undefined && local.addressChoice !== undefined,
   };
 }

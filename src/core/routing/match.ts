@@ -2,8 +2,15 @@ import { portOf } from "../model/host-port.ts";
 import { isName } from "../model/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { rewrittenPath } from "./message-changes.ts";
+import type { Destination } from "./port-choice.ts";
 import { hostName, prefixMatch, type RouteRequest } from "./request-match.ts";
-import { authoritiesOf, type NamedService, serviceOfName, type Upstream } from "./upstream.ts";
+import {
+  authoritiesOf,
+  destinationOf,
+  type NamedService,
+  serviceOfName,
+  type Upstream,
+} from "./upstream.ts";
 
 /**
  * Maps a request's host and path to a service. A host name under `.weir` and a declared upstream name their
@@ -32,9 +39,13 @@ export interface RouteMatch {
   readonly isPublic?: boolean;
   /** The name of the instances' port, unless a rule names one. Default: as in the caller's settings. */
   readonly port?: string | undefined;
+  /** For a declared upstream or a real host name, whose port number has a meaning. */
+  readonly destination?: Destination | undefined;
   /** The program called a name that also works without the mesh, and that no setting lists. */
   readonly isUndeclared?: boolean;
 }
+
+type CalledService = NamedService & Pick<RouteMatch, "destination">;
 
 /** The agent's routes, prepared for matching. */
 export interface RouteTable {
@@ -44,9 +55,9 @@ export interface RouteTable {
   /** Names under which the path routes answer, besides addresses, `localhost` and names of the mesh. */
   readonly names: ReadonlySet<string>;
   /** By `host:port` in lower case. */
-  readonly upstreams: ReadonlyMap<string, NamedService>;
+  readonly upstreams: ReadonlyMap<string, CalledService>;
   /** Recently matched hosts and their services: a cache. */
-  readonly hosts: Map<string, NamedService>;
+  readonly hosts: Map<string, CalledService>;
 }
 
 /** Bounds the cache of hosts, because clients choose the keys. */
@@ -73,7 +84,9 @@ export function routeTable(
   const paths = new MatchIndex(routes.map((route) => prefixMatch(route, route.pathPrefix)));
   const known = new Set(names.map((name) => name.toLowerCase()));
   const upstreams = new Map(
-    declared.flatMap((one) => authoritiesOf(one).map((key) => [key, one] as const)),
+    declared.flatMap((one) =>
+      authoritiesOf(one).map((key) => [key, { ...one, destination: destinationOf(one) }] as const),
+    ),
   );
   return { namespace, paths, names: known, upstreams, hosts: new Map() };
 }
@@ -112,7 +125,8 @@ export function matchVia(
 /** Matches a name that is no declared upstream, once it is known to mean a service of the mesh. */
 export function matchName(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
   const named = serviceOfName(hostName(host), table.namespace);
-  return named && { ...named, path, strippedPrefix: "", isUndeclared: true };
+  const destination = { calledPort: portOf(host) ?? 80 };
+  return named && { ...named, path, strippedPrefix: "", isUndeclared: true, destination };
 }
 
 /** Whether a route by path would take the request, if its host were a name of this agent. */
@@ -135,10 +149,11 @@ function isOwnHost({ names }: RouteTable, host: string): boolean {
 export function matchHost(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
   const named = table.hosts.get(host) ?? nameService(table, host);
   if (named === undefined) return undefined;
-  return { namespace: named.namespace, service: named.service, path, strippedPrefix: "" };
+  const { namespace, service, destination } = named;
+  return { namespace, service, path, strippedPrefix: "", destination };
 }
 
-function nameService(table: RouteTable, host: string): NamedService | undefined {
+function nameService(table: RouteTable, host: string): CalledService | undefined {
   const named = serviceOf(table, host);
   if (named === undefined) return undefined;
   if (table.hosts.size >= MAX_HOSTS) table.hosts.clear();
@@ -146,10 +161,11 @@ function nameService(table: RouteTable, host: string): NamedService | undefined 
   return named;
 }
 
-function serviceOf(table: RouteTable, host: string): NamedService | undefined {
+function serviceOf(table: RouteTable, host: string): CalledService | undefined {
   const name = hostName(host);
-  if (!name.endsWith(SUFFIX)) return table.upstreams.get(`${name}:${portOf(host) ?? 80}`);
-  return meshServiceOf(name, table.namespace);
+  return (
+    table.upstreams.get(`${name}:${portOf(host) ?? 80}`) ?? meshServiceOf(name, table.namespace)
+  );
 }
 
 /** The service that `orders.weir` or `orders.shop.weir` names. @param name in lower case, without a port */

@@ -1,4 +1,5 @@
-import type { Port, Protocol } from "../model/instance.ts";
+import { PORTS_LABEL } from "../model/agent-labels.ts";
+import type { Instance, Port, Protocol } from "../model/instance.ts";
 
 /** What a client sends to an instance. */
 export type Traffic = "http" | "grpc" | "tcp";
@@ -35,4 +36,47 @@ export function choosePort(
 /** The protocol to use on a port. gRPC servers accept HTTP/2 only, whatever protocol their port registered. */
 export function spokenOn(port: Port, traffic: Traffic): Protocol {
   return traffic === "grpc" ? "grpc" : port.protocol;
+}
+
+/** Which port and instance of a service a caller means. */
+export interface Destination {
+  /** The port number that the application called. */
+  readonly calledPort?: number | undefined;
+  /** The name of the instance's port, if an upstream sets one. */
+  readonly targetPort?: string | undefined;
+  /** The id of the only instance that may be used. */
+  readonly instance?: string | undefined;
+}
+
+type PortsOf = Pick<Instance, "ports" | "metadata">;
+
+/**
+ * The name of the endpoint's port that a destination selects.
+ * @param configured the `port` in the caller's settings for the service, which takes precedence over the called number
+ * @returns `undefined` to choose by protocol
+ */
+export function portNameFor(
+  endpoint: PortsOf,
+  traffic: Traffic,
+  { calledPort, targetPort }: Destination,
+  configured: string | undefined,
+): string | undefined {
+  const { ports } = endpoint;
+  if (targetPort !== undefined) return targetPort;
+  if (configured !== undefined || calledPort === undefined || ports.length === 1) return configured;
+  const called = portNumbered(endpoint, calledPort);
+  if (called === undefined) return undefined;
+  // A gRPC client that calls the number of an HTTP/1.1 port can only be served by the gRPC port.
+  const carries = ({ protocol }: Port): boolean => WANTED[traffic].includes(protocol);
+  return called.protocol === "tcp" || carries(called) || !ports.some(carries)
+    ? called.name
+    : undefined;
+}
+
+/** Behind an agent, the registered numbers are those of inbound ports, which no application calls. */
+function portNumbered({ ports, metadata }: PortsOf, number: number): Port | undefined {
+  const own = metadata.get(PORTS_LABEL);
+  return own === undefined
+    ? ports.find(({ port }) => port === number)
+    : ports[own.split(",").indexOf(String(number))];
 }

@@ -1,7 +1,8 @@
 import { hash32 } from "../model/hash.ts";
 import { joinHostPort, parseHostPort } from "../model/host-port.ts";
 import { isLoopback } from "../model/loopback.ts";
-import { isName } from "../model/names.ts";
+import { isInstanceId, isName } from "../model/names.ts";
+import type { Destination } from "./port-choice.ts";
 
 export interface NamedService {
   readonly namespace: string;
@@ -15,9 +16,18 @@ export interface Upstream extends NamedService {
   readonly port: number;
   /** All names by which the program may call it, the full one first; none for a local port. */
   readonly names: readonly string[];
+  /** The name of the instances' port. Default: the port with the called number, or else the one that fits the protocol. */
+  readonly targetPort?: string;
+  /** The id of the only instance that the address stands for. */
+  readonly instance?: string;
+  /** The service is known to use TCP, even before an instance has registered. */
+  readonly isTcp?: true;
 }
 
 const CLUSTER_NAME = /^([^.]+)(?:\.([^.]+)(?:\.svc(?:\.cluster\.local)?)?)?$/;
+
+/** An instance id may contain `:` and `@`, so it comes last. */
+const SELECTION = /^([^:@=]*)(?::([^@=]*))?(?:@([^=]*))?=(.*)$/;
 
 const IP_ADDRESS = /^[\d.]+$|:/;
 
@@ -29,8 +39,25 @@ export function serviceOfName(name: string, own: string): NamedService | undefin
   return isName(service) && isName(namespace) ? { namespace, service } : undefined;
 }
 
-/** Reads `NAME:PORT` or `SERVICE=HOST:PORT`. @returns the upstream, or what is wrong */
+/** Reads `NAME:PORT` or `SERVICE[:PORT_NAME][@INSTANCE]=HOST:PORT`, each with an optional `/tcp`. @returns the upstream, or what is wrong */
 function readUpstream(text: string, own: string): Upstream | string {
+  const bare = text.replace(/\/tcp$/, "");
+  const [, service, targetPort, instance, address] = SELECTION.exec(bare) ?? [];
+  if (targetPort !== undefined && (!isName(targetPort) || /^\d+$/.test(targetPort)))
+    return `${text} needs the name of a port after the service, like rabbitmq:management=127.0.0.1:15672`;
+  if (instance !== undefined && !isInstanceId(instance))
+    return `${text} needs an instance id after the @, like redis@redis-1=redis-1:6379`;
+  const read = readAddress(service === undefined ? bare : `${service}=${address}`, own);
+  if (typeof read === "string") return read;
+  return {
+    ...read,
+    ...(targetPort && { targetPort }),
+    ...(instance && { instance }),
+    ...(bare !== text && { isTcp: true }),
+  };
+}
+
+function readAddress(text: string, own: string): Upstream | string {
   const equals = text.indexOf("=");
   const at = parseHostPort(text.slice(equals + 1).toLowerCase());
   if (at === undefined || at.port === 0) return `${text} is no upstream; ${FORMS}`;
@@ -59,6 +86,11 @@ function clusterNames({ namespace, service }: NamedService, own: string): string
     name,
     ...(namespace === own ? [service] : []),
   ];
+}
+
+/** The port and instance that an upstream selects. */
+export function destinationOf({ port, targetPort, instance }: Upstream): Destination {
+  return { calledPort: port, targetPort, instance };
 }
 
 /** Every `host:port` by which a client of a proxy may ask for it. */

@@ -82,6 +82,11 @@ export class AccessGate {
     return this.#spec !== undefined;
   }
 
+  /** Whether access rules decide which callers reach the service. */
+  get enforcesRules(): boolean {
+    return this.#spec?.allow !== undefined && this.#spec.audit !== true;
+  }
+
   get isStrict(): boolean {
     return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }

@@ -1,5 +1,4 @@
 import { isIP } from "node:net";
-import type { LocalInstance } from "../../client/local-instance.ts";
 import { LOOPBACK } from "../../client/own-address.ts";
 import type { ServedReport } from "../../core/balancing/load-report.ts";
 import { ServedLoad, type ServedRequest } from "../../core/balancing/served-load.ts";
@@ -26,6 +25,7 @@ import type {
   RejectedRequest,
   SeenFailure,
 } from "../../ports/exchange.ts";
+import type { InboundInstance } from "../inbound-address.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
@@ -81,7 +81,7 @@ interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
  * knows. Timeouts, retries and the choice of another instance are left to the callers' agents.
  */
 export class InboundPath implements ExchangeHandler {
-  readonly program: LocalInstance;
+  readonly program: InboundInstance;
   limits: AttemptLimits;
   readonly clock: Clock;
   readonly accessLog: AccessLog;
@@ -100,7 +100,7 @@ export class InboundPath implements ExchangeHandler {
    * @param program with one port: the one on which the program itself listens
    * @param gate judges the callers. Default: all are allowed.
    */
-  constructor(program: LocalInstance, options: InboundPathOptions, gate?: AccessGate) {
+  constructor(program: InboundInstance, options: InboundPathOptions, gate?: AccessGate) {
     const { clock, accessLog, connectTimeoutMs, tracing } = options;
     this.program = program;
     this.#gate = gate;
@@ -246,14 +246,15 @@ export class InboundPath implements ExchangeHandler {
 
 type ProgramTargets = Readonly<Record<Traffic, AttemptTarget>>;
 
-function targetsOf(program: LocalInstance, host: string): ProgramTargets {
+function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   const [port] = program.instance.ports;
   invariant(port !== undefined, `${program.key} has a port`);
   const target = {
     address: { kind: isIP(host) === 0 ? "hostname" : "ip", value: host },
     port: port.port,
     // No namespace is empty, so this is no other endpoint's key.
-    key: `/inbound/${program.key}/${host}`,
+    key: `/inbound/${program.key}/${host}/${program.sourceAddress ?? ""}`,
+    sourceAddress: program.sourceAddress,
   } as const;
   return {
     http: { ...target, protocol: spokenOn(port, "http") },

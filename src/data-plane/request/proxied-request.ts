@@ -14,10 +14,12 @@ import {
 } from "../../core/resilience/outcome.ts";
 import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
+import { portNameFor } from "../../core/routing/port-choice.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
+import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
@@ -271,7 +273,10 @@ export class ProxiedRequest implements AttemptListener {
       service.stats.unavailable += 1;
       this.#attempts -= 1;
       this.#routing?.count("failure", 0);
-      this.fail(503, "UH", `503: ${whyNoEndpoint(service, decision)}.`);
+      const why =
+        whyNoDestination(service, this.#route?.destination, load) ??
+        whyNoEndpoint(service, decision);
+      this.fail(503, "UH", `503: ${why}.`);
       return;
     }
     // Counted before connecting, so that concurrent picks see it.
@@ -292,12 +297,24 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {
-    const port = this.#routing?.decision.port ?? this.#route?.port;
-    return service.targetOf(endpoint, this.#exchange.traffic, port);
+    const { traffic } = this.#exchange;
+    const destination = this.#route?.destination;
+    const port =
+      this.#routing?.decision.port ??
+      this.#route?.port ??
+      (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
+    return service.targetOf(endpoint, traffic, port);
   }
 
   /** Each attempt picks anew, because health and load change. */
   #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
+    const instance = this.#route?.destination?.instance;
+    if (instance !== undefined) {
+      const only = usableInstance(service, instance);
+      // The attempt counts for the version that the instance has, and not for the one that a split has drawn.
+      if (only !== undefined) this.#routing?.keeps(only);
+      return only;
+    }
     if (this.#home !== undefined && this.#tried === undefined) return this.#home;
     const { random, sessions } = this.#context;
     const tried = this.#tried ?? NOTHING_TRIED;
@@ -351,7 +368,12 @@ export class ProxiedRequest implements AttemptListener {
   #hasAttempts(end: AttemptEnd, service: UpstreamService): boolean {
     const retryAttempts = this.#handling?.retries?.attempts ?? service.settings.retryAttempts;
     if (this.#attempts <= retryAttempts) return true;
-    if (end !== "connect-failed" || retryAttempts === 0) return false;
+    if (
+      end !== "connect-failed" ||
+      retryAttempts === 0 ||
+      this.#route?.destination?.instance !== undefined
+    )
+      return false;
     return this.#attempts < MAX_CONNECT_ATTEMPTS && service.hasUntried(this.#tried ?? []);
   }
 

@@ -24,6 +24,7 @@ import { FilterChain } from "../filters/filter-chain.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
+import { portReached } from "../upstream/destination.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { affinityKey } from "./affinity-key.ts";
@@ -260,7 +261,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
       this.#table.lookup(namespace, service) ??
       (await this.#table.waitFor(namespace, service, SERVICE_WAIT_MS));
     // HTTP for unknown services: HTTP clients show the error message, while most hide why a tunnel was refused.
-    return found?.protocol ?? fallback;
+    return (found && portReached(found, route.destination)?.protocol) ?? fallback;
   }
 
   hasLeft(host: string): boolean {

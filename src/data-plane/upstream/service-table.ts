@@ -82,6 +82,7 @@ export class ServiceTable implements WatchedServices, Requests {
   readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
   /** Listeners for changes of a service's endpoints. */
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
+  readonly #observers = new Set<() => void>();
   readonly #unused = new UnusedServices();
   readonly #older = new OlderResources<ServiceEntry>();
   #isFullReported = false;
@@ -171,6 +172,12 @@ export class ServiceTable implements WatchedServices, Requests {
     };
   }
 
+  /** Calls `listener` after the endpoints, resources or settings of any service have changed. @returns a function that stops it. */
+  observe(listener: () => void): () => void {
+    this.#observers.add(listener);
+    return () => void this.#observers.delete(listener);
+  }
+
   /** Call it when `settingsOf` gives other results. */
   settingsChanged(): void {
     const { settingsOf, isPolicyFixed } = this.#options;
@@ -181,6 +188,7 @@ export class ServiceTable implements WatchedServices, Requests {
         entry.upstream.setSettings(settingsOf(entry.key));
       }
     }
+    for (const listener of this.#observers) listener();
   }
 
   socketsChanged(): void {
@@ -384,6 +392,7 @@ export class ServiceTable implements WatchedServices, Requests {
   }
 
   #changed(key: ServiceKey): void {
+    for (const listener of this.#observers) listener();
     const followers = this.#followers.get(key);
     if (followers === undefined) return;
     for (const listener of [...followers]) listener();

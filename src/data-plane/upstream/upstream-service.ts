@@ -9,7 +9,6 @@ import { Scorekeeper } from "../../core/balancing/scorekeeper.ts";
 import type { Subset } from "../../core/balancing/subset.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
-import type { Protocol } from "../../core/model/instance.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import { isForeignLoopback } from "../../core/model/machine-tag.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
@@ -93,12 +92,6 @@ export class UpstreamService {
   /** Endpoints that new requests may go to. */
   get candidates(): readonly EndpointLoad[] {
     return this.#whole.candidates;
-  }
-
-  /** The protocol of the port that takes HTTP requests; `undefined` while there are no candidates. */
-  get protocol(): Protocol | undefined {
-    const first = this.candidates[0];
-    return first && this.targetOf(first.endpoint, "http")?.protocol;
   }
 
   /** Endpoints that have left and still have requests in flight. */

@@ -1,5 +1,5 @@
 import type { ServiceCallers } from "../../../src/api/callers.ts";
-import type { Change, Fault } from "./changes.ts";
+import { type Change, type Fault, orders as instances } from "./changes.ts";
 
 function orders(of: Partial<ServiceCallers>): Change {
   const none = { callers: [], openPorts: [], plaintextInstances: [], plaintextCount: 0 };
@@ -31,5 +31,23 @@ export const ACCESS_FAULTS: readonly Fault[] = [
     change: orders({ isStrict: true, plaintextCount: 1, plaintextInstances: ["o-1"] }),
     says: /1 instance in plaintext: o-1/,
     mends: /mode: permissive/,
+  },
+  {
+    id: "callers-look-local",
+    change: instances(
+      { id: "a", metadata: new Map([["weir-source", "loopback"]]) },
+      { id: "b", metadata: new Map([["weir-source", "10.0.0.7"]]) },
+    ),
+    says: /from 127\.0\.0\.1 at a\.$/,
+    mends: /--source-address/,
+  },
+  {
+    id: "port-not-http",
+    change: instances(
+      { id: "a", metadata: new Map([["weir-not-http", "port 443 expects TLS"]]) },
+      { id: "b" },
+    ),
+    says: /port 443 expects TLS/,
+    mends: /--protocol tcp/,
   },
 ];

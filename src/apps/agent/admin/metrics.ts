@@ -28,6 +28,8 @@ export interface MetricsInput {
   /** What each inbound port has counted. */
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
+  /** Whether a local port of each TCP service refuses connections. */
+  readonly closedUpstreams?: readonly (readonly [ServiceKey, boolean])[];
   readonly rejectedCount?: number;
   readonly process: ProcessStats;
   /** The certificates in use: those of its identity, and those of its ports as `file:PATH` or `acme:HOST`. */
@@ -63,6 +65,14 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
     "Requests rejected before routing because they were invalid, were too large or lacked a token.";
   text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
+  text.gauge(
+    "weir_agent_upstream_closed",
+    "1 while a local port of a TCP service refuses connections, usually because the service has no usable instance.",
+    (input.closedUpstreams ?? []).map(([service, isClosed]) => ({
+      labels: { service },
+      value: Number(isClosed),
+    })),
+  );
   text.gauge(
     "weir_agent_certificate_expiry_timestamp_seconds",
     "Expiry time of each certificate in use, in Unix seconds. The id label is a SPIFFE ID, file:PATH or acme:HOST. The value is 0 for a missing gateway certificate.",

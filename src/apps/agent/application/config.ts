@@ -89,7 +89,7 @@ export function applicationConfig(
     tcp: tcpPorts(settings),
     upstream: upstreams,
     instances: of.instances.map((local, i) =>
-      behindInbound(local, entries[i]?.inbound, settings.capture),
+      behindInbound(local, entries[i] ?? {}, settings.capture),
     ),
     routes: settings.routes.map(({ pathPrefix, service, stripPrefix }) => ({
       pathPrefix,

@@ -2,6 +2,7 @@
 import type { Reloaded } from "../../../config/reload.ts";
 import { isPortMoved, withoutPort } from "../../../core/model/host-port.ts";
 import { ANY_HOST } from "../../../core/routing/match.ts";
+import { systemClock } from "../../../io/system-clock.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import { hasHostsFile } from "../runtime/io/state-directory.ts";
 import { openProxy, type ProxyOptions, type Runtime } from "../runtime/main.ts";
@@ -11,6 +12,7 @@ import type { Upstreams } from "../upstreams/main.ts";
 import type { ApplicationConfig } from "./config.ts";
 import { LISTEN_KEY, outboundListeners, tcpKeys } from "./io/outbound-listeners.ts";
 import { planApplicationReload } from "./reload-plan.ts";
+import { ServicePorts } from "./service-ports.ts";
 
 /** Where the proxy listens, and which ports may be replaced by free ones when they are in use. */
 export interface PortChoice {
@@ -62,6 +64,8 @@ export async function openApplication(
   // Registered before the proxy, because open connections need the capture rules until they end.
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
+  const servicePorts = new ServicePorts(proxy.plane.table, systemClock, log);
+  proxy.addStatus(servicePorts);
 
   const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {
     // An earlier run may have left names in the hosts file that are no longer declared.
@@ -80,7 +84,7 @@ export async function openApplication(
     const { listen, mayMoveListen: mayMove, mayMoveAdmin } = choosePorts(config);
     const requests = outboundListeners(
       { listen, mayMove, tcp: config.tcp, upstreams: placed },
-      { handler: proxy.plane.path, pools, log, security },
+      { handler: proxy.plane.path, pools, log, security, servicePorts },
     );
     const { routes, instances } = config;
     const plan = { config, routes, routeHosts: routeHostsOf(config), upstreams: placed, instances };

@@ -213,7 +213,7 @@ export const agentSchema = z.strictObject({
   ),
   upstream: setting(
     z.preprocess((given) => (Array.isArray(given) ? given.join() : given), words).default([]),
-    "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name; repeatable",
+    "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name, and SERVICE:PORT_NAME or SERVICE@INSTANCE before the = to select a port or an instance. Append /tcp for a database or broker; repeatable",
     { isRepeatable: true, ...LIVE },
   ),
   capture: setting(

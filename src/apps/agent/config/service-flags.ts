@@ -3,7 +3,7 @@ import { parseSettings, settingsError } from "../../../config/parse-settings.ts"
 import { setting } from "../../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../../config/word-fields.ts";
 import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
-import { inboundField } from "../../../data-plane/inbound-settings.ts";
+import { inboundField, sourceAddressField } from "../../../data-plane/inbound-settings.ts";
 import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
 
 /** The flags that describe one entry of `instances`. */
@@ -32,6 +32,11 @@ export const joinSchema = z.strictObject({
     inboundField.optional(),
     "<auto|host:port> listen address at which the agent proxies incoming requests to the application and reports the application's load to callers; `auto` chooses the address and port",
     { default: "auto if the agent has joined a secured cluster, otherwise off" },
+  ),
+  sourceAddress: setting(
+    sourceAddressField.optional(),
+    "<ip> local address from which the agent connects to the application, so that a database does not treat callers from the mesh as local clients",
+    { default: "127.0.0.1" },
   ),
   instance: setting(
     idField.optional(),
@@ -68,7 +73,8 @@ export function joinedInstance(
   flags: Readonly<Record<string, unknown>>,
 ): InboundInstanceSettings | undefined {
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
-  const { service, port, protocol, health, address, inbound, instance, metadata } = settings;
+  const { service, port, protocol, health, address, inbound, sourceAddress, instance, metadata } =
+    settings;
   const isAsked = Object.values(settings).some((value) => value !== undefined);
   if (!isAsked) return undefined;
   if (service === undefined || port === undefined) {
@@ -85,6 +91,7 @@ export function joinedInstance(
     ...(protocol === undefined ? { port } : { ports: [{ name: "main", port, protocol }] }),
     ...(address === undefined ? {} : { address }),
     ...(inbound === undefined ? {} : { inbound }),
+    ...(sourceAddress === undefined ? {} : { sourceAddress }),
     ...(health === undefined ? {} : { probe: { http: health } }),
   });
 }

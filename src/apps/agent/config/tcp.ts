@@ -1,5 +1,6 @@
 import type { SettingViolation } from "../../../config/parse-settings.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
+import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { MESH_DOMAIN } from "../../../core/routing/match.ts";
 import { splitServiceName } from "../../../data-plane/settings.ts";
 import type { AgentSettings } from "./schema.ts";
@@ -8,12 +9,17 @@ import type { AgentSettings } from "./schema.ts";
 export interface TcpPort extends Omit<AgentSettings["tcp"][number], "service"> {
   /** The service's name in the mesh: `postgres.default.weir`. */
   readonly host: string;
+  readonly service: ServiceKey;
 }
 
 export function tcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
   return tcp.map(({ service: text, ...port }) => {
     const { service, namespace } = splitServiceName(text, own);
-    return { ...port, host: `${service}.${namespace}.${MESH_DOMAIN}` };
+    return {
+      ...port,
+      service: serviceKey(namespace, service),
+      host: `${service}.${namespace}.${MESH_DOMAIN}`,
+    };
   });
 }
 

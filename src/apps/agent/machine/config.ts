@@ -24,8 +24,8 @@ import { joinedInstance, joinSchema } from "../config/service-flags.ts";
 const MAX_PROGRAMS = 64;
 
 const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
-const { port, protocol, health, address: ownAddress, inbound } = joinSchema.shape;
-const SHORTHAND = { port, protocol, health, address: ownAddress, inbound };
+const { port, protocol, health, address: ownAddress, inbound, sourceAddress } = joinSchema.shape;
+const SHORTHAND = { port, protocol, health, address: ownAddress, inbound, sourceAddress };
 
 const entrySchema = z.strictObject({
   service: serviceField,

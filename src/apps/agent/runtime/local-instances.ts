@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type DrainDependencies, drainInstance } from "../../../client/drain-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
+import { NOT_HTTP_LABEL, withAgentLabels } from "../../../core/model/agent-labels.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import {
@@ -10,7 +11,7 @@ import {
 } from "../../../core/model/request-outcome.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { DataPlane } from "../../../data-plane/data-plane.ts";
-import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
+import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound-address.ts";
 import { InboundPorts } from "../../../data-plane/inbound-ports.ts";
 import type { InboundPathOptions } from "../../../data-plane/request/inbound-path.ts";
 import type { InboundListenerSpec } from "../../../ports/inbound-listener-spec.ts";
@@ -19,6 +20,11 @@ import type { Log } from "../../../ports/log.ts";
 import { pause } from "../../../timing/pause.ts";
 import { whyNotServing } from "../admin/readiness.ts";
 import { instanceChanges } from "./instance-changes.ts";
+import {
+  InstanceReview,
+  type ReviewDependencies,
+  type ReviewedInstance,
+} from "./instance-review.ts";
 import { ListenerSet } from "./listener-set.ts";
 import type { Change } from "./ports/change.ts";
 import type { ProxyConfig } from "./settings.ts";
@@ -30,7 +36,7 @@ const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 const MOVED_AFTER_MS = 1_000;
 
 /** The outside world of `LocalInstances`. */
-export interface InstanceDependencies extends DrainDependencies {
+export interface InstanceDependencies extends DrainDependencies, ReviewDependencies {
   readonly log: Log;
   /** Chooses the inbound address that the settings leave open. */
   placeInstance(local: InboundInstance): Promise<InboundInstance>;
@@ -43,6 +49,7 @@ interface ServedInstance {
   readonly placed: InboundInstance;
   readonly ports: InboundPorts;
   readonly listeners: ListenerSet;
+  readonly review: InstanceReview;
 }
 
 /** Keeps the configured instances registered, and serves their inbound listeners. */
@@ -107,6 +114,7 @@ export class LocalInstances {
     const added: ServedInstance[] = [];
     for (const local of started) added.push(await this.#prepareInstance(local, change));
     change.onCommit(() => {
+      for (const key of leaving) this.#current.get(key)?.review.stop();
       for (const { key } of removed) this.#current.delete(key);
       for (const one of added) {
         this.#current.set(one.configured.key, one);
@@ -118,10 +126,13 @@ export class LocalInstances {
       const { connect } = this.#config().timeouts;
       for (const { ports } of this.#served)
         for (const { handler } of ports.listeners) handler.setConnectTimeout(connect);
-      for (const { ports, listeners, configured } of added) {
+      for (const { ports, listeners, configured, review } of added) {
         this.#plane.security?.forget(configured.key);
         const registered = ports.registered([...listeners.addresses.values()]);
-        this.#plane.add(registered, (located) => ports.located(located));
+        this.#plane.add(registered, (located) => {
+          ports.located(located);
+          review.host = located.probe?.target.host;
+        });
       }
       for (const local of updated) this.#update(local);
       for (const local of removed) {
@@ -144,8 +155,9 @@ export class LocalInstances {
   }
 
   /** Closes the previous listeners of a moved instance when callers no longer use them. */
-  registrationChanged({ key, status }: RegistrationView): void {
+  registrationChanged({ key, status, health }: RegistrationView): void {
     const current = this.#current.get(key);
+    if (status === "registered" && health === "healthy") current?.review.start();
     const former = this.#withKey(key).filter((one) => one !== current);
     if (status !== "registered" || current === undefined || former.length === 0) return;
     const cancel = this.#deps.clock.after(MOVED_AFTER_MS, () => {
@@ -158,6 +170,7 @@ export class LocalInstances {
   /** Drains and deregisters all instances. Only the first call has an effect. */
   leave(drainMs: number): Promise<void> {
     const leave = async (): Promise<void> => {
+      for (const { review } of this.#served) review.stop();
       const drains = Array.from(this.#current.values(), (one) =>
         this.#drain(one.configured, drainMs),
       );
@@ -188,7 +201,21 @@ export class LocalInstances {
         this.#deps.openInbound({ ...spec, listen }, bind),
     }));
     listeners.prepare(specs, change);
-    return { configured, placed, ports, listeners };
+    const reviewed: ReviewedInstance = {
+      placed,
+      enforcesRules: () => this.#plane.security?.gateOf(serviceOf(placed)).enforcesRules === true,
+      hasServed: (index) =>
+        (ports.listeners[index]?.handler.counter.requests.totals.success ?? 0) > 0,
+      changed: () => this.#relabel(served),
+    };
+    const served: ServedInstance = {
+      configured,
+      placed,
+      ports,
+      listeners,
+      review: new InstanceReview(reviewed, this.#deps),
+    };
+    return served;
   }
 
   #update(local: InboundInstance): void {
@@ -199,12 +226,18 @@ export class LocalInstances {
     served.configured = local;
     if (probe !== undefined && !isDeepStrictEqual(probe, formerProbe))
       this.#plane.changeProbe(local.key, probe);
-    if (isDeepStrictEqual(rest, former)) return;
-    const { instance, defaults } = local;
-    const metadata = speaksMeshTls(served.placed.instance)
+    if (!isDeepStrictEqual(rest, former)) this.#relabel(served);
+  }
+
+  #relabel({ configured: { key, instance, defaults }, placed, review }: ServedInstance): void {
+    const marked = speaksMeshTls(placed.instance)
       ? withMeshTlsMark(instance.metadata)
       : instance.metadata;
-    this.#plane.relabel(local.key, { defaults, instance: { ...instance, metadata } });
+    const metadata = withAgentLabels(marked, {
+      ...inboundLabels(placed),
+      [NOT_HTTP_LABEL]: review.notHttp,
+    });
+    this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
   /** Waits for one of the service's new instances first, because a drain does not wait when no other instance can take over. */

@@ -2,6 +2,7 @@ import type { SettingSource } from "../../../config/parse-settings.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { isPortMoved, portOf } from "../../../core/model/host-port.ts";
 import type { MetricFamily } from "../../../core/model/metrics-text.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { DataPlane, type DataPlaneDependencies } from "../../../data-plane/data-plane.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "../../../data-plane/request/request-path.ts";
@@ -36,6 +37,7 @@ export interface ProxyDependencies
 /** What another part of the agent adds to a proxy's readiness and metrics. */
 export interface StatusSource {
   whyNotReady?(): readonly string[];
+  closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
   certificates?(): readonly { readonly name: string; readonly expiresAtMs: number }[];
 }
 
@@ -179,6 +181,9 @@ export class MeshProxy {
       services: plane.table.entries(),
       served: this.instances.totals(),
       inFlight: plane.path.inFlight,
+      closedUpstreams: this.#statusSources.flatMap((source) => [
+        ...(source.closedUpstreams?.() ?? []),
+      ]),
       rejectedCount: this.#accessLog.rejectedCount,
       process: processStats(),
       svids: [...(identity?.svids() ?? []), ...byName.values()],

@@ -17,6 +17,7 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 import { outboundListeners } from "../application/io/outbound-listeners.ts";
+import { ServicePorts } from "../application/service-ports.ts";
 import type { GatewayConfig } from "../gateway/config.ts";
 import { ChangeQueue } from "../runtime/change-queue.ts";
 import { finishStart } from "../runtime/io/process-limits.ts";
@@ -63,7 +64,8 @@ async function roleOf(
   deps: { readonly pools: EndpointPools; readonly log: Log; readonly security: ListenerSecurity },
 ): Promise<WorkerRole> {
   if (!isGateway(config)) {
-    const options = { ...deps, handler: proxy.plane.path };
+    const servicePorts = new ServicePorts(proxy.plane.table, clock, deps.log);
+    const options = { ...deps, handler: proxy.plane.path, servicePorts };
     return {
       listeners({ config: wanted, upstreams = [] }) {
         const { listen, tcp } = wanted as ApplicationConfig;

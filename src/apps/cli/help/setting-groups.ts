@@ -77,6 +77,7 @@ const GROUPS = {
       "instance",
       "address",
       "inbound",
+      "sourceAddress",
       "instances",
       "programs",
     ],

@@ -1,4 +1,4 @@
-import { connect, Socket } from "node:net";
+import { connect, isIP, Socket } from "node:net";
 import { invariant } from "../../../core/model/invariant.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
 import type { TlsDialer } from "../../identity/endpoint-tls.ts";
@@ -31,11 +31,15 @@ interface SocketOptions {
 
 /** Starts to connect. With TLS, `secureConnect` follows `connect` once the endpoint is verified. */
 export function openEndpointSocket(
-  { address, port, protocol, key, tls }: AttemptTarget,
+  { address, port, protocol, key, tls, sourceAddress }: AttemptTarget,
   { tls: pool, isTunnel, received }: SocketOptions,
 ): Socket {
   const options = {
     ...dialOptions(address, port),
+    ...(sourceAddress !== undefined && {
+      localAddress: sourceAddress,
+      family: isIP(sourceAddress),
+    }),
     keepAlive: true,
     keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
     allowHalfOpen: true,

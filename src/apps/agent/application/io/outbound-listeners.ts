@@ -1,4 +1,6 @@
 import { joinHostPort } from "../../../../core/model/host-port.ts";
+import { serviceKey } from "../../../../core/model/names.ts";
+import { destinationOf } from "../../../../core/routing/upstream.ts";
 import type { PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
 import { ProxyListener } from "../../../../io/proxy/proxy-listener.ts";
 import {
@@ -8,7 +10,9 @@ import {
 } from "../../../../io/proxy/tcp/tcp-listener.ts";
 import type { ListenerSpec, OpenListener } from "../../../../ports/listener.ts";
 import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
+import type { TcpPort } from "../../config/tcp.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
+import type { ServicePorts } from "../service-ports.ts";
 
 /** The key of the port to which applications send requests for any service. */
 export const LISTEN_KEY = "listen";
@@ -18,14 +22,19 @@ export interface OutboundPorts {
   /** `""` for none. */
   readonly listen: string;
   readonly mayMove: boolean;
-  readonly tcp: readonly TcpListenerSpec[];
+  readonly tcp: readonly TcpPort[];
   readonly upstreams: readonly PlacedUpstream[];
+}
+
+interface OutboundDependencies extends TcpListenerOptions {
+  readonly security: ListenerSecurity;
+  readonly servicePorts: ServicePorts;
 }
 
 /** `security` applies only to `listen`, because the clients of the other ports speak the protocol of their service. */
 export function outboundListeners(
   { listen, mayMove, tcp, upstreams }: OutboundPorts,
-  { security, ...options }: TcpListenerOptions & { readonly security: ListenerSecurity },
+  { security, servicePorts, ...options }: OutboundDependencies,
 ): ListenerSpec[] {
   const { handler, pools, log } = options;
   const main: ListenerSpec = {
@@ -39,11 +48,26 @@ export function outboundListeners(
   };
   const ofUpstreams = upstreams.flatMap((upstream): ListenerSpec[] => {
     const host = joinHostPort(upstream.host, upstream.port);
+    const service = serviceKey(upstream.namespace, upstream.service);
+    const { targetPort, instance, isTcp = false } = upstream;
     const open: ListenerSpec["open"] = async (address, bind) => {
       const listener = new ProxyListener({ handler, pools });
-      return opened(listener, await listener.listenFor({ listen: address, host }, bind, log));
+      const bound = await listener.listenFor({ listen: address, host }, bind, log);
+      const setAccepting = listener.setAccepting.bind(listener);
+      return opened(
+        listener,
+        bound,
+        servicePorts.follow({
+          address: host,
+          service,
+          destination: destinationOf(upstream),
+          isTcp,
+          waitsForEndpoints: !isTcp,
+          setAccepting,
+        }),
+      );
     };
-    const key = `${upstream.namespace}/${upstream.service}=${host}`;
+    const key = JSON.stringify([service, targetPort, instance, host, isTcp]);
     return upstream.listen === undefined ? [] : [{ key, address: upstream.listen, open }];
   });
   const keys = tcpKeys(tcp);
@@ -53,7 +77,20 @@ export function outboundListeners(
       address: port.listen,
       async open(address, bind) {
         const listener = new TcpListener({ ...port, listen: address }, options);
-        return opened(listener, await listener.listen(bind));
+        const bound = await listener.listen(bind);
+        const setAccepting = listener.setAccepting.bind(listener);
+        return opened(
+          listener,
+          bound,
+          servicePorts.follow({
+            address: port.listen,
+            service: port.service,
+            destination: {},
+            isTcp: true,
+            waitsForEndpoints: true,
+            setAccepting,
+          }),
+        );
       },
     }),
   );
@@ -67,6 +104,16 @@ export function tcpKeys(tcp: readonly TcpListenerSpec[]): string[] {
   );
 }
 
-function opened(listener: Pick<OpenListener, "stop">, address: string): OpenListener {
-  return { address, stop: (graceMs, idleGraceMs) => listener.stop(graceMs, idleGraceMs) };
+function opened(
+  listener: Pick<OpenListener, "stop">,
+  address: string,
+  onStop?: () => void,
+): OpenListener {
+  return {
+    address,
+    stop(graceMs, idleGraceMs) {
+      onStop?.();
+      return listener.stop(graceMs, idleGraceMs);
+    },
+  };
 }

@@ -1,6 +1,7 @@
 import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
 import { systemNetwork } from "../../../../io/local-network.ts";
 import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
+import { whyNotHttp } from "../../../../io/probe/http-detector.ts";
 import { httpProber } from "../../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
@@ -47,6 +48,7 @@ export async function requestDependencies(
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),
     processStats,
+    whyNotHttp,
   };
 }
 

@@ -1,0 +1,101 @@
+import { FROM_LOOPBACK, SOURCE_LABEL } from "../../../core/model/agent-labels.ts";
+import type { HostPort } from "../../../core/model/host-port.ts";
+import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound-address.ts";
+import type { Clock } from "../../../ports/clock.ts";
+import type { Log } from "../../../ports/log.ts";
+
+/** By then the access rules are known, and a service with traffic has shown that it speaks HTTP. */
+const FIRST_AFTER_MS = 3_000;
+
+/** A finding is checked again, because a server that is starting may close connections without an answer. */
+const AGAIN_AFTER_MS = 30_000;
+
+/** The outside world of `InstanceReview`. */
+export interface ReviewDependencies {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** See `io/probe/http-detector.ts`. */
+  whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
+}
+
+/** What a review needs to know about a running instance. */
+export interface ReviewedInstance {
+  /** With the ports on which the application itself listens. */
+  readonly placed: InboundInstance;
+  enforcesRules(): boolean;
+  /** Whether the inbound listener of the port with this index has relayed a successful response. */
+  hasServed(portIndex: number): boolean;
+  /** Called when `notHttp` has changed. */
+  changed(): void;
+}
+
+/** Warns about the two mistakes with TCP services that no error reveals: callers that look local, and a port that is registered as HTTP. */
+export class InstanceReview {
+  /** The value of `NOT_HTTP_LABEL`. */
+  notHttp: string | undefined;
+  /** Where the health check has found the application. */
+  host: string | undefined;
+  readonly #instance: ReviewedInstance;
+  readonly #deps: ReviewDependencies;
+  readonly #abort = new AbortController();
+  #cancel: (() => void) | undefined;
+
+  constructor(instance: ReviewedInstance, deps: ReviewDependencies) {
+    this.#instance = instance;
+    this.#deps = deps;
+  }
+
+  /** Call it when the instance is registered and healthy. Only the first call has an effect. */
+  start(): void {
+    if (this.#abort.signal.aborted) return;
+    this.#cancel ??= this.#deps.clock.after(FIRST_AFTER_MS, () => {
+      this.#checkSource();
+      void this.#checkProtocol();
+    });
+  }
+
+  stop(): void {
+    this.#abort.abort();
+    this.#cancel?.();
+  }
+
+  #checkSource(): void {
+    const { placed, enforcesRules } = this.#instance;
+    if (inboundLabels(placed)[SOURCE_LABEL] !== FROM_LOOPBACK || enforcesRules()) return;
+    this.#deps.log.warn(
+      { instance: placed.key },
+      "all callers reach this TCP service from 127.0.0.1, and many databases ask local clients for no password. Set --source-address, or add access rules",
+    );
+  }
+
+  async #checkProtocol(): Promise<void> {
+    const { clock, log } = this.#deps;
+    const found = await this.#findOtherProtocol();
+    if (this.#abort.signal.aborted) return;
+    if (found !== undefined)
+      this.#cancel = clock.after(AGAIN_AFTER_MS, () => void this.#checkProtocol());
+    if (found === this.notHttp) return;
+    this.notHttp = found;
+    this.#instance.changed();
+    if (found !== undefined)
+      log.warn(
+        { instance: this.#instance.placed.key },
+        `the instance is registered as HTTP, but its ${found}. Register a TCP or TLS service with --protocol tcp`,
+      );
+  }
+
+  async #findOtherProtocol(): Promise<string | undefined> {
+    const { placed, hasServed } = this.#instance;
+    const { host } = this;
+    // An HTTP health check proves the protocol, and `probe: none` asks the agent to make no connections of its own.
+    if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
+    // Without an inbound listener, a protocol in which the client speaks first works, and its server might act on stray bytes.
+    const maySend = placed.inbound !== undefined;
+    for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
+      if (protocol !== "http1" || hasServed(index)) continue;
+      const why = await this.#deps.whyNotHttp({ host, port }, maySend, this.#abort.signal);
+      if (why !== undefined) return `port ${port} ${why}`;
+    }
+    return undefined;
+  }
+}

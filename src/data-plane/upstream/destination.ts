@@ -1,0 +1,54 @@
+/** Applies the port and the instance that an upstream selects to the endpoints of a service. */
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import type { Port } from "../../core/model/instance.ts";
+import { choosePort, type Destination, portNameFor } from "../../core/routing/port-choice.ts";
+import type { UpstreamService } from "./upstream-service.ts";
+
+/** One instance, whatever its weight or priority, unless it is unhealthy or a drain relies on it getting no new work. */
+export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
+  const load = service.loadOf(id);
+  if (load === undefined || !service.allows(load.endpoint)) return undefined;
+  const { state } = load.endpoint;
+  return state === "unhealthy" || (state === "draining" && !service.candidates.includes(load))
+    ? undefined
+    : load;
+}
+
+/** The port that a connection reaches before its protocol is known. Unusable instances also tell. `undefined` without instances. */
+export function portReached(
+  service: UpstreamService,
+  destination: Destination = {},
+): Port | undefined {
+  const [any] = service.loads;
+  const { endpoint } =
+    service.loadOf(destination.instance ?? "") ?? service.candidates[0] ?? any ?? {};
+  return (
+    endpoint &&
+    choosePort(
+      endpoint.ports,
+      "http",
+      portNameFor(endpoint, "http", destination, service.settings.port),
+    )
+  );
+}
+
+/** Why the selected instance or port cannot be used; `undefined` if the selection is not the cause. */
+export function whyNoDestination(
+  service: UpstreamService,
+  { instance, targetPort }: Destination = {},
+  picked?: EndpointLoad,
+): string | undefined {
+  const { key } = service;
+  if (instance !== undefined && usableInstance(service, instance) === undefined) {
+    const { endpoint } = service.loadOf(instance) ?? {};
+    if (endpoint === undefined)
+      return `${key} has no instance ${instance}; start it, or correct the upstream`;
+    return service.allows(endpoint)
+      ? `the instance ${instance} of ${key} is ${endpoint.state}`
+      : undefined;
+  }
+  const names = picked?.endpoint.ports.map(({ name }) => name);
+  if (targetPort === undefined || names === undefined || names.includes(targetPort))
+    return undefined;
+  return `the instance ${picked?.endpoint.id} of ${key} has no port "${targetPort}", only: ${names.join(", ")}; correct the upstream`;
+}

@@ -1,0 +1,54 @@
+import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../core/model/agent-labels.ts";
+import { speaksMeshTls } from "../core/model/mesh-tls.ts";
+import { echo } from "../core/model/text.ts";
+import type { InstanceFacts } from "./facts.ts";
+import { type Rule, someOf } from "./rule.ts";
+import { idsOf, ofServices } from "./service-rules.ts";
+
+/** Mistakes in the registration of databases, brokers and other TCP services. */
+export const TCP_RULES: readonly Rule[] = [
+  {
+    id: "callers-look-local",
+    severity: "warning",
+    title: "A TCP service without access rules sees every caller as local",
+    why: "Many databases and brokers trust clients from 127.0.0.1, so every service in the mesh may be able to log in without a password.",
+    find: ofServices(({ namespace, name, instances = [] }, { callers }) => {
+      const exposed = instances.filter(seesLoopback);
+      if (exposed.length === 0) return [];
+      if (
+        callers?.some((one) => one.namespace === namespace && one.service === name && one.hasRules)
+      )
+        return [];
+      return [
+        {
+          what: `All callers arrive from 127.0.0.1 at ${someOf(idsOf(exposed))}.`,
+          fix: "weir agent --source-address IP ...    # use the address of the instance's machine, or limit the callers with an Access resource",
+        },
+      ];
+    }),
+  },
+  {
+    id: "port-not-http",
+    severity: "warning",
+    title: "A TCP or TLS service is registered as HTTP",
+    why: "Agents expect HTTP on the port, so the clients of the service hang or receive an HTTP error.",
+    find: ofServices(({ instances = [] }) => {
+      const wrong = instances.filter(({ instance }) => instance.metadata.has(NOT_HTTP_LABEL));
+      const evidence = wrong[0]?.instance.metadata.get(NOT_HTTP_LABEL);
+      if (evidence === undefined) return [];
+      return [
+        {
+          what: `The agent of ${someOf(idsOf(wrong))} reports: ${echo(evidence)}.`,
+          fix: "weir agent --protocol tcp ...    # or set protocol: tcp in the instance's ports",
+        },
+      ];
+    }),
+  },
+];
+
+/** An older agent sets no label, and has no setting for another source address. */
+function seesLoopback({ instance }: InstanceFacts): boolean {
+  const source = instance.metadata.get(SOURCE_LABEL);
+  if (source !== undefined) return source === FROM_LOOPBACK;
+  return speaksMeshTls(instance) && instance.ports.some(({ protocol }) => protocol === "tcp");
+}

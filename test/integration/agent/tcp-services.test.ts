@@ -1,0 +1,147 @@
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { expect, onTestFinished, test } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { freePort } from "../../support/free-port.ts";
+import { ask } from "../../support/http-client.ts";
+import { AS_TCP, aJoinedMesh } from "../../support/joined-mesh.ts";
+import { aServer } from "../../support/mesh.ts";
+import { IS_LINUX } from "../../support/requirements.ts";
+import { allOf, tcpService } from "../../support/tcp-service.ts";
+import { testAuthority } from "../../support/test-identity.ts";
+
+const ca = await testAuthority();
+const [web, orders] = [await ca.identity("web"), await ca.identity("orders")];
+
+const greeter = async (text: string) => (await tcpService((socket) => socket.end(text))).port;
+const heard = (port: number) => allOf(connect(port, "127.0.0.1")).then(String, ({ code }) => code);
+const settings = (more: object) => JSON.stringify({ timeouts: { connect: "20s" }, ...more });
+const page = async ({ adminAddress }: { adminAddress: string }, path: string) =>
+  (await fetch(`http://${adminAddress}${path}`)).text();
+
+test("an upstream reaches the port with its number or its name, behind inbound ports too", async () => {
+  const mesh = await aJoinedMesh();
+  const site = async (name: string) => ({
+    name,
+    port: (await aServer((_, response) => response.end(name))).port,
+  });
+  const [api, admin] = [await site("api"), await site("admin")];
+  const ports = [api, admin, { name: "data", port: await greeter("data"), protocol: "tcp" }];
+  await mesh.agent(
+    orders,
+    settings({ instances: [{ service: "orders", id: "o", ports, probe: { none: true } }] }),
+  );
+  const [data, wrong] = [await freePort(), await freePort()];
+  const upstream = [
+    `orders:${api.port}`,
+    `orders:${admin.port}`,
+    `orders:data=127.0.0.1:${data}`,
+    `orders:none=127.0.0.1:${wrong}`,
+  ];
+  const caller = await mesh.agent(web, settings({ upstream }));
+  await caller.sees();
+  for (const { name, port } of [api, admin])
+    expect((await caller.ask({ headers: { host: `orders:${port}` } })).body).toBe(name);
+  expect(await heard(data)).toBe("data");
+  expect((await ask({ port: wrong })).body).toContain('has no port "none", only: api, admin, data');
+});
+
+test("an upstream for one instance reaches only that one, and refuses connections without it", async () => {
+  const mesh = await aJoinedMesh();
+  const [first, second, local] = [
+    await greeter("first"),
+    await greeter("second"),
+    await freePort(),
+  ];
+  await mesh.beside(orders, first, AS_TCP);
+  const standby = await mesh.beside(orders, second, `${AS_TCP}, priority: 1`);
+  await (
+    await mesh.agent(web, settings({ upstream: [`orders@o-${second}=127.0.0.1:${local}`] }))
+  ).sees(2);
+  expect([await heard(local), await heard(local), await heard(local)]).toEqual([
+    "second",
+    "second",
+    "second",
+  ]);
+  await standby.stop();
+  await expect.poll(() => heard(local)).toBe("ECONNREFUSED");
+});
+
+test.runIf(IS_LINUX).each([
+  ["an upstream", (at: string) => ({ upstream: [`orders=${at}/tcp`] })],
+  ["a tcp entry", (listen: string) => ({ tcp: [{ listen, service: "orders" }] })],
+  [
+    "an agent with workers [full]",
+    (at: string) => ({ upstream: [`orders=${at}/tcp`], workers: 2 }),
+  ],
+])(
+  "a port accepts connections only while its service has an instance, and stays reserved: %s",
+  async (_, declare) => {
+    const [mesh, port] = [await aJoinedMesh(), await freePort()];
+    const text = settings(declare(`127.0.0.1:${port}`));
+    const caller = await mesh.agent(web, text);
+    await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+    expect(await page(caller, "/metrics")).toContain(
+      'weir_agent_upstream_closed{service="default/orders"} 1',
+    );
+    await expect(mesh.agent(orders, text)).rejects.toThrow(`port ${port} is in use`);
+    const database = await mesh.beside(orders, await greeter("hello"), AS_TCP);
+    await expect.poll(() => heard(port)).toBe("hello");
+    await database.stop();
+    await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+  },
+);
+
+test("an agent is not ready while another program holds a port that it must reopen", async () => {
+  const [mesh, port] = [await aJoinedMesh(), await freePort()];
+  const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
+  await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+  const stranger = createServer().listen(port, "127.0.0.1");
+  onTestFinished(() => void stranger.close());
+  await once(stranger, "listening");
+  await mesh.beside(orders, await greeter("hello"), AS_TCP);
+  await expect.poll(() => caller.whyNotReady().join()).toContain(`port ${port} is in use`);
+  stranger.close();
+  await expect.poll(() => heard(port)).toBe("hello");
+  expect(caller.whyNotReady()).toEqual([]);
+});
+
+test.runIf(IS_LINUX).each([
+  ["", "127.0.0.1", "loopback"],
+  [", sourceAddress: 127.0.0.2", "127.0.0.2", "127.0.0.2"],
+])("with %j, a database sees its callers at %s", async (more, seen, label) => {
+  const [mesh, port] = [await aJoinedMesh(), await freePort()];
+  const database = await tcpService((socket) => socket.end(String(socket.remoteAddress)));
+  await mesh.beside(orders, database.port, AS_TCP + more);
+  const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}`] }));
+  await caller.sees();
+  expect(await heard(port)).toBe(seen);
+  expect(await page(caller, "/endpoints")).toMatch(new RegExp(`"weir-source": ?"${label}"`));
+});
+
+test.each([
+  ["sourceAddress: 127.0.0.2, inbound: none", "has no effect"],
+  ["sourceAddress: 192.0.2.1", "is not an address of this machine"],
+  ["sourceAddress: 0.0.0.0", "is not an IP address of this machine"],
+])("an instance with %s is rejected", async (more, message) => {
+  await expect((await aJoinedMesh()).beside(orders, 1, more)).rejects.toThrow(message);
+});
+
+test.each([
+  ["db:5432=127.0.0.1:1", "the name of a port"],
+  ["db:=127.0.0.1:1", "the name of a port"],
+  ["db@=127.0.0.1:1", "an instance id"],
+  ["db:5432/udp", "is no upstream"],
+])("the upstream %s is rejected", (upstream, message) => {
+  expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
+});
+
+test("an agent labels a TCP service that is registered as HTTP", async () => {
+  const mesh = await aJoinedMesh();
+  const port = await greeter("220 ready\r\n");
+  const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
+  await expect
+    .poll(() => page(agent, "/endpoints"))
+    .toMatch(new RegExp(`"weir-not-http": ?"port ${port} `));
+  expect(await page(agent, "/endpoints")).toContain("weir-tls");
+});
