@@ -40,6 +40,7 @@ import { canary } from "./routes/canary.ts";
 import { rollout } from "./routes/rollout.ts";
 import { soak } from "./soak/soak.ts";
 import { tcp } from "./tcp/tcp.ts";
+import { transparent } from "./transparent/transparent.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
 import { weights } from "./weights/weights.ts";
 import { xds } from "./xds/xds.ts";
@@ -66,6 +67,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     "three-machines": (_, say) => threeMachines(say),
     tutorial: (_, say) => tutorial(say),
     tcp,
+    transparent,
     xds,
     "xds-deploy": xdsDeploy,
     "identity-clients": identityClients,

@@ -1,0 +1,112 @@
+/** A network namespace with a strict mesh, in which the recipes' own addresses and ports are free. */
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { waitUntil } from "../../support/wait-until.ts";
+import { MAIN } from "../../support/weir-process.ts";
+import type { Stage, Started } from "../harness/stage.ts";
+
+export const PATIENCE_MS = 180_000;
+export const CERTIFICATE_SECONDS = 30;
+
+/** What the names mean without the mesh. */
+const HOSTS = {
+  "127.0.0.1": `localhost ${hostname()}`,
+  "10.0.0.7": "postgres mariadb redis rabbitmq nats chat",
+  "10.0.0.11": "cache-1",
+  "10.0.0.12": "cache-2",
+  "10.0.0.13": "cache-3",
+  "10.0.0.20": "db.example.com",
+};
+
+export type Way = "direct" | "mesh";
+
+export interface Shell extends Started {
+  output(): string;
+}
+
+export type Site = Awaited<ReturnType<typeof openSite>>;
+
+export async function openSite(stage: Stage) {
+  const { directory } = stage;
+  // The servers run as their own users.
+  chmodSync(directory, 0o755);
+  writeFileSync(
+    join(directory, "hosts"),
+    Object.entries(HOSTS)
+      .map((line) => `${line.join(" ")}\n`)
+      .join(""),
+  );
+  writeFileSync(join(directory, "weir"), `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`, {
+    mode: 0o755,
+  });
+  const addresses = Object.keys(HOSTS)
+    .slice(1)
+    .map((ip) => `ip addr add ${ip}/32 dev lo`);
+  const holder = stage.foreign("network", [
+    "unshare",
+    "--net",
+    "sh",
+    "-ec",
+    ["ip link set lo up", ...addresses, "echo up", "exec cat"].join(";"),
+  ]);
+  await waitUntil("the network is up", PATIENCE_MS, () =>
+    readFileSync(holder.logPath, "utf8").includes("up\n"),
+  );
+
+  /** A script differs between the two ways only in its hosts file, and in `$WAY`, which keeps its data apart. */
+  const start = (name: string, script: string, way: Way = "direct"): Shell => {
+    const hosts = way === "direct" ? "hosts" : "web/hosts";
+    const prelude = `mount --bind ${hosts} /etc/hosts || exit; exec 2>&1 </dev/null`;
+    const environment = [
+      `PATH=${directory}:${process.env["PATH"]}:/usr/sbin`,
+      `HOME=${directory}`,
+      `WAY=${way}`,
+      "LANG=C.UTF-8",
+    ];
+    const started = stage.foreign(name, [
+      "nsenter",
+      `--net=/proc/${holder.pid}/ns/net`,
+      "unshare",
+      "--mount",
+      "env",
+      "-i",
+      ...environment,
+      "bash",
+      "-c",
+      `${prelude}\n${script}`,
+    ]);
+    let output = "";
+    started.child.stdout?.on("data", (bytes) => (output += bytes));
+    return { ...started, output: () => output.trim() };
+  };
+  const run = async (name: string, script: string): Promise<string> => {
+    const shell = start(name, `set -e\n${script}`);
+    if ((await shell.exited) !== 0) throw new Error(`${name} failed: ${shell.output()}`);
+    return shell.output();
+  };
+
+  await run("init", `weir init --state-dir server --certificate-ttl ${CERTIFICATE_SECONDS}s`);
+  start(
+    "server",
+    "exec weir server --state-dir server --settle-after 0s --advertise 127.0.0.1:7400",
+  );
+  await waitUntil("the mesh is strict", PATIENCE_MS, async () =>
+    (await run("status", "weir ca status")).includes("strict"),
+  );
+  return {
+    start,
+    run,
+    /** Starts an agent. Agents that would be on separate machines get separate ids, state directories and ports. */
+    async agent(id: string, service: string, command: string): Promise<void> {
+      const token = await run("token", `weir token create --service ${service} 2>/dev/null`);
+      const agent = start(
+        `agent-${id}`,
+        `TOKEN=${token}\nexec ${command.trim()} --id ${id} --state-dir ${id} --listen 127.0.0.1:0 --admin 127.0.0.1:0`,
+      );
+      await waitUntil(`the agent ${id} is up`, PATIENCE_MS, () =>
+        agent.output().includes("the agent is up"),
+      );
+    },
+  };
+}
