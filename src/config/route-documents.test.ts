@@ -50,6 +50,7 @@ function ask(rules: ServiceRules, path: string, asked: Asked = {}) {
       canServe: ({ subset }) =>
         versions.some((one) => isInSubset(new Map([["version", one]]), subset)),
       stickyKey: fieldOf,
+      takesCookies: () => true,
     },
   );
 }
@@ -175,6 +176,40 @@ test("a growing share moves users one way only, and each agent agrees on them", 
       former = [...moved];
     }
   }
+});
+
+describe("a new visitor of a split that is sticky by a cookie", () => {
+  const at = (percent: number) =>
+    rulesOf({}, { to: { version: "v2" }, percent, sticky: "cookie:user" });
+  const visit = (rules: ServiceRules, asked: Asked = {}) => {
+    const { backend, changes } = ask(rules, "/", asked);
+    return { name: backend.name, cookie: changes?.response?.added[0]?.[1].split(";")[0] };
+  };
+
+  test.each([
+    ["a rollout", at(50), {}],
+    ["a Route", rulesOf({ sticky: "cookie:user", backends: [v("v1"), v("v2")] }), {}],
+    ["a rollout whose new version was down", at(50), { versions: ["v1"] }],
+    [
+      "a rollout behind another Route",
+      rulesOf({ rules: [{ backends: [{ service: "orders" }] }] }, undefined, "edge"),
+      {},
+    ],
+  ])("stays on the first backend of %s", (_, rules, first) => {
+    const others = [at(50)];
+    for (let user = 0; user < 100; user++) {
+      const { name, cookie } = visit(rules, { others, ...first });
+      const headers = { cookie: `user=${user}; ${cookie}` };
+      expect(visit(rules, { others, headers })).toEqual({ name, cookie: undefined });
+    }
+  });
+
+  test("is assigned by the weights, and gets a cookie only if there is a choice to remember", () => {
+    expect(percents(at(10))).toEqual({ "version=v2": 10, "not version=v2": 90 });
+    expect(visit(at(10)).cookie).toMatch(/^weir-split\.user\.default\.orders=\w+$/);
+    expect(visit(at(100)).cookie).toBeUndefined();
+    expect(visit(at(10), { headers: { cookie: "user=1" } }).cookie).toBeUndefined();
+  });
 });
 
 describe("shares", () => {

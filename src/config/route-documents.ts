@@ -7,7 +7,11 @@ import { compileRules, type ServiceRules } from "../core/routing/service-rules.t
 import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
 
 /** The rest of a rollout is the control plane's own. */
-const rolloutTraffic = z.object(rolloutTrafficShape);
+const rolloutTraffic = z.object({
+  ...rolloutTrafficShape,
+  state: z.string().optional(),
+  changedAtMs: z.number().optional(),
+});
 
 const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, ROLLOUT_KIND];
 

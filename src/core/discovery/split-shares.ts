@@ -2,7 +2,7 @@ import { endpointClass, ORDINARY } from "../balancing/endpoint-class.ts";
 import type { Endpoint } from "../model/endpoint.ts";
 import { isInSubset } from "../routing/label-subset.ts";
 import type { ServiceRules } from "../routing/service-rules.ts";
-import type { Backend } from "../routing/split.ts";
+import type { Backend, Split } from "../routing/split.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
 /**
@@ -22,6 +22,11 @@ export interface Share {
 /** Of one priority: fine enough for a hundredth of a percent, and far below the 32 bits that weights may add up to. */
 const TOTAL_WEIGHT = 1_000_000;
 
+/** The split of the rule with this name. Any other name stands for the service's own split. */
+export function splitNamed(rules: ServiceRules, name: string | undefined): Split {
+  return (rules.rules.find((rule) => rule.name === name) ?? rules.fallback).split;
+}
+
 /**
  * @param name of a split of `rules`; any other stands for the service's own
  * @returns the endpoints that take part; `undefined` when all do, with their own weights
@@ -31,7 +36,7 @@ export function sharesOf(
   rules: ServiceRules,
   name: string | undefined,
 ): ReadonlyMap<Endpoint, Share> | undefined {
-  const { split } = rules.rules.find((rule) => rule.name === name) ?? rules.fallback;
+  const split = splitNamed(rules, name);
   const healthy = endpoints.filter((one) => endpointClass(one) === ORDINARY);
   const serving = (backends: readonly Backend[]): Backend[] =>
     backends.filter(

@@ -7,7 +7,8 @@ import { FILTER_FIELDS } from "./route-fields.ts";
 import type { RedirectSpec } from "./route-spec.ts";
 import { type ChoiceFacts, chooseRule, type RoutedTarget, type RuleChoice } from "./rule-choice.ts";
 import type { Handling, Rule, ServiceRules } from "./service-rules.ts";
-import { type Backend, chooseBackend, statusBackend } from "./split.ts";
+import { type Backend, chooseBackend, type Split, statusBackend } from "./split.ts";
+import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
 /** What a decision needs to know beyond the rules and the request. */
 export interface RoutingFacts<Request> extends ChoiceFacts<Request> {
@@ -18,6 +19,8 @@ export interface RoutingFacts<Request> extends ChoiceFacts<Request> {
   canServe(backend: Backend): boolean;
   /** @param field as in `sticky`. @returns `""` when the request has no such key */
   stickyKey(request: Request, field: string): string;
+  /** Whether the response can give the client a cookie. Default: it cannot. */
+  readonly takesCookies?: ((request: Request) => boolean) | undefined;
 }
 
 /** Where a request goes, and how. Its `path` is the one to send. */
@@ -68,7 +71,20 @@ export function mirrorBackend<Request extends RouteRequest>(
   facts: RoutingFacts<Request>,
 ): Backend {
   const rules = facts.rulesOf(mirror.service)?.within(mirror.subset);
-  return rules === undefined ? mirror : backendOf(rules, rules.fallback, request, facts);
+  if (rules === undefined) return mirror;
+  return backendOf(rules, rules.fallback, stickyKeyOf(rules.fallback.split, request, facts), facts);
+}
+
+/** The text by which a split chooses the request's backend; `""` when the choice is random. */
+export function stickyKeyOf<Request>(
+  { sticky, visitorField }: Split,
+  request: Request,
+  facts: Pick<RoutingFacts<Request>, "stickyKey">,
+): string {
+  if (sticky === undefined) return "";
+  return (
+    (visitorField && facts.stickyKey(request, visitorField)) || facts.stickyKey(request, sticky)
+  );
 }
 
 const NO_TARGET: RoutedTarget = { path: "", strippedPrefix: "" };
@@ -89,8 +105,15 @@ function decideOne<Request extends RouteRequest>(
   const redirect = refusal ? undefined : redirectOf(wanted, request, given.strippedPrefix + path);
   const strippedPrefix =
     given.strippedPrefix + (rewrite?.prefix === "/" ? choice?.match?.path : "");
-  const backend = refusal ?? backendOf(rules, rule, request, facts);
-  const handling = earlier === undefined ? rule.handling : joined(earlier.handling, rule.handling);
+  let handling = earlier === undefined ? rule.handling : joined(earlier.handling, rule.handling);
+  let key = stickyKeyOf(rule.split, request, facts);
+  const { visitorField } = rule.split;
+  if (key === "" && visitorField !== undefined && facts.takesCookies?.(request)) {
+    key = drawVisitorKey(rule.split, facts);
+    const changes = bothChanges(handling.changes, visitorCookie(visitorField, key));
+    handling = { ...handling, changes };
+  }
+  const backend = refusal ?? backendOf(rules, rule, key, facts);
   const port = backend.port ?? (backend.service === rules.service ? earlier?.port : undefined);
   return {
     path: redirect === undefined ? path : given.path,
@@ -136,13 +159,12 @@ function redirectOf(
 function backendOf<Request>(
   { fallback, whole, service }: ServiceRules,
   { split }: Rule,
-  request: Request,
+  stickyKey: string,
   facts: RoutingFacts<Request>,
 ): Backend {
-  const { backends, sticky, failsWhenEmpty } = split;
+  const { backends, failsWhenEmpty } = split;
   const { random } = facts;
-  const text = sticky === undefined ? "" : facts.stickyKey(request, sticky);
-  const key = text === "" ? undefined : hash32(text);
+  const key = stickyKey === "" ? undefined : hash32(stickyKey);
   const first = chooseBackend(backends, key, random) ?? backends[0];
   if (first.status !== undefined || facts.canServe(first)) return first;
   const isEligible = (one: Backend): boolean =>

@@ -123,6 +123,9 @@ export interface RolloutTraffic {
   readonly percent?: number | undefined;
   /** Versions that were replaced or rolled back. */
   readonly retired?: readonly Labels[] | undefined;
+  /** With `changedAtMs` (milliseconds since 1970), it tells a process that starts later how long sessions may still stay. */
+  readonly state?: string | undefined;
+  readonly changedAtMs?: number | undefined;
   readonly sticky?: string | undefined;
 }
 

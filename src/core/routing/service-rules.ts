@@ -21,6 +21,7 @@ import {
 } from "./route-spec.ts";
 import { looseMatch, normalMatch } from "./rule-path.ts";
 import { type Backend, BackendBuilder, type Split, serviceNamed } from "./split.ts";
+import { visitorFieldOf } from "./visitor-key.ts";
 
 /** One filter of one rule. */
 export interface FilterUse<Field extends FilterField = FilterField> {
@@ -105,7 +106,8 @@ export function compileRules(
         ? builder.build(route.backends ?? given)
         : builder.build(given, route.backends);
     const backends = [first, ...more] as const;
-    const split = { name, backends, sticky, failsWhenEmpty: whenEmpty === "fail" };
+    const visitorField = more.length > 0 ? visitorFieldOf(sticky, service) : undefined;
+    const split = { name, backends, sticky, visitorField, failsWhenEmpty: whenEmpty === "fail" };
     splits.set(key, split);
     return split;
   };

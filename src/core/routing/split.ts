@@ -1,7 +1,8 @@
 import { hash32, mix32 } from "../model/hash.ts";
+import type { Metadata } from "../model/instance.ts";
 import { type ServiceKey, serviceKey } from "../model/names.ts";
 import type { Random } from "../model/random.ts";
-import { type LabelSubset, labelsText, sharesKey } from "./label-subset.ts";
+import { hasLabels, type LabelSubset, labelsText, sharesKey } from "./label-subset.ts";
 import type { BackendSpec, Labels, RolloutTraffic } from "./route-spec.ts";
 
 /** Instances that get a share of a rule's requests. */
@@ -23,6 +24,8 @@ export interface Backend {
   readonly origin: number;
   /** Identifies it in sticky splits, whatever its weight and position. */
   readonly seed: number;
+  /** The labels that the Route selects, if a rollout narrows them further. */
+  readonly routeLabels?: Labels;
 }
 
 /** How requests are divided. */
@@ -31,6 +34,8 @@ export interface Split {
   readonly name: string;
   readonly backends: readonly [Backend, ...Backend[]];
   readonly sticky: string | undefined;
+  /** The cookie with the mesh's own key for new visitors, which takes precedence over `sticky`. */
+  readonly visitorField: string | undefined;
   /** A backend without healthy instances fails its share. */
   readonly failsWhenEmpty: boolean;
 }
@@ -86,8 +91,13 @@ export class BackendBuilder {
     return atPort(this.#backend(serviceNamed(service, this.#own), subset, 1, 0), port);
   }
 
+  #divided(routeLabels: Labels, weight: number, origin: number): Backend[] {
+    const parts = this.#byVersion(routeLabels, weight, origin);
+    return this.#rollout === undefined ? parts : parts.map((part) => ({ ...part, routeLabels }));
+  }
+
   /** A subset that names the label of the rollout has chosen its version itself. */
-  #divided(labels: Labels, weight: number, origin: number): Backend[] {
+  #byVersion(labels: Labels, weight: number, origin: number): Backend[] {
     const { to = {}, percent, retired = [] } = this.#rollout ?? {};
     const without = retired.filter((other) => !sharesKey(other, labels));
     if (percent === undefined || sharesKey(to, labels)) {
@@ -117,6 +127,11 @@ export class BackendBuilder {
     const name = `${service === this.#own ? "" : service} ${text}`.trim() || "all";
     return { service, subset, name, weight, origin, seed: hash32(`${service} ${own}`) };
   }
+}
+
+/** Whether the Route selects an instance for this backend, whichever versions the service's rollout excludes. */
+export function selectsWithoutRollout({ routeLabels }: Backend, metadata: Metadata): boolean {
+  return routeLabels !== undefined && hasLabels(metadata, routeLabels);
 }
 
 function atPort(backend: Backend, port: string | undefined): Backend {

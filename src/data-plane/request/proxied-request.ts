@@ -131,7 +131,7 @@ export class ProxiedRequest implements AttemptListener {
     const { session } = service.settings;
     if (session !== undefined) {
       const home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
-      if (home !== undefined && routing?.keeps(home) !== false) this.#home = home;
+      if (home !== undefined && routing?.keeps(home, nowMs) !== false) this.#home = home;
     }
     this.#begin(service, nowMs);
   }

@@ -126,7 +126,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const filters = options.filters && this.#filterChain(options.filters);
     // A filter's own request meets none, so that no filter can wait for itself.
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
-    const router = new Router({ table, random, caller, stickyKey, appliesFilters });
+    const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
+    const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
     this.#ruled = new RuledRequests(this, router, filters);
     const addressOf = (exchange: Exchange): string =>
       affinityKey(exchange, "ip", this.trustedProxies);

@@ -6,6 +6,7 @@ import { bothChanges, type MessageChanges } from "../../core/routing/message-cha
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import type { RoutedTarget } from "../../core/routing/rule-choice.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
+import { selectsWithoutRollout } from "../../core/routing/split.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
 
@@ -77,12 +78,18 @@ export class RequestRouting<Request extends RouteRequest> {
     return other;
   }
 
-  /** Whether a session may stay at its endpoint: while that is in any backend of the rule. */
-  keeps({ endpoint }: EndpointLoad): boolean {
-    const { backend: chosen, rule } = this.decision;
-    const backend = [chosen, ...rule.split.backends].find(
-      ({ service, subset }) => service === chosen.service && isInSubset(endpoint.metadata, subset),
+  /** Whether a session may stay at its endpoint: while that is in any backend of the rule, or its version's sessions drain. */
+  keeps({ endpoint }: EndpointLoad, nowMs: number): boolean {
+    const { backend: chosen, rule, rules } = this.decision;
+    const own = [chosen, ...rule.split.backends].filter(
+      ({ service }) => service === chosen.service,
     );
+    let backend = own.find(({ subset }) => isInSubset(endpoint.metadata, subset));
+    if (backend === undefined && this.service?.replacedSessions?.keeps(endpoint.id, nowMs)) {
+      const successor = own.find((one) => selectsWithoutRollout(one, endpoint.metadata));
+      // A retry goes to the successor, but the route statistics must not count the request for the new version.
+      backend = successor && { ...successor, name: rules.whole.name };
+    }
     if (backend !== undefined) this.decision = { ...this.decision, backend };
     return backend !== undefined;
   }

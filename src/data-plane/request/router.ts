@@ -31,6 +31,7 @@ export interface RouterOptions<Request> {
   readonly caller: () => string;
   readonly stickyKey: RoutingFacts<Request>["stickyKey"];
   readonly appliesFilters?: RoutingFacts<Request>["appliesFilters"];
+  readonly takesCookies?: RoutingFacts<Request>["takesCookies"];
 }
 
 /** A request that a program sends itself. */
@@ -60,13 +61,16 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   readonly caller: () => string;
   readonly stickyKey: RoutingFacts<Request>["stickyKey"];
   readonly appliesFilters: RoutingFacts<Request>["appliesFilters"];
+  readonly takesCookies: RoutingFacts<Request>["takesCookies"];
   readonly #table: RoutedServices;
   /** Of the decision that is being made. */
   #called: UpstreamService | undefined;
   #tried = NOTHING_TRIED;
   #nowMs = 0;
 
-  constructor({ table, random, caller, stickyKey, appliesFilters }: RouterOptions<Request>) {
+  constructor(options: RouterOptions<Request>) {
+    const { table, random, caller, stickyKey, appliesFilters, takesCookies } = options;
+    this.takesCookies = takesCookies;
     this.appliesFilters = appliesFilters;
     this.#table = table;
     this.random = random;

@@ -226,6 +226,7 @@ export class ServiceTable implements WatchedServices, Requests {
       this.#secure(entry);
       if (defaults !== undefined) this.#setDefaults(entry, defaults);
       entry.upstream.update(entry.set.endpoints());
+      this.#options.sessionDrains?.followRollout(entry.upstream);
       entry.updatedAtMs = savedAtMs;
       this.#unused.delete(entry.key);
       this.#answered(entry, "saved");
@@ -286,6 +287,7 @@ export class ServiceTable implements WatchedServices, Requests {
     const isNewest = this.#older.admit(entry, update, epoch, this.#options.clock.nowMs());
     const refusal = isNewest ? this.#setResources(entry, update.resources) : "";
     const fault = this.#setDefaults(entry, update.defaults);
+    this.#options.sessionDrains?.followRollout(entry.upstream);
     this.#secure(entry);
     if (entry.origin !== "waiting") this.#changed(entry.key);
     this.#options.onChange();

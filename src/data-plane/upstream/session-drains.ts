@@ -1,3 +1,4 @@
+import { ReplacedSessions } from "../../core/routing/replaced-sessions.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -12,6 +13,7 @@ export class SessionDrains {
 
   /** Call it after each change of the service's endpoints, before the change is acknowledged. */
   follow(service: UpstreamService): void {
+    this.followRollout(service);
     const { sessionDrainMs = 0 } = service.settings;
     if (sessionDrainMs === 0) return;
     for (const load of service.loads) {
@@ -27,6 +29,20 @@ export class SessionDrains {
         this.#cancels.add(cancel);
       }
     }
+  }
+
+  /** Call it after each change of the service's rules or settings. */
+  followRollout(service: UpstreamService): void {
+    const { sessionDrainMs = 0 } = service.settings;
+    const rollout = service.rules?.rollout;
+    if (sessionDrainMs === 0 || rollout === undefined) {
+      service.replacedSessions = undefined;
+      return;
+    }
+    const endpoints = Array.from(service.loads, ({ endpoint }) => endpoint);
+    const time = { nowMs: this.#clock.nowMs(), wallMs: this.#clock.wallMs() };
+    service.replacedSessions ??= new ReplacedSessions();
+    service.replacedSessions.follow(rollout, endpoints, sessionDrainMs, time);
   }
 
   stop(): void {

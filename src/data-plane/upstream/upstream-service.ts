@@ -16,6 +16,7 @@ import type { Random } from "../../core/model/random.ts";
 import { RetryBudget } from "../../core/resilience/retry-budget.ts";
 import { isInSubset, type LabelSubset } from "../../core/routing/label-subset.ts";
 import type { Traffic } from "../../core/routing/port-choice.ts";
+import type { ReplacedSessions } from "../../core/routing/replaced-sessions.ts";
 import type { ServiceRules } from "../../core/routing/service-rules.ts";
 import type { AttemptLimits, AttemptTarget } from "../../ports/exchange.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
@@ -44,6 +45,7 @@ export class UpstreamService {
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
+  replacedSessions: ReplacedSessions | undefined;
   limits: ServiceLimits | undefined;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { anAgent } from "../../support/agent.ts";
 import { freePort } from "../../support/free-port.ts";
 import { type Asked, aRoutedMesh, askHttp1, askHttp2, tally } from "../../support/routed-mesh.ts";
@@ -189,4 +190,41 @@ test("a session stays at its instance in a split, and leaves a version that gets
   expect(await bodies()).toEqual({ v2: 10 });
   await mesh.route({ backends: [v("v1"), v("v2", 0)] });
   expect(await bodies()).toEqual({ v1: 10 });
+});
+
+test.each(WAYS)(
+  "%s keeps its first version by the visitor cookie (%s)",
+  async (client, protocol) => {
+    const mesh = await aRoutedMesh(protocol);
+    for (const id of ["v1", "v2"]) await mesh.instance(id);
+    await mesh.route({ backends: [v("v1"), v("v2")], sticky: "cookie:user" });
+    const { listenAddress } = await anAgent(mesh.address);
+    const ask = client === "an HTTP/2 client" ? askHttp2 : askHttp1;
+    const page = await ask(listenAddress, "/");
+    const [visitor] = `${page.headers["set-cookie"]}`.split(";");
+    const bodies = await tally(10, async (user) => {
+      const headers = { cookie: `user=${user}; ${visitor}` };
+      return (await ask(listenAddress, "/", { headers })).body;
+    });
+    expect(bodies).toEqual({ [page.body]: 10 });
+  },
+);
+
+test("a session stays at a replaced version for sessionDrain, unless a rule selects another version", async () => {
+  const mesh = await aRoutedMesh();
+  await mesh.instance("v1");
+  const policy = "policy: adaptive?session=header:x-session&sessionDrain=1h";
+  const { listenAddress } = await anAgent(mesh.address, policy);
+  const headers = { "x-session": `${(await askHttp1(listenAddress, "/")).headers["x-session"]}` };
+  const bodyOf = async (path: string, asked?: Asked) =>
+    (await askHttp1(listenAddress, path, asked)).body;
+  await mesh.instance("v2");
+  await mesh.route({ rules: [{ matches: [{ path: { prefix: "/beta" } }], backends: [v("v2")] }] });
+  await expect.poll(() => bodyOf("/beta")).toBe("v2");
+  const versions = { to: { version: "v2" }, retired: [{ version: "v1" }] };
+  const progress = { state: "promoted", step: 3, startedAtMs: 0, changedAtMs: Date.now() };
+  await mesh.route({ ...DEFAULT_PLAN, ...versions, ...progress }, "orders", "Rollout");
+  expect(await tally(5, () => bodyOf("/", { headers }))).toEqual({ v1: 5 });
+  expect(await tally(5, () => bodyOf("/"))).toEqual({ v2: 5 });
+  expect(await bodyOf("/beta", { headers })).toBe("v2");
 });

@@ -2,7 +2,7 @@ import { readRules, routingResources } from "../../../config/route-documents.ts"
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
-import { type Decision, decide } from "../../../core/routing/decide.ts";
+import { type Decision, decide, stickyKeyOf } from "../../../core/routing/decide.ts";
 import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
 import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
 import { withoutQuery } from "../../../core/routing/request-target.ts";
@@ -146,10 +146,8 @@ function explained(
   );
   const steps: RouteStep[] = [];
   for (let step: Decision | undefined = decision; step !== undefined; step = step.earlier) {
-    const { sticky } = step.rule.split;
-    steps.unshift(
-      stepOf(step, sticky !== undefined && stickyKey(request, sticky) !== "", endpointsOf),
-    );
+    const isSticky = stickyKeyOf(step.rule.split, request, { stickyKey }) !== "";
+    steps.unshift(stepOf(step, isSticky, endpointsOf));
   }
   const { redirect } = decision;
   return {

@@ -1,6 +1,8 @@
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { RegistrationId, ServiceKey } from "../../../core/model/names.ts";
+import { ReplacedSessions } from "../../../core/routing/replaced-sessions.ts";
+import type { RolloutTraffic } from "../../../core/routing/route-spec.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
 interface Drain {
@@ -8,11 +10,17 @@ interface Drain {
   readonly cancel: () => void;
 }
 
+interface Replacement {
+  readonly sessions: ReplacedSessions;
+  readonly cancel: (() => void) | undefined;
+}
+
 /** Counts `sessionDrain` for clients that cannot: from when this replica first listed the endpoint as draining. */
 export class DrainingSessions {
   readonly #clock: Clock;
   readonly #ended: (service: ServiceKey) => void;
   readonly #drains = new Map<ServiceKey, Map<RegistrationId, Drain>>();
+  readonly #replacements = new Map<ServiceKey, Replacement>();
 
   /** @param ended called when the sessions of an endpoint have to move */
   constructor(clock: Clock, ended: (service: ServiceKey) => void) {
@@ -29,13 +37,41 @@ export class DrainingSessions {
       now.set(registrationId, before?.get(registrationId) ?? this.#begin(view.key, sessionDrainMs));
       before?.delete(registrationId);
     }
-    this.forget(view.key);
+    this.#forgetDrains(view.key);
     if (now.size > 0) this.#drains.set(view.key, now);
     return ({ state, registrationId }) =>
       state !== "draining" || now.get(registrationId)?.isOver === false;
   }
 
+  /** @returns whether sessions may stay at an endpoint whose version the rollout has replaced */
+  followRollout(
+    view: ServiceView,
+    rollout: RolloutTraffic | undefined,
+    sessionDrainMs: number,
+  ): (endpoint: Endpoint) => boolean {
+    const sessions = this.#replacements.get(view.key)?.sessions ?? new ReplacedSessions();
+    this.#forgetReplacement(view.key);
+    if (rollout === undefined || sessionDrainMs === 0) return () => false;
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    sessions.follow(rollout, view.endpoints(), sessionDrainMs, { nowMs, wallMs });
+    const endMs = sessions.nextEndMs(nowMs);
+    const ended = (): void => this.#ended(view.key);
+    const cancel = endMs === undefined ? undefined : this.#clock.after(endMs - nowMs, ended);
+    this.#replacements.set(view.key, { sessions, cancel });
+    return ({ id }) => sessions.keeps(id, nowMs);
+  }
+
   forget(service: ServiceKey): void {
+    this.#forgetDrains(service);
+    this.#forgetReplacement(service);
+  }
+
+  #forgetReplacement(service: ServiceKey): void {
+    this.#replacements.get(service)?.cancel?.();
+    this.#replacements.delete(service);
+  }
+
+  #forgetDrains(service: ServiceKey): void {
     for (const { cancel } of this.#drains.get(service)?.values() ?? []) cancel();
     this.#drains.delete(service);
   }

@@ -1,11 +1,12 @@
 import type { HostAddresses } from "../../../client/host-addresses.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
-import { sharesOf } from "../../../core/discovery/split-shares.ts";
+import { sharesOf, splitNamed } from "../../../core/discovery/split-shares.ts";
 import type { Trust } from "../../../core/identity/trust.ts";
 import { hash64 } from "../../../core/model/hash.ts";
 import type { Address, Protocol } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
+import { selectsWithoutRollout } from "../../../core/routing/split.ts";
 import { balancingFor } from "../../../core/xds/client-balancing.ts";
 import { isEnvoy, type XdsClientKind } from "../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort, parseResourceName } from "../../../core/xds/resource-name.ts";
@@ -234,12 +235,20 @@ export class Topics {
     const protocol = clusterProtocol(endpoints, port, view.defaults?.protocol);
     const { policy, session, sessionDrainMs = 0 } = balancingFor(client, policyTextOf(view));
     const rules = guardlessRulesOf(view);
+    const { sessions } = this.#options;
+    const isReplaced =
+      session === undefined
+        ? undefined
+        : sessions.followRollout(view, rules?.rollout, sessionDrainMs);
+    const backends = rules === undefined ? [] : splitNamed(rules, split).backends;
     const assignment = assignmentOf(endpoints, {
       traffic: isProxy ? TRAFFIC[protocol] : "grpc",
       port,
       weighsLocalities: !isProxy && policy !== "source_hash",
-      keepsSessions:
-        session === undefined ? undefined : this.#options.sessions.follow(view, sessionDrainMs),
+      keepsSessions: session === undefined ? undefined : sessions.follow(view, sessionDrainMs),
+      isReplaced: (endpoint) =>
+        isReplaced?.(endpoint) === true &&
+        backends.some((backend) => selectsWithoutRollout(backend, endpoint.metadata)),
       sharesOf: (usable) => rules && sharesOf(usable, rules, split),
       addressOf: (address) => addressFor(address, isProxy, hosts),
     });

@@ -3,6 +3,7 @@ import { aLease } from "../../../../test/support/builders.ts";
 import { aControlPlane, type anInput } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { aProxy, registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { serviceKey } from "../../../core/model/names.ts";
 import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -210,5 +211,32 @@ test.each([
     expect(drain.ends).toEqual(ends);
     clock.advance(2_000);
     expect((await drain.result).outcome).toBe("safe");
+  },
+);
+
+test.each([
+  ["promote", ["10.0.0.2", "10.0.0.1"], ["10.0.0.2"]],
+  ["abort", ["10.0.0.1"], ["10.0.0.1"]],
+] as const)(
+  "only a replaced version stays listed for sessionDrain: %s",
+  async (action, during, after) => {
+    for (const id of [1, 2]) registerAs(id, { metadata: new Map([["version", `v${id}`]]) });
+    await withPolicy("adaptive?session=cookie:home&sessionDrain=30s");
+    plane.discovery.isSettled = true;
+    const [caller, service] = [{ name: "me", peer: "" }, serviceKey("default", "orders")];
+    await plane.access.rollouts.start(caller, service, { to: { version: "v2" } }, "");
+    const client = new XdsTestClient(plane, { userAgent: "gRPC C-core linux Python" }).ask(
+      "endpoints",
+      service,
+    );
+    const listedAfter = (ms: number): string[] => {
+      clock.advance(ms);
+      return client.ack("endpoints").endpoints.match(/10\.0\.0\.\d/g) ?? [];
+    };
+    listedAfter(100);
+    listedAfter(100);
+    await plane.access.rollouts.change(caller, service, action, "");
+    expect(listedAfter(29_000)).toEqual(during);
+    expect(listedAfter(2_000)).toEqual(after);
   },
 );

@@ -47,6 +47,8 @@ export interface AssignmentRules {
   readonly weighsLocalities: boolean;
   /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
   readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
+  /** Whether an endpoint has lost its part in the split to a rollout, and stays listed for its sessions. */
+  readonly isReplaced?: (endpoint: Endpoint) => boolean;
   /** The parts that endpoints have in a split. Default: all take part, with their own weights. */
   readonly sharesOf?: (usable: readonly Endpoint[]) => ReadonlyMap<Endpoint, Share> | undefined;
   /** The address to connect to; `undefined` for one that this client cannot use, or that is not known yet. */
@@ -121,7 +123,11 @@ function usableOf(endpoints: readonly Endpoint[], rules: AssignmentRules) {
   if (shares === undefined) return all;
   return all.flatMap(({ endpoint, member, rank }) => {
     const share = shares.get(endpoint);
-    if (share === undefined) return [];
+    if (share === undefined) {
+      if (shares.size === 0 || !rules.isReplaced?.(endpoint)) return [];
+      const weightless = endpointClass({ state: endpoint.state, weight: 0 });
+      return [{ endpoint, member, rank: weightless, priority: 0, backend: "" }];
+    }
     const { backend, priority, weight } = share;
     return [{ endpoint, member: { ...member, weight }, rank, priority, backend }];
   });
