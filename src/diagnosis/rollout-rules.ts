@@ -8,7 +8,7 @@ export const ROLLOUT_RULES: readonly Rule[] = [
     id: "rollout-rolled-back",
     severity: "error",
     title: "A rollout was rolled back",
-    why: "The new version no longer receives requests, and its instances can be removed.",
+    why: "The new version is retired, and its instances can be removed.",
     alarm: { forMs: 0 },
     find: ({ rollouts = [], wallMs }) =>
       rollouts

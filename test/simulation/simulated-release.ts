@@ -24,6 +24,12 @@ interface Release {
   readonly hasOtherMix?: boolean;
   /** Requests a second; default: 1 to 1,000. */
   readonly perSecond?: number;
+  /** Early in the rollout, every request fails at one version, and its retry fails at the other. */
+  readonly hasOutage?: boolean;
+  /** The callers stop after this many seconds at 100 %. */
+  readonly secondsAtFull?: number;
+  /** The connections that stay open at each instance. */
+  readonly open?: number;
 }
 
 const worse = (fresh: Behaviour): Release => ({ verdict: "rolled-back", fresh });
@@ -45,6 +51,10 @@ export const RELEASES = {
   one_hangs: worse({ ends: ["hang", 0.2, 1], isOfOne: true }),
   one_client_errors: worse({ ends: ["refusal", 0.3, 1], isOfOne: true }),
   one_slow: worse({ slowness: [3, 10], isOfOne: true }),
+  outage: { verdict: "promoted", hasOutage: true },
+  errors_and_outage: { ...worse({ ends: ["error", 0.05, 1] }), hasOutage: true },
+  stopped_traffic: { verdict: undefined, perSecond: 30, secondsAtFull: 30 },
+  open_connections: { verdict: undefined, perSecond: 0.01, open: 20 },
   no_traffic: { verdict: undefined, perSecond: 0.01 },
 } satisfies Record<string, Release>;
 
@@ -76,7 +86,11 @@ export class SimulatedService {
   readonly #operations: { name: string; times: number[] }[];
   readonly #versions;
   readonly #failedShare: number;
-  readonly #hasOtherMix: boolean;
+  readonly #release: Release;
+  /** The number of the first report of the outage, and of the first report after it. Fractions lie inside a report. */
+  readonly #outage: readonly [from: number, to: number];
+  #reports = 0;
+  #secondsAtFull = 0;
 
   constructor(random: Random, kind: ReleaseKind) {
     const release: Release = RELEASES[kind];
@@ -87,7 +101,8 @@ export class SimulatedService {
     this.#results = resultsOf(isGrpc);
     this.perSecond = release.perSecond ?? between(1, 1_000);
     this.#failedShare = 0.01 * random();
-    this.#hasOtherMix = release.hasOtherMix ?? false;
+    this.#release = release;
+    this.#outage = release.hasOutage ? [between(2, 5), between(7, 20)] : [0, 0];
     // Log-normal latencies: a median of 5 to 200 ms, from narrow to a p99 that is ten times the median.
     this.#operations = Array.from({ length: hasTen ? 10 : 1 }, (_, i) => {
       const [medianMs, sigma] = [between(5, 200), 0.2 + 0.8 * random()];
@@ -112,16 +127,27 @@ export class SimulatedService {
   /** What all agents report in this time, while the new version has that share. */
   report(seconds: number, percent: number): ServiceTraffic {
     const random = this.#random;
-    const none = { succeeded: 0, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 };
+    const { hasOtherMix, open = 0, secondsAtFull = Number.POSITIVE_INFINITY } = this.#release;
+    this.#reports += 1;
+    if (percent === 100) this.#secondsAtFull += seconds;
+    const count = this.#secondsAtFull > secondsAtFull ? 0 : Math.round(seconds * this.perSecond);
+    const none = { succeeded: 0, failed: 0, cancelled: 0, inFlight: open, ejectedBy: 0 };
     const attempts = new Map(
       this.members.map(({ id }) => [id as string, { id, ...none, latency: [], latencySumMs: 0 }]),
     );
     const pick = <Item>(all: readonly Item[], draw = random()): Item =>
       all[Math.floor(draw * all.length)] as Item;
-    for (let left = Math.round(seconds * this.perSecond); left > 0; left--) {
+    for (let left = count; left > 0; left--) {
       const isFresh = 100 * random() < percent;
       const version = pick(this.#versions, isFresh ? 0.5 : 0);
-      const operation = pick(this.#operations, random() ** (isFresh && this.#hasOtherMix ? 2 : 1));
+      const operation = pick(this.#operations, random() ** (isFresh && hasOtherMix ? 2 : 1));
+      const position = this.#reports - left / count;
+      if (position >= this.#outage[0] && position < this.#outage[1]) {
+        const ids = [version, pick(this.#versions, isFresh ? 0 : 0.5)].map((one) => pick(one.ids));
+        for (const id of ids) (attempts.get(id) ?? none).failed += 1;
+        this.#counter.add(operation.name, ids[1] ?? "", this.#results.reset, 1);
+        continue;
+      }
       const isAffected = !version.isOfOne || operation === this.#operations[0];
       const usual = random() < this.#failedShare ? this.#results.error : this.#results.success;
       const result = isAffected && random() < version.share ? version.result : usual;

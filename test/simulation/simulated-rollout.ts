@@ -29,14 +29,18 @@ export function simulateRollout(seed: number, kind: ReleaseKind): RolloutSpec {
   const plan = { ...DEFAULT_PLAN, steps: stepsFor(perSecond), to: { version: "v2" } };
   const rollout = new FollowedRollout(started(plan, undefined, { members, wallMs: 0 }), 0);
   const seconds = Math.max(MIN_TICK_S, Math.ceil(MIN_TICK_REQUESTS / perSecond));
+  rollout.poll(members, 0);
   for (let nowMs = 0; ; nowMs += 1_000 * seconds) {
-    const { spec, traffic } = rollout;
+    const { spec } = rollout;
     if (isOver(spec) || nowMs - spec.changedAtMs > MAX_STEP_MS) return spec;
-    const absences = rollout.poll(members, nowMs);
     rollout.count(service.report(seconds, spec.percent ?? 0), nowMs);
+    const absences = rollout.poll(members, nowMs);
+    const { traffic } = rollout;
     const facts = { nowMs, wallMs: nowMs, traffic, members, isDelivered: true, isOverruled: false };
     const next = advanced(spec, { ...facts, ...absences });
-    if (next !== undefined) rollout.update(next, nowMs);
+    if (next === undefined) continue;
+    rollout.update(next, nowMs);
+    rollout.poll(members, nowMs);
   }
 }
 

@@ -11,8 +11,14 @@ import { aReport, latenciesOf } from "./traffic-reports.ts";
 const ORDERS = "default/orders" as ServiceKey;
 export const ANN = { name: "ann", peer: "" };
 
-/** Requests of a second, failed ones among them, and their latency. */
-type Second = readonly [requests: number, failed?: number, ms?: number];
+/** Requests of a second, failed ones among them, their latency, open connections, and agents that eject the instance. */
+type Second = readonly [
+  requests: number,
+  failed?: number,
+  ms?: number,
+  open?: number,
+  ejectedBy?: number,
+];
 
 /** A service at a control plane in virtual time, with an instance of each version. */
 export function aService(...versions: string[]) {
@@ -32,14 +38,15 @@ export function aService(...versions: string[]) {
     /** Lets seconds pass with this traffic by version. */
     async run(seconds: number, traffic: Record<string, Second> = {}, isServed = false) {
       for (let i = 0; i < seconds; i++) {
-        const endpoints = Object.entries(traffic).map(([id, [requests, failed = 0, ms = 20]]) => {
+        const endpoints = Object.entries(traffic).map(([id, second]) => {
+          const [requests, failed = 0, ms = 20, inFlight = 0, ejectedBy = 0] = second;
           return {
             id,
             succeeded: requests - failed,
             failed,
             cancelled: 0,
-            inFlight: 0,
-            ejectedBy: 0,
+            inFlight,
+            ejectedBy,
             ...latenciesOf(requests, ms),
           };
         });

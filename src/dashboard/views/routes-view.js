@@ -59,9 +59,10 @@ export function Routes({ query }) {
 
 /** @param {{ rollout: NonNullable<Page["rollout"]> }} props */
 function Rollout({ rollout }) {
-  const { to, state, detail, percent, steps, step, waitsFor, isStalled, isOver } = rollout;
+  const { to, state, detail, steps, step, waitsFor, isStalled, isOver } = rollout;
+  const percent = rollout.servedPercent ?? rollout.percent;
   const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
-  const isTrouble = isStalled || state === "rolled-back";
+  const isTrouble = isStalled || state === "rolled-back" || percent > rollout.percent;
   return h("section", { class: "routes" }, [
     h("h2", {}, ["Rollout to ", h("code", {}, to)]),
     h("p", {}, [

@@ -85,7 +85,7 @@ export const ROLLOUTS: Feature<"start_rollout" | "change_rollout"> = {
       whyNotConverged() {
         const { spec } = stored ?? {};
         if (spec === undefined || isOver(spec) || spec.state === "paused") return undefined;
-        if (spec.to["version"] === ABSENT)
+        if (spec.to["version"] === ABSENT && !laws.lackedOld(spec))
           return "the rollout of a version without instances goes on";
         // It waits for an agent that refuses an update, and names it.
         if (world.agents.some(({ isOld }) => isOld)) return undefined;

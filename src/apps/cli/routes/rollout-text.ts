@@ -51,7 +51,8 @@ function headline({
   return printable(`${namespace}/${service} to ${to}: ${state}${where} (steps ${marked})`);
 }
 
-function whyOtherShare({ to, servedPercent }: RolloutStatus): string {
+function whyOtherShare({ to, percent, servedPercent }: RolloutStatus): string {
+  if (percent === 0) return `${to} gets ${servedPercent} % of the requests`;
   if (servedPercent === 0) return `${to} gets no requests while it has no healthy instance`;
   return `${to} gets all requests while the old version has no healthy instance`;
 }

@@ -1,22 +1,33 @@
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Labels } from "../../../core/routing/route-spec.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
-import type { Absences } from "./core/rollout.ts";
-import type { RolloutSpec } from "./core/rollout-spec.ts";
+import { type Counted, OutageFilter } from "./core/outage-filter.ts";
+import { RecentUse } from "./core/recent-use.ts";
+import { type Absences, comparisonOf } from "./core/rollout.ts";
+import { isOver, type RolloutSpec } from "./core/rollout-spec.ts";
 import { samplesOf } from "./core/samples.ts";
 import { StepTraffic } from "./core/step-traffic.ts";
-import { distinct, type Role, roleOf, versionsOf, withRole, works } from "./core/versions.ts";
+import {
+  distinct,
+  isHealthy,
+  type Role,
+  roleOf,
+  versionsOf,
+  withRole,
+  works,
+} from "./core/versions.ts";
 
 /** Old versions that are remembered. A label whose value differs for each instance would have no end. */
 const MAX_SEEN = 16;
 
-/** After the way back from 100 %, reports still tell of the time in which the old version had no requests. */
+/** For this long after traffic has moved between the versions, reports still describe the time before the move. */
 const LATE_REPORTS_MS = 5_000;
 
 /** One rollout as a replica follows it. Every replica counts, so that a new leader goes on without a gap. */
 export class FollowedRollout {
   spec: RolloutSpec;
   traffic: StepTraffic;
+  use: RecentUse;
   /** The old versions that it has had. */
   seen: readonly Labels[] = [];
   /** The leader's: the revision that every agent has, and whether it is asking for that. */
@@ -24,13 +35,19 @@ export class FollowedRollout {
   isAsking = false;
   /** Instances that left stay for the step, because their reports come later. */
   #roles = new Map<string, Role>();
+  /** What was reported since the last poll. */
+  #counted: Counted[] = [];
+  readonly #ejected = new Set<string>();
+  #outages = new OutageFilter();
   #wasHealthy = false;
+  #wasOldDown = false;
   #countsFromMs = Number.NEGATIVE_INFINITY;
   #sinceMs: Record<keyof Absences, number>;
 
   constructor(spec: RolloutSpec, nowMs: number) {
     this.spec = spec;
-    this.traffic = new StepTraffic(nowMs);
+    this.traffic = new StepTraffic(spec.stepTimeMs, nowMs);
+    this.use = new RecentUse(nowMs + LATE_REPORTS_MS);
     this.#sinceMs = { neverMs: nowMs, freshGoneMs: nowMs, oldGoneMs: nowMs };
   }
 
@@ -38,9 +55,11 @@ export class FollowedRollout {
   update(spec: RolloutSpec, nowMs: number): void {
     const isBegun = this.spec.state === "delivering" && spec.state === "observing";
     if (spec.step < this.spec.step) {
-      this.traffic = new StepTraffic(nowMs);
+      this.#countInto(new StepTraffic(spec.stepTimeMs, nowMs));
       this.#countsFromMs = nowMs + LATE_REPORTS_MS;
-    } else if (isBegun || spec.step > this.spec.step) this.traffic = this.traffic.next(nowMs);
+    } else if (isBegun || spec.step > this.spec.step) this.#countInto(this.traffic.next(nowMs));
+    if (isOver(spec) && spec.state !== this.spec.state)
+      this.use = new RecentUse(nowMs + LATE_REPORTS_MS);
     if (spec.step !== this.spec.step) this.#roles = new Map();
     this.spec = spec;
   }
@@ -52,24 +71,65 @@ export class FollowedRollout {
     const present = versionsOf(Object.keys(spec.to), withRole(spec, "old", endpoints));
     this.seen = distinct([...this.seen, ...present]).slice(-MAX_SEEN);
     const [isFresh, isOld] = [works(spec, "fresh", endpoints), works(spec, "old", endpoints)];
+    if (!isOver(spec)) {
+      this.#commit(endpoints, nowMs);
+      if (isOld) this.#alignPeriods(isFresh, nowMs);
+    }
+    this.#wasOldDown = !isOld && (isComplete || this.#wasOldDown);
     this.#wasHealthy ||= isFresh || spec.step > 0;
     const lasted = (name: keyof Absences, holds: boolean): number => {
       if (!holds || !isComplete) this.#sinceMs[name] = nowMs;
       return nowMs - this.#sinceMs[name];
     };
     return {
-      neverMs: lasted("neverMs", !this.#wasHealthy && spec.state !== "paused"),
+      neverMs: lasted("neverMs", !this.#wasHealthy && isOld && spec.state !== "paused"),
       freshGoneMs: lasted("freshGoneMs", this.#wasHealthy && !isFresh && isOld),
       oldGoneMs: lasted("oldGoneMs", isFresh && !isOld),
     };
   }
 
   count(traffic: ServiceTraffic, nowMs: number): void {
-    if (nowMs < this.#countsFromMs) return;
     const side = traffic.isServed ? "served" : "callers";
+    this.use.add(side, traffic.endpoints, nowMs);
+    if (isOver(this.spec) || nowMs < this.#countsFromMs) return;
+    for (const { id, ejectedBy } of traffic.endpoints) if (ejectedBy > 0) this.#ejected.add(id);
     for (const [id, samples] of samplesOf(traffic)) {
-      const role = this.#roles.get(id);
-      if (role === "fresh" || role === "old") this.traffic.add(side, role, samples, nowMs);
+      const version = this.#roles.get(id);
+      if (samples.size > 0 && (version === "fresh" || version === "old"))
+        this.#counted.push({ side, version, samples });
     }
+  }
+
+  /** Whether both versions are failing, so that their requests are not compared. */
+  isInOutage(nowMs: number): boolean {
+    return this.#outages.isInOutage(nowMs);
+  }
+
+  #commit(endpoints: readonly Endpoint[], nowMs: number): void {
+    const { percent = 100 } = this.spec;
+    const old = withRole(this.spec, "old", endpoints).filter(isHealthy);
+    const isOldEjected = old.length > 0 && old.every(({ id }) => this.#ejected.has(id));
+    const batch = { atMs: nowMs, counted: this.#counted, isOldEjected };
+    this.#counted = [];
+    this.#ejected.clear();
+    for (const { counted } of percent === 100 ? [batch] : this.#outages.pass(batch, percent))
+      for (const { side, version, samples } of counted)
+        this.traffic.add(side, version, samples, nowMs);
+  }
+
+  /** Counts anew when an absent version arrives. Otherwise a fault of both would weigh more in the new version's counts. */
+  #alignPeriods(isFresh: boolean, nowMs: number): void {
+    const { spec, traffic } = this;
+    if (isFresh && !this.#wasHealthy) this.#countInto(traffic.next(nowMs));
+    else if (this.#wasOldDown && comparisonOf(spec, traffic, nowMs).verdict.kind !== "pass") {
+      this.#countInto(traffic.restarted(nowMs));
+      this.#countsFromMs = nowMs + LATE_REPORTS_MS;
+    }
+  }
+
+  #countInto(traffic: StepTraffic): void {
+    this.traffic = traffic;
+    this.#counted = [];
+    this.#outages = new OutageFilter();
   }
 }

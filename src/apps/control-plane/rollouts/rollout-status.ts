@@ -5,13 +5,13 @@ import type {
   RolloutStatus,
   VersionFigures,
 } from "../../../gen/weir/v1/route.ts";
-import type { Verdict } from "./core/analysis.ts";
 import { comparisonOf } from "./core/rollout.ts";
-import { hasArrived, isOver, type RolloutSpec } from "./core/rollout-spec.ts";
+import { hasArrived, isOver } from "./core/rollout-spec.ts";
 import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
 import type { Comparison } from "./core/step-traffic.ts";
-import { type Member, works } from "./core/versions.ts";
+import { withRole, works } from "./core/versions.ts";
 import type { FollowedRollout } from "./followed-rollout.ts";
+import { type DetailFacts, progressOf, retiredInUse } from "./rollout-detail.ts";
 import type { Rollouts } from "./rollouts.ts";
 
 /** Agents, or rules, that a status names. */
@@ -22,17 +22,21 @@ const MAX_OPERATIONS = 10;
 /** A rollout as this replica sees it, without asking for agents and rules. */
 export function statusOf(
   service: ServiceKey,
-  { spec, traffic }: FollowedRollout,
+  rollout: FollowedRollout,
   rollouts: Pick<Rollouts, "clock" | "endpointsOf" | "whyOverruled">,
 ): RolloutStatus {
   const { clock } = rollouts;
   const members = rollouts.endpointsOf(service);
-  const comparison = comparisonOf(spec, traffic);
+  const { spec, traffic } = rollout;
+  const nowMs = clock.nowMs();
+  const comparison = comparisonOf(spec, traffic, nowMs);
   const { verdict } = comparison;
-  const leftMs = spec.stepTimeMs - (clock.nowMs() - traffic.sinceMs);
-  const isDue = spec.state === "observing" && leftMs <= 0;
-  const state = isDue && verdict.kind === "undecided" ? "too-few-requests" : spec.state;
-  const isStuck = isDue && (verdict.kind !== "pass" || !works(spec, "fresh", members));
+  const facts = { service, rollout, verdict, members, nowMs };
+  const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
+  const isLacking =
+    verdict.kind === "undecided" || (verdict.kind === "pass" && traffic.time.hasStopped(nowMs));
+  const state = isDue && isLacking ? "too-few-requests" : spec.state;
+  const isStuck = isDue && (isLacking || verdict.kind === "fail" || !works(spec, "fresh", members));
   const overruled = isOver(spec) ? undefined : rollouts.whyOverruled(service, spec.to);
   const isLate = clock.wallMs() - spec.changedAtMs >= spec.stepTimeoutMs;
   const isHeld = !isOver(spec) && verdict.kind === "fail" && !works(spec, "old", members);
@@ -41,11 +45,11 @@ export function statusOf(
     ...splitServiceKey(service),
     to: labelsText(spec.to),
     state,
-    detail: overruled ?? detailOf(spec, verdict, members, leftMs),
+    detail: [overruled ?? progressOf(facts), ...named(retiredInUse(facts))].join("; "),
     steps: [...spec.steps],
     step: spec.step,
     percent,
-    servedPercent: servedPercentOf(spec, percent, members),
+    servedPercent: servedPercentOf(facts, percent),
     isOver: isOver(spec),
     isStalled: isHeld || (isLate && (isStuck || state === "delivering" || overruled !== undefined)),
     startedAtMs: spec.startedAtMs,
@@ -77,33 +81,15 @@ export function named(lines: readonly string[]): string[] {
   return more > 0 ? [...lines.slice(0, MAX_NAMED), `${more} more`] : [...lines];
 }
 
-/** The share of a version without healthy instances goes to the others. */
-function servedPercentOf(spec: RolloutSpec, percent: number, members: readonly Member[]): number {
+/** The share of a version without healthy instances goes to the others. That of a withdrawn version is measured. */
+function servedPercentOf(
+  { rollout: { spec, use }, members, nowMs }: DetailFacts,
+  percent: number,
+): number {
   if (!works(spec, "fresh", members)) return 0;
-  return works(spec, "old", members) ? percent : 100;
-}
-
-function detailOf(
-  spec: RolloutSpec,
-  verdict: Verdict,
-  members: readonly Member[],
-  leftMs: number,
-): string {
-  if (isOver(spec)) return spec.reason ?? "";
-  const isAlone = works(spec, "fresh", members) && !works(spec, "old", members);
-  if (isAlone && verdict.kind === "fail")
-    return `${verdict.why}; it is rolled back as soon as the old version has a healthy instance`;
-  if (spec.state === "delivering") return "waiting until every agent has this share";
-  if (spec.state === "paused") return "the share stays, and a failing version is still rolled back";
-  if (!works(spec, "fresh", members)) return `no healthy instance has ${labelsText(spec.to)}`;
-  if (isAlone && spec.percent !== 100) return "the old version has no healthy instance";
-  const again = spec.reason
-    ? `; the versions are compared again, because at 100 % ${spec.reason}`
-    : "";
-  if (leftMs > 0 || verdict.kind !== "undecided")
-    return `the step lasts at least ${Math.max(0, Math.ceil(leftMs / 1_000))} s more${again}`;
-  const of = verdict.operation === undefined ? "" : ` of ${verdict.operation || "no operation"}`;
-  return `the requests${of} so far show neither that it is as good, nor that it is worse${again}`;
+  if (!works(spec, "old", members)) return 100;
+  const ended = percent === 0 ? use.of(withRole(spec, "fresh", members), nowMs).ended : 0;
+  return ended === 0 ? percent : Math.ceil((100 * ended) / use.of(members, nowMs).ended);
 }
 
 /** That of the verdict first, then the busiest. None while the requests name no operation. */

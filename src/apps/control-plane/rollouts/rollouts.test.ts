@@ -152,6 +152,7 @@ test("a failing version stays while the old one is away, and the status shows it
     servedPercent: 100,
   });
   await service.runs("v1", "v2");
+  await service.run(10, { v1: [100], v2: [100, 50] });
   expect((await service.status()).state).toBe("rolled-back");
 });
 

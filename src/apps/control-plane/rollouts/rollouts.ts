@@ -69,7 +69,7 @@ export class Rollouts {
     traffic.listen((sum) => {
       if (this.followed.size === 0) return;
       const rollout = this.followed.get(serviceKey(sum.namespace, sum.service));
-      if (rollout !== undefined && !isOver(rollout.spec)) rollout.count(sum, clock.nowMs());
+      rollout?.count(sum, clock.nowMs());
     });
   }
 

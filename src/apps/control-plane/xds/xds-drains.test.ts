@@ -231,7 +231,7 @@ test.each([
     );
     const listedAfter = (ms: number): string[] => {
       clock.advance(ms);
-      return client.ack("endpoints").endpoints.match(/10\.0\.0\.\d/g) ?? [];
+      return client.ack("endpoints").endpoints?.match(/10\.0\.0\.\d/g) ?? [];
     };
     listedAfter(100);
     listedAfter(100);

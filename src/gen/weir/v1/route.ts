@@ -147,7 +147,10 @@ export interface RolloutStatus {
    * `aborted` or `adopted`.
    */
   state: string;
-  /** A human-readable explanation of what the rollout is waiting for, or of why the rollout finished. */
+  /**
+   * A human-readable explanation of what the rollout is waiting for, or of why the rollout finished. The text also
+   * names retired versions that still receive traffic.
+   */
   detail: string;
   /** The percentage of traffic for the new version at each step. */
   steps: number[];
@@ -178,7 +181,7 @@ export interface RolloutStatus {
   waitsFor: string[];
   /**
    * The percentage of traffic that the new version actually receives. The value differs from `percent` while either
-   * version has no healthy instance.
+   * version has no healthy instance, and while an aborted or rolled-back version still receives requests.
    */
   servedPercent?:
     | number

@@ -8,7 +8,7 @@ const MAX_GONE_MS = 60_000;
 
 /** In milliseconds; 0 for what is not so. */
 export interface Absences {
-  /** The new version has never had a healthy instance. */
+  /** The new version has never had a healthy instance, although the old version has one. */
   readonly neverMs: number;
   /** It had one, and only the old version has now. */
   readonly freshGoneMs: number;
@@ -26,21 +26,24 @@ export interface RolloutFacts extends RolloutContext, Absences {
   readonly isOverruled: boolean;
 }
 
-export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic): Comparison {
+export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: number): Comparison {
   const last = spec.steps.length - 1;
-  return traffic.compare({
-    errorIncrease: spec.errorIncrease,
-    latencyRatio: spec.latencyRatio,
-    baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
-    // Small shares would take very long to show each operation.
-    needsEach: spec.step === last - 1,
-  });
+  return traffic.compare(
+    {
+      errorIncrease: spec.errorIncrease,
+      latencyRatio: spec.latencyRatio,
+      baseline: spec.step === last ? (spec.baseline ?? NO_BASELINE) : undefined,
+      // Small shares would take very long to show each operation.
+      needsEach: spec.step === last - 1,
+    },
+    nowMs,
+  );
 }
 
 /** @returns `undefined` when it stays as it is */
 export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
   const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
-  const { verdict } = comparisonOf(spec, traffic);
+  const { verdict } = comparisonOf(spec, traffic, nowMs);
   // While it is all that works, a worse version stays.
   if (verdict.kind === "fail" && works(spec, "old", members))
     return failed(spec, verdict.why, facts);
@@ -48,9 +51,9 @@ export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | 
   if (absent !== undefined) return absent;
   if (spec.state === "delivering" && facts.isDelivered)
     return { ...spec, state: "observing", changedAtMs };
-  const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
+  const isDue = spec.state === "observing" && traffic.time.leftMs === 0;
   const isShown = verdict.kind === "pass" && works(spec, "fresh", members) && !facts.isOverruled;
-  if (!isDue || !isShown) return undefined;
+  if (!isDue || !isShown || traffic.time.hasStopped(nowMs)) return undefined;
   const isLast = spec.step === spec.steps.length - 1;
   return isLast ? promoted(spec, "every step passed", facts) : atStep(spec, spec.step + 1, facts);
 }

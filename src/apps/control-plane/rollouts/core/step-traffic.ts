@@ -1,11 +1,13 @@
 import { OTHER } from "../../../../core/model/operation.ts";
+import { SlidingWindow, type WindowOptions } from "../../../../core/telemetry/sliding-window.ts";
 import { judge, RECENT_FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
 import { merged, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
+import { StepTime } from "./step-time.ts";
 
 /** Where requests were counted: by the agents that sent them, or beside the instances. The two are never mixed. */
 export type Side = "callers" | "served";
 
-const SIDES: readonly Side[] = ["callers", "served"];
+export const SIDES: readonly Side[] = ["callers", "served"];
 
 /** The old version's requests during the steps that have passed. At 100 % it gets none to compare with. */
 export type Baseline = Readonly<Record<Side, Sample>>;
@@ -25,8 +27,8 @@ export interface Question extends Tolerance {
   readonly needsEach: boolean;
 }
 
-/** "The last minute" is one to two of these. */
-const WINDOW_MS = 30_000;
+/** "The last minute" lasts 30 to 60 seconds. */
+const LAST_MINUTE: WindowOptions<Counts> = { sliceMs: 30_000, pastSlices: 1, newSlice: noCounts };
 
 /** Callers also see what never arrives, so their counts decide, unless most requests come from others. */
 const SERVED_LEAD = 2;
@@ -46,43 +48,50 @@ function noCounts(): Counts {
 /** What both versions were asked during one step of a rollout. */
 export class StepTraffic {
   readonly sinceMs: number;
+  readonly time: StepTime;
+  readonly #stepTimeMs: number;
   readonly #all = noCounts();
   /** The baseline by operation, as far as this replica has counted it. */
   #earlier: Readonly<Record<Side, Samples>> = { callers: new Map(), served: new Map() };
   #operations = new Set<string>();
-  #former = noCounts();
-  #present = noCounts();
-  #windowAtMs: number;
+  readonly #recent: SlidingWindow<Counts>;
 
-  constructor(nowMs: number) {
+  constructor(stepTimeMs: number, nowMs: number) {
     this.sinceMs = nowMs;
-    this.#windowAtMs = nowMs;
+    this.time = new StepTime(stepTimeMs, nowMs);
+    this.#stepTimeMs = stepTimeMs;
+    this.#recent = new SlidingWindow(LAST_MINUTE, nowMs);
   }
 
-  /** New counts, for which the old version's requests so far are part of the baseline. */
-  next(nowMs: number): StepTraffic {
-    const next = new StepTraffic(nowMs);
-    const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
-    next.#earlier = { callers: earlier("callers"), served: earlier("served") };
+  /** New counts with the same baseline, for a step whose requests so far cannot be compared. */
+  restarted(nowMs: number): StepTraffic {
+    const next = new StepTraffic(this.#stepTimeMs, nowMs);
+    next.#earlier = this.#earlier;
     next.#operations = this.#operations;
     return next;
   }
 
+  /** New counts, for which the old version's requests so far are part of the baseline. */
+  next(nowMs: number): StepTraffic {
+    const next = this.restarted(nowMs);
+    const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
+    next.#earlier = { callers: earlier("callers"), served: earlier("served") };
+    return next;
+  }
+
   add(side: Side, version: Version, samples: Samples, nowMs: number): void {
-    if (nowMs - this.#windowAtMs >= WINDOW_MS) {
-      [this.#former, this.#present] = [this.#present, noCounts()];
-      this.#windowAtMs = nowMs;
-    }
+    const present = this.#recent.current(nowMs);
     for (const [name, sample] of samples) {
+      if (version === "fresh" && sample.requests > sample.failed) this.time.answered(nowMs);
       if (this.#operations.size < MAX_OPERATIONS) this.#operations.add(name);
       const operation = this.#operations.has(name) ? name : OTHER;
-      for (const counts of [this.#all[side][version], this.#present[side][version]])
+      for (const counts of [this.#all[side][version], present[side][version]])
         counts.set(operation, sumOf(counts.get(operation) ?? NO_SAMPLE, sample));
     }
   }
 
-  compare(question: Question): Comparison {
-    const [callers, served] = SIDES.map((side) => this.#compare(side, question)) as [
+  compare(question: Question, nowMs: number): Comparison {
+    const [callers, served] = SIDES.map((side) => this.#compare(side, question, nowMs)) as [
       Comparison,
       Comparison,
     ];
@@ -101,14 +110,16 @@ export class StepTraffic {
   }
 
   /** The last minute is judged apart, because a long good time would hide a version that breaks. */
-  #compare(side: Side, { baseline, needsEach, ...tolerance }: Question): Comparison {
+  #compare(side: Side, { baseline, needsEach, ...tolerance }: Question, nowMs: number): Comparison {
     // A replica that started during the rollout has only the stored sum of all operations.
     const stored = baseline?.[side];
     const isSum = stored && 2 * totalOf(this.#earlier[side]).requests < stored.requests;
     const before = stored && (isSum ? new Map([["", stored]]) : this.#earlier[side]);
     const shaped = (all: Samples): Samples => (isSum ? new Map([["", totalOf(all)]]) : all);
     const recent = (version: Version): Samples =>
-      merged(this.#former[side][version], this.#present[side][version]);
+      this.#recent
+        .slices(nowMs)
+        .reduce<Samples>((sum, counts) => merged(sum, counts[side][version]), new Map());
     const [fresh, old] = [shaped(this.#all[side].fresh), before ?? this.#all[side].old];
     const lately = judge(shaped(recent("fresh")), before ?? recent("old"), tolerance, {
       falseAlarm: RECENT_FALSE_ALARM,

@@ -22,7 +22,11 @@ export function roleOf({ to, retired = [], from }: Roles, metadata: Metadata): R
   return from === undefined || isAmong(from) ? "old" : "waiting";
 }
 
-export function withRole(spec: Roles, role: Role, members: readonly Member[]): Member[] {
+export function withRole<One extends Member>(
+  spec: Roles,
+  role: Role,
+  members: readonly One[],
+): One[] {
   return members.filter(({ metadata }) => roleOf(spec, metadata) === role);
 }
 
@@ -34,7 +38,7 @@ export function works(spec: Roles, role: Role, members: readonly Member[]): bool
   return withRole(spec, role, members).some(isHealthy);
 }
 
-export function membersOf(labels: Labels, members: readonly Member[]): Member[] {
+export function membersOf<One extends Member>(labels: Labels, members: readonly One[]): One[] {
   return members.filter(({ metadata }) => hasLabels(metadata, labels));
 }
 

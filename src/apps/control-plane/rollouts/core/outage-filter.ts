@@ -1,0 +1,121 @@
+import { type Samples, totalOf } from "./sample.ts";
+import { SIDES, type Side, type Version } from "./step-traffic.ts";
+
+/** The requests of one instance in one report. */
+export interface Counted {
+  readonly side: Side;
+  readonly version: Version;
+  readonly samples: Samples;
+}
+
+/** The reports that arrived between two evaluations of a rollout. */
+export interface Batch {
+  readonly atMs: number;
+  readonly counted: readonly Counted[];
+  /** Callers have ejected every healthy instance of the old version. */
+  readonly isOldEjected: boolean;
+}
+
+interface Tally {
+  requests: number;
+  failed: number;
+}
+
+type Tallies = Record<Version, Tally>;
+
+/** An outage begins and ends inside a report, and agents report at different moments. Batches this close to it are affected too. */
+const MARGIN_MS = 3_000;
+
+/** A service with little traffic needs several batches to show an outage. */
+const MAX_COMBINED = 5;
+
+/** Fewer failures of the old version may be its usual errors. */
+const MIN_FAILURES = 3;
+
+/** The error rates at which a version counts as down, and as degraded. */
+const [DOWN, DEGRADED] = [0.9, 0.1];
+
+/**
+ * Excludes outages of both versions from a comparison. During an outage, retries and ejections divert the old version's requests
+ * to the new version. A far larger part of the new version's requests then falls into the outage, so that it would look worse.
+ */
+export class OutageFilter {
+  #held: Batch[] = [];
+  /** Newest first. */
+  #recent: Record<Side, Tallies>[] = [];
+  #outageAtMs = Number.NEGATIVE_INFINITY;
+
+  isInOutage(nowMs: number): boolean {
+    return nowMs - this.#outageAtMs <= MARGIN_MS;
+  }
+
+  /**
+   * A batch with failures is held until it is known not to be the start of an outage.
+   * @param percent the new version's share, below 100
+   * @returns the batches that now count, in their order
+   */
+  pass(batch: Batch, percent: number): Batch[] {
+    const { atMs: nowMs } = batch;
+    if (batch.counted.length > 0) {
+      const tallies = { callers: talliesOf(batch, "callers"), served: talliesOf(batch, "served") };
+      this.#recent = [tallies, ...this.#recent].slice(0, MAX_COMBINED);
+      if (SIDES.some((side) => this.#showsOutage(side, batch, percent))) this.#outageAtMs = nowMs;
+      this.#held.push(batch);
+    }
+    if (this.isInOutage(nowMs)) this.#held = [];
+    const first = this.#held.findIndex((one) => nowMs - one.atMs < MARGIN_MS && hasFailures(one));
+    return this.#held.splice(0, first === -1 ? this.#held.length : first);
+  }
+
+  #showsOutage(side: Side, { atMs, isOldEjected }: Batch, percent: number): boolean {
+    const sum = noTallies();
+    const { fresh, old } = sum;
+    return this.#recent.some((tallies) => {
+      addTo(fresh, tallies[side].fresh);
+      addTo(old, tallies[side].old);
+      const isOldFailing = old.failed >= MIN_FAILURES || (isOldEjected && side === "callers");
+      // At a small share, the new version does not receive a request in every batch.
+      const isFreshFailing = fresh.failed > 0 || (old.failed > 0 && this.isInOutage(atMs));
+      if (!isOldFailing || !isFreshFailing) return false;
+      return Math.min(rateOf(old), rateOf(fresh)) >= DOWN || isSpillover(sum, percent);
+    });
+  }
+}
+
+/** Whether both versions are degraded, and the old version's failures push the new version well beyond its share. */
+function isSpillover({ fresh, old }: Tallies, percent: number): boolean {
+  const ratio = percent / (100 - percent);
+  const excess = fresh.requests - ratio * old.requests;
+  const standardError = Math.sqrt(ratio * (fresh.requests + old.requests));
+  const isDiverted = excess > Math.max(MIN_FAILURES, 3 * standardError) && excess <= 2 * old.failed;
+  const isShared = rateOf(old) >= DEGRADED && rateOf(fresh) >= rateOf(old) / 2;
+  // A version that does not even answer its own share has a fault of its own.
+  const answersShare = fresh.requests - fresh.failed >= (ratio * (old.requests - old.failed)) / 2;
+  return isDiverted && isShared && answersShare;
+}
+
+/** A version without requests has shown no sign of working. */
+function rateOf({ requests, failed }: Tally): number {
+  return requests === 0 ? 1 : failed / requests;
+}
+
+function hasFailures({ counted }: Batch): boolean {
+  return counted.some(({ samples }) => totalOf(samples).failed > 0);
+}
+
+function talliesOf({ counted }: Batch, side: Side): Tallies {
+  const tallies = noTallies();
+  for (const one of counted)
+    if (one.side === side)
+      for (const sample of one.samples.values()) addTo(tallies[one.version], sample);
+  return tallies;
+}
+
+function noTallies(): Tallies {
+  return { fresh: { requests: 0, failed: 0 }, old: { requests: 0, failed: 0 } };
+}
+
+function addTo(sum: Tally, { requests, failed }: Tally): void {
+  sum.requests += requests;
+  sum.failed += failed;
+}

@@ -1,0 +1,58 @@
+import { SlidingWindow } from "../../../../core/telemetry/sliding-window.ts";
+import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";
+import type { Side } from "./step-traffic.ts";
+
+/** The recent traffic of some instances. */
+export interface Use {
+  /** Attempts and connections that ended. */
+  ended: number;
+  /** The sum of the open requests and connections over all reports, which come once a second. */
+  openSeconds: number;
+}
+
+type Slice = Record<Side, Map<string, Use>>;
+
+/** Requests that stay open this long on average are connections or streams. */
+const LONG_LIVED_SECONDS = 5;
+
+export function isLongLived({ ended, openSeconds }: Use): boolean {
+  return openSeconds > LONG_LIVED_SECONDS * ended;
+}
+
+/** Where a service's traffic really went during the last 10 to 15 seconds, whatever the rollout's share is. */
+export class RecentUse {
+  readonly #fromMs: number;
+  readonly #window = new SlidingWindow<Slice>({
+    sliceMs: 5_000,
+    pastSlices: 2,
+    newSlice: () => ({ callers: new Map(), served: new Map() }),
+  });
+
+  /** @param fromMs earlier reports are ignored */
+  constructor(fromMs: number) {
+    this.#fromMs = fromMs;
+  }
+
+  add(side: Side, endpoints: readonly EndpointTraffic[], nowMs: number): void {
+    if (nowMs < this.#fromMs) return;
+    const byId = this.#window.current(nowMs)[side];
+    for (const { id, succeeded, failed, cancelled, inFlight } of endpoints) {
+      const use = byId.get(id) ?? { ended: 0, openSeconds: 0 };
+      use.ended += succeeded + failed + cancelled;
+      use.openSeconds += inFlight;
+      byId.set(id, use);
+    }
+  }
+
+  /** Callers and instances may both report a request, so the larger count of each instance is used. */
+  of(instances: readonly { readonly id: string }[], nowMs: number): Use {
+    const sum = { ended: 0, openSeconds: 0 };
+    for (const { callers, served } of this.#window.slices(nowMs)) {
+      for (const { id } of instances) {
+        for (const name of ["ended", "openSeconds"] as const)
+          sum[name] += Math.max(callers.get(id)?.[name] ?? 0, served.get(id)?.[name] ?? 0);
+      }
+    }
+    return sum;
+  }
+}

@@ -1,0 +1,32 @@
+/** A longer gap between two responses means that the traffic has stopped. Reports alone can be a few seconds late. */
+const MIN_GAP_MS = 5_000;
+
+/** A long step tolerates longer gaps, because it suits a service with little traffic. */
+const GAP_SHARE = 0.25;
+
+/** Measures a step by the time in which the new version answered requests, because an idle version proves nothing. */
+export class StepTime {
+  readonly #maxGapMs: number;
+  #leftMs: number;
+  #answeredAtMs: number;
+
+  constructor(stepTimeMs: number, nowMs: number) {
+    this.#maxGapMs = Math.max(MIN_GAP_MS, GAP_SHARE * stepTimeMs);
+    this.#leftMs = stepTimeMs;
+    this.#answeredAtMs = nowMs;
+  }
+
+  /** For how long the new version must still answer requests. */
+  get leftMs(): number {
+    return Math.max(0, this.#leftMs);
+  }
+
+  answered(nowMs: number): void {
+    this.#leftMs -= Math.min(nowMs - this.#answeredAtMs, this.#maxGapMs);
+    this.#answeredAtMs = nowMs;
+  }
+
+  hasStopped(nowMs: number): boolean {
+    return nowMs - this.#answeredAtMs > this.#maxGapMs;
+  }
+}

@@ -1,0 +1,72 @@
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import type { ServiceKey } from "../../../core/model/names.ts";
+import { labelsText } from "../../../core/routing/label-subset.ts";
+import type { Verdict } from "./core/analysis.ts";
+import { isLongLived } from "./core/recent-use.ts";
+import { isOver } from "./core/rollout-spec.ts";
+import { isHealthy, membersOf, works } from "./core/versions.ts";
+import type { FollowedRollout } from "./followed-rollout.ts";
+
+/** What the explanation of a rollout's state is based on. */
+export interface DetailFacts {
+  readonly service: ServiceKey;
+  readonly rollout: FollowedRollout;
+  readonly verdict: Verdict;
+  readonly members: readonly Endpoint[];
+  readonly nowMs: number;
+}
+
+/** Says what a rollout is waiting for, or why it has finished. */
+export function progressOf(facts: DetailFacts): string {
+  const { rollout, verdict, members, nowMs } = facts;
+  const { spec } = rollout;
+  if (isOver(spec)) return spec.reason ?? "";
+  const isAlone = works(spec, "fresh", members) && !works(spec, "old", members);
+  if (isAlone && verdict.kind === "fail")
+    return `${verdict.why}; the versions are compared again as soon as the old version has a healthy instance`;
+  if (spec.state === "delivering") return "waiting until every agent has this share";
+  if (spec.state === "paused") return "the share stays, and a failing version is still rolled back";
+  if (!works(spec, "fresh", members)) return `no healthy instance has ${labelsText(spec.to)}`;
+  if (isAlone && spec.percent !== 100) return "the old version has no healthy instance";
+  if (rollout.isInOutage(nowMs))
+    return "both versions are failing, so the comparison is suspended until one of them recovers";
+  const again = spec.reason
+    ? `; the versions are compared again, because at 100 % ${spec.reason}`
+    : "";
+  return missingEvidenceOf(facts) + again;
+}
+
+function missingEvidenceOf({ service, rollout, verdict, members, nowMs }: DetailFacts): string {
+  const { spec, traffic, use } = rollout;
+  const hasStopped = traffic.time.hasStopped(nowMs);
+  const leftMs = spec.stepTimeMs - (nowMs - traffic.sinceMs);
+  const isUndecided = leftMs <= 0 && verdict.kind === "undecided";
+  const byHand = `check the new version yourself and run \`weir rollout promote ${service}\` or \`weir rollout abort ${service}\``;
+  if ((isUndecided || hasStopped) && isLongLived(use.of(members, nowMs)))
+    return `the traffic consists of long-lived connections or streams, and too few of them end to compare the versions; make the clients reconnect regularly, or ${byHand}`;
+  if (hasStopped && verdict.kind === "pass")
+    return `the new version's traffic has stopped, and time without traffic does not count towards the step; send more requests, or ${byHand}`;
+  if (!isUndecided)
+    return `the step lasts at least ${Math.ceil(traffic.time.leftMs / 1_000)} s more`;
+  const of = verdict.operation === undefined ? "" : ` of ${verdict.operation || "no operation"}`;
+  return `the requests${of} so far show neither that it is as good, nor that it is worse`;
+}
+
+/** Returns one sentence for each retired version that is still in use. */
+export function retiredInUse({ rollout: { spec, use }, members, nowMs }: DetailFacts): string[] {
+  const versions = (spec.retired ?? []).map((labels) => ({
+    labels,
+    own: membersOf(labels, members),
+  }));
+  const retired = new Set(versions.flatMap(({ own }) => own));
+  const isLastResort = !members.some((member) => isHealthy(member) && !retired.has(member));
+  return versions.toReversed().flatMap(({ labels, own }) => {
+    const subject = `${labelsText(labels)} is retired but still`;
+    if (isLastResort && own.some(isHealthy))
+      return `${subject} receives traffic, because only retired versions have healthy instances`;
+    const { ended, openSeconds } = use.of(own, nowMs);
+    if (isLongLived({ ended, openSeconds }))
+      return `${subject} has open connections, which last until their clients reconnect or its instances stop`;
+    return ended === 0 ? [] : `${subject} receives traffic`;
+  });
+}
