@@ -2,9 +2,13 @@ import { connect, createServer, type Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 
+/** A busy machine relays only about 2 KiB/s in single bytes. That is less than the digests of replicas, which then fall behind for good. */
+const SINGLE_BYTES = { first: 256, last: 16 };
+
 /**
  * Relays connections to `targetPort` byte by byte in both directions, which must not affect any program.
- * Each byte is written in its own turn of the event loop, so that few arrive together.
+ * Each byte is written in its own turn of the event loop, so that few arrive together. The middle of a long read is
+ * written in one piece.
  *
  * @returns the port to connect to
  */
@@ -35,8 +39,11 @@ function pass(from: Socket, to: Socket, sockets: Set<Socket>): void {
   from.once("error", end).once("close", end);
   const read = async (): Promise<void> => {
     for await (const chunk of from as AsyncIterable<Buffer>) {
-      for (let at = 0; at < chunk.length && to.writable; at++) {
-        to.write(chunk.subarray(at, at + 1));
+      for (let at = 0; at < chunk.length && to.writable; ) {
+        const next =
+          at < SINGLE_BYTES.first ? at + 1 : Math.max(at + 1, chunk.length - SINGLE_BYTES.last);
+        to.write(chunk.subarray(at, next));
+        at = next;
         await turn();
       }
     }

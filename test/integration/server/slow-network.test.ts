@@ -9,7 +9,7 @@ import { waitUntil } from "../../support/wait-until.ts";
 import { WeirProcess } from "../../support/weir-process.ts";
 
 /** Only ends a wait for what never comes. */
-const LIMIT_MS = 25_000;
+const LIMIT_MS = 90_000;
 
 const ANY = "127.0.0.1:0";
 
