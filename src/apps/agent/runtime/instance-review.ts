@@ -1,4 +1,4 @@
-import { FROM_LOOPBACK, SOURCE_LABEL } from "../../../core/model/agent-labels.ts";
+import { FROM_LOOPBACK, NOT_HTTP_LABEL, SOURCE_LABEL } from "../../../core/model/agent-labels.ts";
 import type { HostPort } from "../../../core/model/host-port.ts";
 import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound-address.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -25,16 +25,15 @@ export interface ReviewedInstance {
   enforcesRules(): boolean;
   /** Whether the inbound listener of the port with this index has relayed a successful response. */
   hasServed(portIndex: number): boolean;
-  /** Called when `notHttp` has changed. */
+  /** Called when a check has changed the labels. */
   changed(): void;
 }
 
 /** Warns about the two mistakes with TCP services that no error reveals: callers that look local, and a port that is registered as HTTP. */
 export class InstanceReview {
-  /** The value of `NOT_HTTP_LABEL`. */
-  notHttp: string | undefined;
   /** Where the health check has found the application. */
-  host: string | undefined;
+  located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
+  #notHttp: string | undefined;
   readonly #instance: ReviewedInstance;
   readonly #deps: ReviewDependencies;
   readonly #abort = new AbortController();
@@ -43,6 +42,13 @@ export class InstanceReview {
   constructor(instance: ReviewedInstance, deps: ReviewDependencies) {
     this.#instance = instance;
     this.#deps = deps;
+  }
+
+  /** The labels that tell callers and `weir check` about the application. */
+  get labels(): Record<string, string | undefined> {
+    const { programHost } = this.located ?? {};
+    const placed = { ...this.#instance.placed, ...(programHost !== undefined && { programHost }) };
+    return { ...inboundLabels(placed), [NOT_HTTP_LABEL]: this.#notHttp };
   }
 
   /** Call it when the instance is registered and healthy. Only the first call has an effect. */
@@ -61,7 +67,7 @@ export class InstanceReview {
 
   #checkSource(): void {
     const { placed, enforcesRules } = this.#instance;
-    if (inboundLabels(placed)[SOURCE_LABEL] !== FROM_LOOPBACK || enforcesRules()) return;
+    if (this.labels[SOURCE_LABEL] !== FROM_LOOPBACK || enforcesRules()) return;
     this.#deps.log.warn(
       { instance: placed.key },
       "all callers reach this TCP service from 127.0.0.1, and many databases ask local clients for no password. Set --source-address, or add access rules",
@@ -74,8 +80,8 @@ export class InstanceReview {
     if (this.#abort.signal.aborted) return;
     if (found !== undefined)
       this.#cancel = clock.after(AGAIN_AFTER_MS, () => void this.#checkProtocol());
-    if (found === this.notHttp) return;
-    this.notHttp = found;
+    if (found === this.#notHttp) return;
+    this.#notHttp = found;
     this.#instance.changed();
     if (found !== undefined)
       log.warn(
@@ -86,7 +92,7 @@ export class InstanceReview {
 
   async #findOtherProtocol(): Promise<string | undefined> {
     const { placed, hasServed } = this.#instance;
-    const { host } = this;
+    const host = this.located?.probe?.target.host;
     // An HTTP health check proves the protocol, and `probe: none` asks the agent to make no connections of its own.
     if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
     // Without an inbound listener, a protocol in which the client speaks first works, and its server might act on stray bytes.

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { type DrainDependencies, drainInstance } from "../../../client/drain-instance.ts";
+import type { LocalInstance } from "../../../client/local-instance.ts";
 import type { RegistrationView } from "../../../client/local-registration.ts";
-import { NOT_HTTP_LABEL, withAgentLabels } from "../../../core/model/agent-labels.ts";
+import { withAgentLabels } from "../../../core/model/agent-labels.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../../../core/model/mesh-tls.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import {
@@ -11,7 +12,7 @@ import {
 } from "../../../core/model/request-outcome.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { DataPlane } from "../../../data-plane/data-plane.ts";
-import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound-address.ts";
+import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
 import { InboundPorts } from "../../../data-plane/inbound-ports.ts";
 import type { InboundPathOptions } from "../../../data-plane/request/inbound-path.ts";
 import type { InboundListenerSpec } from "../../../ports/inbound-listener-spec.ts";
@@ -126,13 +127,11 @@ export class LocalInstances {
       const { connect } = this.#config().timeouts;
       for (const { ports } of this.#served)
         for (const { handler } of ports.listeners) handler.setConnectTimeout(connect);
-      for (const { ports, listeners, configured, review } of added) {
+      for (const served of added) {
+        const { ports, listeners, configured } = served;
         this.#plane.security?.forget(configured.key);
         const registered = ports.registered([...listeners.addresses.values()]);
-        this.#plane.add(registered, (located) => {
-          ports.located(located);
-          review.host = located.probe?.target.host;
-        });
+        this.#plane.add(registered, (located) => this.#located(served, located));
       }
       for (const local of updated) this.#update(local);
       for (const local of removed) {
@@ -229,14 +228,20 @@ export class LocalInstances {
     if (!isDeepStrictEqual(rest, former)) this.#relabel(served);
   }
 
+  /** The health check may find the application on loopback instead of the configured address. */
+  #located(served: ServedInstance, located: LocalInstance): void {
+    const { ports, review } = served;
+    const former = review.labels;
+    ports.located(located);
+    review.located = located;
+    if (!isDeepStrictEqual(review.labels, former)) this.#relabel(served);
+  }
+
   #relabel({ configured: { key, instance, defaults }, placed, review }: ServedInstance): void {
     const marked = speaksMeshTls(placed.instance)
       ? withMeshTlsMark(instance.metadata)
       : instance.metadata;
-    const metadata = withAgentLabels(marked, {
-      ...inboundLabels(placed),
-      [NOT_HTTP_LABEL]: review.notHttp,
-    });
+    const metadata = withAgentLabels(marked, review.labels);
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 

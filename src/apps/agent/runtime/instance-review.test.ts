@@ -1,0 +1,36 @@
+import { expect, test, vi } from "vitest";
+import { quietLog } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { agentConfigFrom } from "../config.ts";
+import { InstanceReview } from "./instance-review.ts";
+
+test.each([
+  ["127.0.0.1", "", false, 1],
+  ["10.0.0.7", "", false, 0],
+  ["127.0.0.1", "", true, 0],
+  ["127.0.0.1", "sourceAddress: 10.0.0.7", false, 0],
+])(
+  "a database found at %s, with %j and rules: %s, gets %i warnings",
+  (programHost, more, hasRules, count) => {
+    const fileText = `instances: [{ service: db, port: 5432, inbound: auto, defaults: { protocol: tcp }, ${more} }]`;
+    const [local = expect.unreachable()] = agentConfigFrom({
+      flags: {},
+      env: {},
+      fileText,
+    }).instances;
+    const [clock, warn] = [new FakeClock(), vi.fn()];
+    const review = new InstanceReview(
+      {
+        placed: { ...local, programHost: "10.0.0.7" },
+        enforcesRules: () => hasRules,
+        hasServed: () => false,
+        changed() {},
+      },
+      { clock, log: { ...quietLog, warn }, whyNotHttp: async () => undefined },
+    );
+    review.located = { probe: undefined, programHost };
+    review.start();
+    clock.advance(60_000);
+    expect(warn).toHaveBeenCalledTimes(count);
+  },
+);
