@@ -35,12 +35,13 @@ const rabbitmq = (): Subject => ({
   servers: [
     // Erlang would otherwise start this daemon itself, and leave it running.
     "epmd",
-    // The management plugin has a single listener. Direct clients reach it through a relay that is a remote client too.
-    `node -e "net.createServer((a) => stream.pipeline(a, net.connect({ host: '127.0.0.1', port: 15672, localAddress: '10.0.0.7' }), a, () => {})).listen(15672, '10.0.0.7')"`,
+    // The management plugin has a single listener. Direct clients reach it through a relay.
+    `node -e "net.createServer((a) => stream.pipeline(a, net.connect({ host: '127.0.0.1', port: 15672 }), a, () => {})).listen(15672, '10.0.0.7')"`,
     "env RABBITMQ_CONFIG_FILE=$HOME/rabbitmq.conf RABBITMQ_ENABLED_PLUGINS_FILE=$HOME/plugins RABBITMQ_MNESIA_BASE=$HOME/rabbitmq-data RABBITMQ_LOG_BASE=$HOME /usr/lib/rabbitmq/bin/rabbitmq-server",
   ],
   initialise: `put() { curl -sf -u guest:guest -X PUT --json "$2" http://127.0.0.1:15672/api/$1; }
-    put users/web '{"password": "secret", "tags": "administrator"}'; put permissions/%2F/web '{"configure": ".*", "write": ".*", "read": ".*"}'`,
+    put users/web '{"password": "secret", "tags": "administrator"}'; put permissions/%2F/web '{"configure": ".*", "write": ".*", "read": ".*"}'
+    curl -sf -u web:secret -X DELETE http://127.0.0.1:15672/api/users/guest`,
   prelude: "",
   isUp: accepts("rabbitmq", 5672),
   query: pika("print(echo('42'))"),
@@ -61,7 +62,7 @@ const rabbitmq = (): Subject => ({
     ],
     "the guest account at the management port": [
       "curl -s -u guest:guest http://rabbitmq:15672/api/whoami",
-      /only log in via localhost/,
+      /not_authori[sz]ed/i,
     ],
   },
 });

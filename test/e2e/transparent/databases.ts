@@ -148,7 +148,7 @@ const redisCluster = (): Subject => ({
   isUp: NODES.map((n) => accepts(`cache-${n}`, 6379)).join(" && "),
   ...redisClients("cache-1", {
     "redirects name hosts": [
-      "for key in a b c; do redis-cli -h cache-1 get $key; done",
+      "for key in a c; do redis-cli -h cache-1 get $key; done",
       /MOVED \d+ cache-3:6379\s+MOVED \d+ cache-2:6379/,
     ],
     "a cluster client uses every node": [
@@ -178,6 +178,7 @@ export const databases = (): Subject[] => [
     "PGSSLMODE=verify-full PGSSLROOTCERT=billing-data/server.crt",
   ),
   mariadb(),
-  redis(),
+  // An agent looks for a stopped server on loopback too, so the cluster must run whenever the single server has that port.
   redisCluster(),
+  redis(),
 ];

@@ -64,10 +64,8 @@ export function transparent({ only }: Scale, say: (line: string) => void): Promi
       holds.push(trial.hold());
       await trial.use();
     }
-    for (const [i, trial] of trials.entries()) {
-      await holds[i];
-      await trial.restart();
-    }
+    await Promise.all(holds);
+    for (const trial of trials.toReversed()) await trial.restart();
     const { scenarios, differences, problems } = results;
     return runOf("transparent", { programs: subjects.length, scenarios, differences }, problems);
   });
