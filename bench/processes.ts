@@ -102,7 +102,7 @@ export async function startProgram(
   return { address, pid: child.pid ?? 0, output: () => output, stop: () => end(child) };
 }
 
-function accepts(address: string): Promise<boolean> {
+export function accepts(address: string): Promise<boolean> {
   const [host, port] = address.split(":");
   return new Promise((resolve) => {
     const socket = connect(Number(port), host);

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import type { Protocol } from "../../src/core/model/instance.ts";
 import { freePort } from "../../test/support/free-port.ts";
 import { ask } from "../../test/support/http-client.ts";
-import { startProgram } from "../processes.ts";
+import { accepts, startProgram } from "../processes.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { HOST, type RunningProxy } from "../proxy/subject.ts";
 import { pair } from "./peers.ts";
@@ -55,14 +55,14 @@ export async function startAgentPair(
   await operate("apply", "-f", join(folder, "access.json"));
   const agent = async (
     service: string,
-    instances: object[],
+    settings: object,
     isUp?: (port: number) => Promise<boolean>,
   ) => {
     const [listen, admin, config] = [await any(), await any(), join(folder, `${service}.json`)];
     const stateDir = join(folder, service);
     writeFileSync(
       config,
-      JSON.stringify({ controlPlane: [address], listen, admin, stateDir, instances }),
+      JSON.stringify({ controlPlane: [address], listen, admin, stateDir, ...settings }),
     );
     const token = await operate("token", "create", "--service", service);
     const command = [...weir, "agent", "--config", config, "--join", token];
@@ -75,14 +75,18 @@ export async function startAgentPair(
   };
   const inboundPort = await freePort();
   const ports = [{ name: "main", port: Number(backend.split(":")[1]), protocol }];
-  const second = await agent("echo", [
-    { service: "echo", id: "echo", ports, inbound: `127.0.0.1:${inboundPort}` },
-  ]);
-  const first = await agent(
-    "web",
-    [],
-    async (port) => (await ask({ port }, { headers: { host: HOST } })).status === 200,
-  );
+  const second = await agent("echo", {
+    instances: [{ service: "echo", id: "echo", ports, inbound: `127.0.0.1:${inboundPort}` }],
+  });
+  const tcpCaller = async (): Promise<RunningProxy> => {
+    await operate("endpoints", "echo", "--wait", "1");
+    const upstream = await any();
+    const isUp = (): Promise<boolean> => accepts(upstream);
+    return { ...(await agent("web", { upstream: [`echo=${upstream}`] }, isUp)), address: upstream };
+  };
+  const answers = async (port: number): Promise<boolean> =>
+    (await ask({ port }, { headers: { host: HOST } })).status === 200;
+  const first = protocol === "tcp" ? await tcpCaller() : await agent("web", {}, answers);
   const both = pair(first, second);
   return {
     ...both,

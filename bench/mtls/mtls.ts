@@ -78,7 +78,7 @@ async function measure(
   if (wanted.length === 0) return;
   const backend = await startBackend();
   const weir = { name: "weir", start: () => startAgentPair(home, backend.addresses, protocol) };
-  const subjects = [weir, ...(await peerPairs(home, protocol === "http2"))];
+  const subjects = [weir, ...(await peerPairs(home, protocol))];
   await withProxies(subjects, backend.addresses, async (contestants) => {
     const agents = contestants[0]?.proxy as AgentPair;
     for (const [name, load] of wanted) {

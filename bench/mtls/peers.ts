@@ -1,6 +1,7 @@
 /** Two Envoys and two HAProxies with mutual TLS between them, with certificates of the form that Weir issues. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Protocol } from "../../src/core/model/instance.ts";
 import type { Svid } from "../../src/ports/mesh-identity.ts";
 import { freePort } from "../../test/support/free-port.ts";
 import { testAuthority } from "../../test/support/test-identity.ts";
@@ -9,7 +10,8 @@ import { startHaproxy } from "../proxy/haproxy.ts";
 import type { ProxySubject, RunningProxy } from "../proxy/subject.ts";
 
 /** @param folder for their files */
-export async function peerPairs(folder: string, isHttp2: boolean): Promise<ProxySubject[]> {
+export async function peerPairs(folder: string, protocol: Protocol): Promise<ProxySubject[]> {
+  const [isHttp2, isTcp] = [protocol === "http2", protocol === "tcp"];
   const authority = await testAuthority();
   const [web, echo] = [(await authority.svids("web"))[0], (await authority.svids("echo"))[0]];
   const file = (name: string, text: string): string => {
@@ -22,6 +24,7 @@ export async function peerPairs(folder: string, isHttp2: boolean): Promise<Proxy
     name: "envoy",
     async start(backends) {
       const second = await startEnvoy(backends, [await freePort()], cluster, {
+        isTcp,
         chain: envoyTls("Downstream", echo, web.id, ca, { require_client_certificate: true }),
         manager: {
           forward_client_cert_details: "SANITIZE_SET",
@@ -29,7 +32,10 @@ export async function peerPairs(folder: string, isHttp2: boolean): Promise<Proxy
         },
       });
       const options = { ...cluster, ...envoyTls("Upstream", web, echo.id, ca) };
-      return pair(await startEnvoy([second.address], [await freePort()], options), second);
+      return pair(
+        await startEnvoy([second.address], [await freePort()], options, { isTcp }),
+        second,
+      );
     },
   };
   const ssl = (name: string, { cert, key }: Svid): string =>
@@ -38,11 +44,12 @@ export async function peerPairs(folder: string, isHttp2: boolean): Promise<Proxy
     name: "haproxy",
     async start(backends) {
       const second = await startHaproxy(backends, [await freePort()], "roundrobin", {
+        isTcp,
         bind: ssl("echo.pem", echo),
-        frontend: "http-request set-header x-caller %[ssl_c_s_dn]",
+        frontend: isTcp ? "" : "http-request set-header x-caller %[ssl_c_s_dn]",
         server: isHttp2 ? "proto h2" : "",
       });
-      const more = { server: ssl("web.pem", web) };
+      const more = { isTcp, server: ssl("web.pem", web) };
       return pair(
         await startHaproxy([second.address], [await freePort()], "roundrobin", more),
         second,

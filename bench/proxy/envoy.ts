@@ -28,6 +28,8 @@ export const envoyHttp2: ProxySubject = {
 /** Further fields of each filter chain and of its connection manager. */
 interface ListenerOptions {
   readonly chain?: object;
+  /** Relays connections instead of HTTP requests, without a connection manager. */
+  readonly isTcp?: boolean;
   readonly manager?: object;
   /** HTTP filters before the router. */
   readonly filters?: readonly object[];
@@ -125,7 +127,14 @@ export function balancer(
     ...listenerOptions.endpoint?.(index),
     endpoint: { address: socketAddress(Number(backend.split(":")[1])) },
   }));
-  const filter = { name: "envoy.filters.network.http_connection_manager", typed_config: manager };
+  const relay = {
+    "@type": `${TYPES}.network.tcp_proxy.v3.TcpProxy`,
+    stat_prefix: "in",
+    cluster: name,
+  };
+  const filter = listenerOptions.isTcp
+    ? { name: "envoy.filters.network.tcp_proxy", typed_config: relay }
+    : { name: "envoy.filters.network.http_connection_manager", typed_config: manager };
   return {
     listener: {
       address: socketAddress(port),

@@ -19,6 +19,8 @@ interface MoreOptions {
   readonly bind?: string;
   readonly server?: string;
   readonly frontend?: string;
+  /** Relays connections instead of HTTP requests. */
+  readonly isTcp?: boolean;
 }
 
 /** @param ports each gets its own backend section, which counts connections for itself */
@@ -49,7 +51,7 @@ function configuration(
   backends: readonly Backend[],
   ports: readonly number[],
   balance: string,
-  { bind = "", frontend = "", server = "" }: MoreOptions,
+  { bind = "", frontend = "", server = "", isTcp = false }: MoreOptions,
 ): string {
   const servers = backends.map(
     (backend, index) => `  server backend-${index} ${backend} ${server}`,
@@ -68,11 +70,11 @@ global
   nbthread 1
   maxconn 4096
 defaults
-  mode http
+  mode ${isTcp ? "tcp" : "http"}
   timeout connect 1s
   timeout client 1m
   timeout server 1m
-  http-reuse always
+  ${isTcp ? "" : "http-reuse always"}
 ${sections.join("\n")}
 `;
 }
