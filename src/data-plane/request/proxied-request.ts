@@ -312,7 +312,7 @@ export class ProxiedRequest implements AttemptListener {
     if (instance !== undefined) {
       const only = usableInstance(service, instance);
       // The attempt counts for the version that the instance has, and not for the one that a split has drawn.
-      if (only !== undefined) this.#routing?.keeps(only);
+      if (only !== undefined) this.#routing?.keeps(only, nowMs);
       return only;
     }
     if (this.#home !== undefined && this.#tried === undefined) return this.#home;
