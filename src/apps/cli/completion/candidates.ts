@@ -8,6 +8,9 @@ import type { CliContext } from "../context.ts";
 /** The longest wait after a press of Tab; enough for an answer from another continent. */
 const ANSWER_WITHIN_MS = 1_000;
 
+/** Loading gRPC can block a slow machine for the whole wait. With several timers in a row, a blocked period uses up only one. */
+const WAIT_PARTS = 20;
+
 /** More would not help at a terminal. */
 const MAX_CANDIDATES = 1_000;
 
@@ -41,7 +44,11 @@ export async function candidates(
   };
   let forget: () => void = () => undefined;
   const late = new Promise<string[]>((resolve) => {
-    forget = context.clock.after(ANSWER_WITHIN_MS, () => resolve([]));
+    const wait = (partsLeft: number): void => {
+      if (partsLeft === 0) resolve([]);
+      else forget = context.clock.after(ANSWER_WITHIN_MS / WAIT_PARTS, () => wait(partsLeft - 1));
+    };
+    wait(WAIT_PARTS);
   });
   try {
     const found = await Promise.race([ask(), late]);
