@@ -10,22 +10,10 @@ import {
 import type { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
+import type { ServicePort } from "./ports/service-port.ts";
 
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
-
-/** A local port whose connections all go to one service. */
-export interface ServicePort {
-  /** `host:port` as the application calls it. */
-  readonly address: string;
-  readonly service: ServiceKey;
-  readonly destination: Destination;
-  /** Whether the settings say that the service uses TCP. Otherwise its instances tell. */
-  readonly isTcp: boolean;
-  /** Whether connections wait for the first endpoint list, instead of being refused. */
-  readonly waitsForEndpoints: boolean;
-  setAccepting(isAccepting: boolean): Promise<void>;
-}
 
 interface PortState {
   /** Outlasts the instances, because a database that has deregistered is still a database. */

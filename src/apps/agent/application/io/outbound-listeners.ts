@@ -10,9 +10,8 @@ import {
 } from "../../../../io/proxy/tcp/tcp-listener.ts";
 import type { ListenerSpec, OpenListener } from "../../../../ports/listener.ts";
 import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
-import type { TcpPort } from "../../config/tcp.ts";
 import { uniqueKeys } from "../../runtime/core/unique-keys.ts";
-import type { ServicePorts } from "../service-ports.ts";
+import type { ServicePort } from "../ports/service-port.ts";
 
 /** The key of the port to which applications send requests for any service. */
 export const LISTEN_KEY = "listen";
@@ -22,13 +21,13 @@ export interface OutboundPorts {
   /** `""` for none. */
   readonly listen: string;
   readonly mayMove: boolean;
-  readonly tcp: readonly TcpPort[];
+  readonly tcp: readonly (TcpListenerSpec & Pick<ServicePort, "service">)[];
   readonly upstreams: readonly PlacedUpstream[];
 }
 
 interface OutboundDependencies extends TcpListenerOptions {
   readonly security: ListenerSecurity;
-  readonly servicePorts: ServicePorts;
+  readonly servicePorts: { follow(port: ServicePort): () => void };
 }
 
 /** `security` applies only to `listen`, because the clients of the other ports speak the protocol of their service. */

@@ -1,0 +1,15 @@
+import type { ServiceKey } from "../../../../core/model/names.ts";
+import type { Destination } from "../../../../core/routing/port-choice.ts";
+
+/** A local port whose connections all go to one service. */
+export interface ServicePort {
+  /** `host:port` as the application calls it. */
+  readonly address: string;
+  readonly service: ServiceKey;
+  readonly destination: Destination;
+  /** Whether the settings say that the service uses TCP. Otherwise its instances tell. */
+  readonly isTcp: boolean;
+  /** Whether connections wait for the first endpoint list, instead of being refused. */
+  readonly waitsForEndpoints: boolean;
+  setAccepting(isAccepting: boolean): Promise<void>;
+}
