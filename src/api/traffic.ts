@@ -42,7 +42,11 @@ const requests = optional(
   }),
 );
 
-export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic, requests });
+const connections = optional(
+  message<wire.ConnectionFigures>()({ closes: list(message<wire.ConnectionCloses>()({})) }),
+);
+
+export const SERVICE_TRAFFIC = message<wire.ServiceFigures>()({ traffic, requests, connections });
 
 export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
   service: required("the service", optional(SERVICE_TRAFFIC)),
@@ -51,9 +55,10 @@ export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
       state: convert(endpointStateFromWire, endpointStateToWire),
       traffic,
       requests,
+      connections,
     }),
   ),
-  callers: list(message<wire.CallerFigures>()({ traffic, requests })),
+  callers: list(message<wire.CallerFigures>()({ traffic, requests, connections })),
   operations: list(
     message<wire.OperationFigures>()({ requests: required("an operation's figures", requests) }),
   ),

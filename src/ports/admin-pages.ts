@@ -4,6 +4,7 @@ import type { EndpointState } from "../core/model/endpoint.ts";
 import type { Instance } from "../core/model/instance.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { TapBatch } from "../core/tap/tap.ts";
+import type { ConnectionStats } from "../core/telemetry/recent-connections.ts";
 import type { TrafficStats } from "../core/telemetry/recent-traffic.ts";
 import type { RequestStats } from "../core/telemetry/request-stats.ts";
 import type { RouteTrafficStats } from "../core/telemetry/route-stats-store.ts";
@@ -79,6 +80,7 @@ export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
 
 /** The current statistics of a service, an instance or a caller. */
 export interface FiguresRow extends Stats {
+  readonly connections?: ConnectionStats | undefined;
   readonly requests?: RequestsRow | undefined;
 }
 

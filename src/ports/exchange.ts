@@ -4,6 +4,7 @@ import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { AttemptEnd } from "../core/resilience/outcome.ts";
 import type { HeaderList, MessageChanges } from "../core/routing/message-changes.ts";
 import type { Traffic } from "../core/routing/port-choice.ts";
+import type { MeteredConnection } from "../core/telemetry/connection-meter.ts";
 
 /**
  * The interface between listeners, which speak to clients, and the request path, which chooses endpoints.
@@ -73,6 +74,9 @@ export interface AttemptListener {
    * download or a WebSocket says nothing about the endpoint's speed. May be called again.
    */
   headReceived?(): void;
+
+  /** The attempt has become a TCP connection or an upgraded connection, which lasts until `attemptEnded`. */
+  connectionOpened?(connection: MeteredConnection): void;
 
   /**
    * Asked at the head of the final response, before the client gets any of it. If the answer is `true`, the response is dropped

@@ -77,15 +77,27 @@ function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
   return [{ name, type, labels: labelsIn([writer]), help }];
 }
 
-/** @param folder of a program. @param routePrefix as it calls `routeMetrics`, if it does */
-export function declaredMetrics(folder: string, routePrefix?: string): DeclaredMetric[] {
+/** The files that several programs share, by the function that writes their metrics. */
+const SHARED: Readonly<Record<string, string>> = {
+  routeMetrics: "src/core/telemetry/route-metrics.ts",
+  connectionMetrics: "src/core/telemetry/connection-metrics.ts",
+};
+
+function metricsIn(path: string, prefix = ""): DeclaredMetric[] {
+  const text = read(path);
+  if (!text.includes("MetricsText")) return [];
+  const shared = [...text.matchAll(/(\w+)\(\s*text,\s*"(\w+)"/g)].flatMap(([, name = "", given]) =>
+    SHARED[name] ? metricsIn(SHARED[name], given) : [],
+  );
+  const nodes = below(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
+  return [...shared, ...nodes.flatMap((node) => metricsAt(node, prefix))];
+}
+
+/** @param folder of a program */
+export function declaredMetrics(folder: string): DeclaredMetric[] {
   const own = globSync(`${folder}/**/*.ts`, {
     cwd: repositoryFile("."),
     exclude: ["**/*.test.ts"],
   });
-  return [...own, ...(routePrefix ? ["src/core/telemetry/route-metrics.ts"] : [])]
-    .filter((path) => read(path).includes("MetricsText"))
-    .flatMap((path) => below(ts.createSourceFile(path, read(path), ts.ScriptTarget.Latest, true)))
-    .flatMap((node) => metricsAt(node, routePrefix ?? ""))
-    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return own.flatMap((path) => metricsIn(path)).sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -1,3 +1,4 @@
+import { connectionsSince, sumOfConnections } from "../telemetry/connection-counts.ts";
 import { addBuckets, bucketsSince } from "../telemetry/latency-histogram.ts";
 import type {
   AttemptCounters,
@@ -112,6 +113,7 @@ function change(
     begun: since(after.begun, before?.begun) / seconds,
     succeeded: since(after.succeeded, before?.succeeded),
     failed: since(after.failed, before?.failed),
+    connections: connectionsSince(after.connections, before?.connections),
     latencyCounts: bucketsSince(after.latencyCounts, before?.latencyCounts),
     latencyLowerCounts:
       after.latencyLowerCounts &&
@@ -125,6 +127,7 @@ function added(a: AttemptCounters, b: AttemptCounters): AttemptCounters {
     begun: a.begun + b.begun,
     succeeded: a.succeeded + b.succeeded,
     failed: a.failed + b.failed,
+    connections: sumOfConnections(a.connections, b.connections),
     latencyCounts: addBuckets([...a.latencyCounts], b.latencyCounts),
     latencyLowerCounts:
       a.latencyLowerCounts &&

@@ -1,3 +1,5 @@
+import type { ConnectionCounts } from "../telemetry/connection-counts.ts";
+
 /** What an agent's `/traffic` page counts. Every count only grows; a program compares two answers. Times are in milliseconds. */
 export interface TrafficCounters {
   /** By a clock that begins anew with each run of the agent. */
@@ -17,6 +19,8 @@ export interface AttemptCounters {
   readonly latencyCounts: readonly number[];
   /** Of those, the ones in the lower half of their bucket; left out by an earlier release. */
   readonly latencyLowerCounts?: readonly number[] | undefined;
+  /** It is missing until the first TCP connection or upgraded connection. */
+  readonly connections?: ConnectionCounts | undefined;
 }
 
 /** The sum of all its endpoints, also of those that have left. */

@@ -1,5 +1,11 @@
 import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
+import type { ConnectionCounts } from "./connection-counts.ts";
 import { addLatencies, type Percentiles, percentilesOf } from "./latency-histogram.ts";
+import {
+  type BrokenConnections,
+  type ConnectionStats,
+  RecentConnections,
+} from "./recent-connections.ts";
 import {
   addResult,
   mergedResults,
@@ -9,13 +15,8 @@ import {
   requestStatsOf,
 } from "./request-stats.ts";
 import { SlidingWindow } from "./sliding-window.ts";
+import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
 import type { RequestCount } from "./traffic-report.ts";
-
-/** Displayed statistics cover the last 10 to 20 seconds. */
-export const STATS_WINDOW = { sliceMs: 10_000, pastSlices: 1 } as const;
-
-/** Alarms evaluate the last two minutes. */
-const ALARM_WINDOW = { sliceMs: 10_000, pastSlices: 12 } as const;
 
 /** What clients see of a service or an endpoint now. */
 export interface TrafficStats extends Percentiles {
@@ -64,6 +65,7 @@ export interface Figures {
   readonly traffic: TrafficStats;
   /** It is `undefined` until a request has ended. */
   readonly requests: RequestStats | undefined;
+  readonly connections: ConnectionStats | undefined;
 }
 
 /** The recent traffic of a service, or of one of its instances, callers or operations. */
@@ -72,11 +74,12 @@ export class RecentTraffic {
   readonly #attempts = new SlidingWindow(ATTEMPTS);
   #firstAttemptAtMs: number | undefined;
   #requests: SlidingWindow<RequestSum> | undefined;
+  #connections: RecentConnections | undefined;
   readonly #results: SlidingWindow<ResultCount[]> | undefined;
 
   /**
    * @param sinceMs when the counting began for the service
-   * @param isForAlarms whether to keep the results for `lastMinutes`
+   * @param isForAlarms whether to keep two minutes of results and connections
    */
   constructor(sinceMs: number, isForAlarms: boolean = false) {
     this.#sinceMs = sinceMs;
@@ -96,10 +99,20 @@ export class RecentTraffic {
     if (this.#results !== undefined) addResult(this.#results.current(nowMs), row);
   }
 
+  addConnections(counts: ConnectionCounts, nowMs: number): void {
+    this.#connections ??= new RecentConnections(nowMs, this.#results !== undefined);
+    this.#connections.add(counts, nowMs);
+  }
+
+  brokenConnections(nowMs: number): BrokenConnections | undefined {
+    return this.#connections?.broken(nowMs);
+  }
+
   figures(nowMs: number): Figures {
     return {
       traffic: this.#attemptStats(nowMs),
       requests: this.#requests && this.requestStats(nowMs),
+      connections: this.#connections?.stats(nowMs),
     };
   }
 

@@ -1,6 +1,6 @@
 import { BoundedTable } from "./bounded-table.ts";
-import { STATS_WINDOW } from "./recent-traffic.ts";
 import { SlidingWindow } from "./sliding-window.ts";
+import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
 /** Of one service: agents choose the names. A thousand rules with four backends each fit. */

@@ -1,5 +1,7 @@
 import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
+import { type ConnectionCounts, connectionsSince } from "./connection-counts.ts";
+import { ConnectionTracker } from "./connection-tracker.ts";
 import { RequestCounter } from "./request-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 
@@ -7,6 +9,8 @@ import type { EndpointTraffic } from "./traffic-report.ts";
 export class ServedCounter {
   /** Also those that the mesh refused. Their rows name no endpoint. */
   readonly requests = new RequestCounter();
+  readonly connections = new ConnectionTracker();
+  #reportedConnections: ConnectionCounts | undefined;
   #inFlight = 0;
   #counts = new AttemptCounter();
 
@@ -26,6 +30,9 @@ export class ServedCounter {
     const inFlight = this.#inFlight;
     if (counts.ended + inFlight === 0) return undefined;
     this.#counts = new AttemptCounter();
-    return { id, ...counts, inFlight, ejectedBy: 0 };
+    const reading = this.connections.read();
+    const connections = connectionsSince(reading, this.#reportedConnections);
+    this.#reportedConnections = reading;
+    return { id, ...counts, inFlight, ejectedBy: 0, connections };
   }
 }

@@ -2,7 +2,9 @@ import { OTHER } from "../model/operation.ts";
 import type { OutcomeCounts, RequestOutcome, RequestResult } from "../model/request-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable } from "./bounded-table.ts";
+import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { OperationNames } from "./operation-names.ts";
+import type { BrokenConnections } from "./recent-connections.ts";
 import { type Figures, RecentTraffic } from "./recent-traffic.ts";
 import { countsOfRequests } from "./request-rows.ts";
 import { countOf, type RequestStats, unansweredShare } from "./request-stats.ts";
@@ -29,7 +31,7 @@ const STILL_FAILS_MS = 5_000;
 const REPORT_MS = 1_000;
 
 /** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
-export type Exported = "all" | "requests" | "none";
+export type Exported = "all" | "without-attempts" | "none";
 
 export interface OperationStats {
   readonly name: string;
@@ -84,6 +86,8 @@ export class ServiceTrafficStats {
     if (caller !== undefined) caller.isEncrypted = traffic.isEncrypted;
     const attempts = this.#addAttempts(traffic, caller?.recent, nowMs);
     if (exported === "all") this.totals.attempts.add(attempts);
+    const connections = this.#addConnections(traffic, caller?.recent, nowMs);
+    if (connections && exported !== "none") this.totals.addConnections(connections, nowMs);
     for (const row of traffic.requests) {
       const operation = this.#names.admit(row.operation, row, row.count);
       this.#addRequests(operation, row, nowMs);
@@ -158,6 +162,10 @@ export class ServiceTrafficStats {
     return all && worst && { ...all, worst: worst.worst };
   }
 
+  brokenConnections(nowMs: number): BrokenConnections | undefined {
+    return this.#all.brokenConnections(nowMs);
+  }
+
   forgetSilent(nowMs: number): void {
     this.#callers.expire(nowMs - SILENT_MS);
     this.#endpoints.expire(nowMs - SILENT_MS);
@@ -189,6 +197,24 @@ export class ServiceTrafficStats {
     sum.failed += traffic.unavailable;
     this.#all.addAttempts(sum, gauges, nowMs);
     caller?.addAttempts(sum, gauges, nowMs);
+    return sum;
+  }
+
+  /** Returns the sum of the connections to all instances. */
+  #addConnections(
+    traffic: OutboundTraffic,
+    caller: RecentTraffic | undefined,
+    nowMs: number,
+  ): ConnectionCounts | undefined {
+    let sum: ConnectionCounts | undefined;
+    for (const { id, connections } of traffic.endpoints) {
+      if (connections === undefined) continue;
+      sum = sumOfConnections(sum, connections);
+      this.#endpoints.get(id)?.addConnections(connections, nowMs);
+    }
+    if (sum === undefined) return undefined;
+    this.#all.addConnections(sum, nowMs);
+    caller?.addConnections(sum, nowMs);
     return sum;
   }
 

@@ -2,6 +2,7 @@
 
 import type { RequestResult } from "../model/request-outcome.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
+import type { ConnectionCounts } from "./connection-counts.ts";
 import type { Latencies } from "./latency-histogram.ts";
 
 /** Requests with the same result. Each counts once, whatever its attempts. Only successes have latencies. */
@@ -20,6 +21,8 @@ export interface EndpointTraffic extends AttemptCounts {
   readonly inFlight: number;
   /** How many agents leave it out now, because they cannot connect to it, or because it fails. */
   readonly ejectedBy: number;
+  /** It is missing if the endpoint had no TCP connection or upgraded connection. */
+  readonly connections?: ConnectionCounts | undefined;
 }
 
 /** One caller of a service, as counted beside its instances. A TCP connection counts as one request. */

@@ -1,6 +1,7 @@
 import { AttemptCounter } from "./attempt-counter.ts";
 import { BoundedTable } from "./bounded-table.ts";
 import { addCallerCounts, type CallerSum, newCallerSum } from "./caller-stats-store.ts";
+import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { RequestRows } from "./request-rows.ts";
 import {
   addRouteCounts,
@@ -99,6 +100,7 @@ class EndpointSum extends AttemptCounter implements EndpointTraffic {
   readonly id: string;
   inFlight = 0;
   ejectedBy = 0;
+  connections: ConnectionCounts | undefined;
 
   constructor(id: string) {
     super();
@@ -109,5 +111,6 @@ class EndpointSum extends AttemptCounter implements EndpointTraffic {
     this.add(endpoint);
     this.inFlight += endpoint.inFlight;
     this.ejectedBy += endpoint.ejectedBy;
+    this.connections = sumOfConnections(this.connections, endpoint.connections);
   }
 }

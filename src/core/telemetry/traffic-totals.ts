@@ -1,6 +1,8 @@
 import { noOutcomes, type OutcomeCounts } from "../model/request-outcome.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
+import { type ConnectionCounts, sumOfConnections } from "./connection-counts.ts";
 import { addLatencies, type LatencySum } from "./latency-histogram.ts";
+import { ReportedGauge } from "./reported-gauge.ts";
 import { addResult, type ResultCount } from "./request-stats.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
@@ -11,6 +13,19 @@ export class TrafficTotals {
   readonly successes: LatencySum = { latency: [], latencySumMs: 0 };
   readonly refusals: ResultCount[] = [];
   readonly operations = new Map<string, { readonly outcomes: OutcomeCounts; successMs: number }>();
+  #connections: ConnectionCounts | undefined;
+  #open: ReportedGauge | undefined;
+
+  addConnections(counts: ConnectionCounts, nowMs: number): void {
+    this.#connections = sumOfConnections(this.#connections, counts);
+    this.#open ??= new ReportedGauge(nowMs);
+    this.#open.add(counts.open, nowMs);
+  }
+
+  /** Returns `undefined` for a service that has never had a connection. */
+  connections(nowMs: number): ConnectionCounts | undefined {
+    return this.#connections && { ...this.#connections, open: this.#open?.value(nowMs) ?? 0 };
+  }
 
   /** @param operation the row's operation after the limit on names was applied */
   addRequests(operation: string, row: RequestCount): void {

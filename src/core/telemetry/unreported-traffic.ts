@@ -108,6 +108,8 @@ export class UnreportedTraffic {
       latency: scaled(served.latency, share),
       clientErrors: Math.round((served.clientErrors * succeeded) / Math.max(1, served.succeeded)),
       latencySumMs: served.latencySumMs * share,
+      // The two sides count slightly different bytes, so a difference would show a caller that does not exist.
+      connections: sent.some((one) => one.connections) ? undefined : served.connections,
     };
   }
 }

@@ -1,4 +1,5 @@
 import { Graph, layout } from "@dagrejs/dagre";
+import { sumOfLoads } from "./connections.js";
 import { keyOf, shortName } from "./mesh.js";
 
 /** Size of a service on the map, in pixels. */
@@ -14,7 +15,7 @@ export const OTHERS = "";
 
 /**
  * Calls of one service to another.
- * @typedef {Pick<import("./mesh.js").Stats, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string, readonly isEncrypted?: boolean }} Edge
+ * @typedef {Pick<import("./mesh.js").Stats, "perSecond" | "failedShare" | "p99Ms"> & { readonly from: string, readonly to: string, readonly isEncrypted?: boolean, readonly connections?: import("./connections.js").Load | undefined }} Edge
  *
  * @typedef {{ readonly keys: readonly string[], readonly edges: readonly Edge[] }} CallGraph
  *
@@ -89,7 +90,8 @@ function sumOf(a, b) {
   const p99Ms = Math.max(a.p99Ms ?? 0, b.p99Ms ?? 0) || null;
   const isEncrypted = a.isEncrypted === true && b.isEncrypted === true;
   const failedShare = perSecond === 0 ? 0 : failed / perSecond;
-  return { ...a, perSecond, failedShare, p99Ms, isEncrypted };
+  const connections = sumOfLoads(a.connections, b.connections);
+  return { ...a, perSecond, failedShare, p99Ms, isEncrypted, connections };
 }
 
 /**

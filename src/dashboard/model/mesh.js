@@ -4,6 +4,7 @@
  * @typedef {Received<AdminPages>} Pages
  * @typedef {import("../../ports/admin-pages.ts").Stats} Stats
  * @typedef {import("../../ports/admin-pages.ts").RequestsRow} Requests
+ * @typedef {NonNullable<import("../../ports/admin-pages.ts").FiguresRow["connections"]>} Connections
  * @typedef {Pages["alarms"]["alarms"][number]} Alarm
  * @typedef {Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] }} Service
  * @typedef {Pages["traffic?"]} ServiceTraffic

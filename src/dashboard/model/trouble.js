@@ -4,6 +4,7 @@
  * @typedef {{ readonly urgency: Urgency, readonly text: string }} Trouble
  */
 
+import { droppedShare } from "./connections.js";
 import { counted, failures } from "./format-stats.js";
 import { keyOf } from "./mesh.js";
 
@@ -17,9 +18,16 @@ const SOME_FAIL = 0.01;
 /** Browsers drop a few requests whenever a page is left. */
 const SOME_LEAVE = 0.1;
 
+/** The default threshold of the alarm for dropped connections. */
+const SOME_DROPPED = 0.1;
+
 /** What is wrong with a service, the worst first. @param {import("./mesh.js").Service} service @returns {Trouble} */
 export function troubleOf(service) {
-  const seen = [...instanceTroubles(service), ...failureTroubles(service)];
+  const seen = [
+    ...instanceTroubles(service),
+    ...failureTroubles(service),
+    ...connectionTroubles(service),
+  ];
   const found = [...seen, ...alarmTroubles(service)].sort(byUrgency);
   if (found.length === 0) return { urgency: "fine", text: "" };
   const urgency = found[0]?.urgency ?? "fine";
@@ -81,6 +89,13 @@ function failureTroubles({ failedShare: all = 0, requests }) {
       urgency: failedShare >= MANY_FAIL ? "error" : "warning",
       text: failures({ failedShare }, verb),
     }));
+}
+
+/** @param {import("./mesh.js").Service} service @returns {Trouble[]} */
+function connectionTroubles({ connections }) {
+  const failedShare = droppedShare(connections);
+  if (failedShare < SOME_DROPPED) return [];
+  return [{ urgency: "warning", text: failures({ failedShare }, "of connections dropped") }];
 }
 
 /** @param {Trouble} a @param {Trouble} b */

@@ -1,6 +1,7 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
+import { activity, connectionSummary } from "../model/connections.js";
 import { failures, rate, success } from "../model/format-stats.js";
 import { edgeKey, isGroup, LABEL, NODE, nameOf, namespaceOf, OTHERS } from "../model/graph.js";
 import { keyOf } from "../model/mesh.js";
@@ -130,7 +131,7 @@ function Line({ edge, points = [] }) {
 
 /** @param {{ edge: Edge, place: Point | undefined, isLabelled: boolean }} props */
 function Label({ edge, place, isLabelled }) {
-  const figure = isFailing(edge) ? failures(edge) : `${rate(edge.perSecond)}/s`;
+  const figure = isFailing(edge) ? failures(edge) : activity(edge);
   const hasText = isLabelled || isFailing(edge);
   if (place === undefined || !(hasText || edge.isEncrypted)) return null;
   const lockWidth = edge.isEncrypted ? LOCK_WIDTH : 0;
@@ -158,7 +159,8 @@ function isFailing({ failedShare }) {
 
 /** @param {Edge} edge */
 function titleOf(edge) {
-  return `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${edge.isEncrypted ? ", encrypted" : ""}`;
+  const connections = edge.connections ? `, ${connectionSummary(edge.connections)}` : "";
+  return `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${connections}${edge.isEncrypted ? ", encrypted" : ""}`;
 }
 
 /** 10 wide and 12 high. @param {Point} corner */
@@ -224,7 +226,7 @@ function Node({ name, service, members, place, isGateway, isFocus }) {
  */
 function detailOf(name, service, trouble) {
   if (name === OTHERS) return "unidentified callers";
-  if (service === undefined) return "has no instances";
+  if (service === undefined) return "outbound calls only";
   if (trouble?.urgency === "error" || trouble?.urgency === "warning") return trouble.text;
-  return service.perSecond === undefined ? "no inbound requests" : `${rate(service.perSecond)}/s`;
+  return service.perSecond === undefined ? "no inbound requests" : activity(service);
 }

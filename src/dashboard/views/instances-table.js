@@ -1,8 +1,9 @@
 import { h } from "preact";
-import { latency, NONE, rate, refused, seconds, success } from "../model/format-stats.js";
+import { latency, NONE, refused, seconds, success } from "../model/format-stats.js";
 import { instanceAsSeen } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { instanceState } from "../model/trouble.js";
+import { RateCell } from "./connections-table.js";
 import { Mark, NumericCell } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
@@ -64,7 +65,7 @@ function InstanceRow({ instance, stats = {}, ask }) {
       word,
       why !== "" && [" ", h("span", { class: "why" }, why)],
     ]),
-    h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+    h(RateCell, { row: stats }),
     h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
     h(NumericCell, { label: "4xx", unit: " %" }, refused(stats)),
     h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),

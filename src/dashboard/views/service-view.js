@@ -7,6 +7,7 @@ import { troubleOf } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
 import { Balancing } from "./balancing.js";
 import { ChangeDialog } from "./change-dialog.js";
+import { ConnectionsTable, RateCell } from "./connections-table.js";
 import { InstancesTable } from "./instances-table.js";
 import { Operations } from "./operations-table.js";
 import { Mark, NumericCell, Table } from "./parts.js";
@@ -80,6 +81,7 @@ function KnownService({ service, period, services, server }) {
       { class: "summary classes" },
       statusClasses(service).map((text) => h("span", {}, text)),
     ),
+    h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
     h(Charts, { traffic: traffic.answer, period }),
     h(Operations, { operations: traffic.answer?.operations ?? [] }),
     h(Routes, { query }),
@@ -206,7 +208,7 @@ function Neighbours({ title, none, calls }) {
                   ? "Other clients"
                   : h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
               ),
-              h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+              h(RateCell, { row: stats }),
               h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
               h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
             ]),

@@ -6,6 +6,7 @@ import { keyOf } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { byTrouble } from "../model/trouble.js";
 import { usePolled } from "../polled.js";
+import { RateCell } from "./connections-table.js";
 import { Mark, NumericCell, replaceAddress, Search } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 import { SparkLine } from "./spark-line.js";
@@ -87,14 +88,14 @@ function Summary({ all }) {
  * }} props
  */
 function ServiceRow({ service, trouble, minutes }) {
-  const { namespace, name, healthy, instances, perSecond, p50Ms, p99Ms } = service;
+  const { namespace, name, healthy, instances, p50Ms, p99Ms } = service;
   return h("tr", {}, [
     h("th", { scope: "row" }, [
       h("a", { href: serviceAddress(service) }, name),
       namespace !== "default" && [" ", h("span", { class: "namespace" }, namespace)],
     ]),
     h("td", { class: "trend", "data-label": "Last hour" }, h(SparkLine, { minutes })),
-    h(NumericCell, { label: "Requests", unit: "/s" }, rate(perSecond)),
+    h(RateCell, { row: service }),
     h(NumericCell, { label: "Success", unit: " %" }, success(service)),
     h(NumericCell, { label: "4xx", unit: " %" }, refused(service)),
     h(NumericCell, { label: "p50", unit: " ms" }, latency(p50Ms)),

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf } from "../model/address.js";
-import { counted, latency, rate, success } from "../model/format-stats.js";
+import { counted, latency, success } from "../model/format-stats.js";
 import {
   byNamespace,
   callGraph,
@@ -16,6 +16,7 @@ import { keyOf, shortName } from "../model/mesh.js";
 import { successOf } from "../model/sorting.js";
 import { usePolled } from "../polled.js";
 import { CallMap } from "./call-map.js";
+import { RateCell } from "./connections-table.js";
 import { NumericCell, replaceAddress, Search } from "./parts.js";
 import { sortableTable } from "./sortable-table.js";
 
@@ -142,7 +143,7 @@ function Calls({ graph, isOpen }) {
         h("tr", { key: edgeKey(edge) }, [
           h("th", { scope: "row" }, nameOf(edge.from)),
           h("td", {}, `${nameOf(edge.to)}${edge.isEncrypted ? " (encrypted)" : ""}`),
-          h(NumericCell, { label: "Requests", unit: "/s" }, rate(edge.perSecond)),
+          h(RateCell, { row: edge }),
           h(NumericCell, { label: "Success", unit: " %" }, success(edge)),
           h(NumericCell, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),
         ]),

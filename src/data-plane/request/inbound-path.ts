@@ -12,6 +12,7 @@ import {
 } from "../../core/resilience/outcome.ts";
 import { operationOf } from "../../core/routing/operation.ts";
 import { spokenOn, type Traffic } from "../../core/routing/port-choice.ts";
+import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
@@ -273,6 +274,7 @@ class InboundRequest implements AttemptListener {
   readonly #served: ServedRequest;
   readonly #trace: RequestTrace | undefined;
   #respondedAtMs: number | undefined;
+  #connection: MeteredConnection | undefined;
 
   constructor(path: InboundPath, exchange: Exchange, admitted: Admitted | undefined) {
     this.#admitted = admitted;
@@ -306,6 +308,11 @@ class InboundRequest implements AttemptListener {
     this.#respondedAtMs ??= this.#path.clock.nowMs();
   }
 
+  connectionOpened(connection: MeteredConnection): void {
+    this.#connection = connection;
+    this.#path.counter.connections.opened(connection);
+  }
+
   attemptEnded(end: AttemptEnd, status: number, detail: string): void {
     const { served, counter, clock } = this.#path;
     const nowMs = clock.nowMs();
@@ -315,6 +322,8 @@ class InboundRequest implements AttemptListener {
     const outcome = outcomeOfAttempt(end, status, timeoutMs, elapsedMs);
     served.end(this.#served, outcome, nowMs);
     counter.end(outcome, elapsedMs);
+    if (this.#connection !== undefined)
+      counter.connections.closed(this.#connection, closeReasonOf(this.#connection, elapsedMs));
     this.#path.ended(this.#admitted);
     if (end === "responded") {
       this.#end(status, undefined, nowMs);

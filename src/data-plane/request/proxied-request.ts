@@ -16,6 +16,7 @@ import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import { portNameFor } from "../../core/routing/port-choice.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
+import type { MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
@@ -87,6 +88,7 @@ export class ProxiedRequest implements AttemptListener {
   #firstByteAtMs: number | undefined;
   /** By the agent beside the attempt's endpoint. */
   #refusal: RequestResult | undefined;
+  #connection: MeteredConnection | undefined;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
   /** Describes the failed attempts, for the error message. */
@@ -161,6 +163,11 @@ export class ProxiedRequest implements AttemptListener {
     this.#load.unanswered = 0;
   }
 
+  connectionOpened(connection: MeteredConnection): void {
+    this.#connection = connection;
+    if (this.#load !== undefined) this.#service?.stats.connectionOpened(this.#load, connection);
+  }
+
   refusedBy(cause: string): void {
     this.#refusal = refusalBy(cause);
   }
@@ -186,6 +193,7 @@ export class ProxiedRequest implements AttemptListener {
     const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
+    this.#countClose(service, load, nowMs);
     service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
     const refusal = outcome === "client_error" ? this.#refusal : undefined;
     this.#refusal = undefined;
@@ -225,6 +233,11 @@ export class ProxiedRequest implements AttemptListener {
     const nowMs = this.#context.clock.nowMs();
     if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
     else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);
+  }
+
+  #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
+    if (this.#connection === undefined) return;
+    stats.connectionClosed(load, this.#connection, this.#firstByteAtMs ?? nowMs, nowMs);
   }
 
   get #handling(): Handling | undefined {

@@ -1,5 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { AttemptCounter } from "../../core/telemetry/attempt-counter.ts";
+import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
+import { ConnectionTracker } from "../../core/telemetry/connection-tracker.ts";
 import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
 
@@ -7,6 +9,8 @@ import { RouteStats } from "./route-stats.ts";
 export class AttemptStats extends AttemptCounter {
   /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
   begun = 0;
+  /** It is created for the first connection, because most services have none. */
+  connections: ConnectionTracker | undefined;
 
   get inFlight(): number {
     return this.begun - this.ended;
@@ -38,6 +42,25 @@ export class ServiceStats extends AttemptStats {
       stats.clientErrors -= 1;
       stats.failed += 1;
     }
+  }
+
+  connectionOpened(load: EndpointLoad, connection: MeteredConnection): void {
+    for (const stats of [this, this.of(load)]) {
+      stats.connections ??= new ConnectionTracker();
+      stats.connections.opened(connection);
+    }
+  }
+
+  connectionClosed(
+    load: EndpointLoad,
+    connection: MeteredConnection,
+    openedAtMs: number,
+    nowMs: number,
+  ): void {
+    // To a relay, a connection that this process cuts looks like a reset by the instance.
+    const reason =
+      openedAtMs <= load.cutAtMs ? "mesh" : closeReasonOf(connection, nowMs - openedAtMs);
+    for (const stats of [this, this.of(load)]) stats.connections?.closed(connection, reason);
   }
 
   /** Attempts to one endpoint; forgotten with its load. */

@@ -2,6 +2,7 @@ import type { LocalInstance } from "../../client/local-instance.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
 import { AttemptCounter } from "../../core/telemetry/attempt-counter.ts";
+import { type ConnectionCounts, connectionsSince } from "../../core/telemetry/connection-counts.ts";
 import { RequestRows } from "../../core/telemetry/request-rows.ts";
 import type { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import {
@@ -24,6 +25,7 @@ interface ToldOfService {
 export class TrafficReporter {
   readonly #services = new WeakMap<UpstreamService, ToldOfService>();
   readonly #endpoints = new WeakMap<AttemptStats, AttemptCounter>();
+  readonly #connections = new WeakMap<AttemptStats, ConnectionCounts>();
 
   /**
    * @param source the service on whose behalf the requests were sent; `""` when it is not known
@@ -74,9 +76,13 @@ export class TrafficReporter {
     if (isSilent && load.inFlight === 0 && load.ejection === undefined) return undefined;
     const counts = stats.since(reported);
     reported.add(counts);
+    const reading = stats.connections?.read();
+    const connections = connectionsSince(reading, this.#connections.get(stats));
+    if (reading !== undefined) this.#connections.set(stats, reading);
     return {
       id: load.endpoint.id,
       ...counts,
+      connections,
       inFlight: load.inFlight,
       ejectedBy: load.ejection === undefined ? 0 : 1,
     };

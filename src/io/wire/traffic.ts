@@ -1,4 +1,5 @@
 import { MAX_OPERATION_LENGTH, OTHER } from "../../core/model/operation.ts";
+import { byCloseReason, type ConnectionCounts } from "../../core/telemetry/connection-counts.ts";
 import {
   bucketsOf,
   halfBucketsOf,
@@ -15,6 +16,7 @@ import {
   type ServiceTraffic,
 } from "../../core/telemetry/traffic-report.ts";
 import {
+  type ConnectionTraffic,
   type EndpointTraffic as EndpointMessage,
   type RequestCount as RequestMessage,
   type ServiceTraffic as ServiceMessage,
@@ -61,6 +63,7 @@ function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
   return {
     ...endpoint,
     refused: endpoint.clientErrors,
+    connections: endpoint.connections && connectionsToWire(endpoint.connections),
     latency: withoutEmptyEnd(latency),
     latencyLower: withoutEmptyEnd(latencyLower),
   };
@@ -112,6 +115,31 @@ function endpointFromWire(message: EndpointMessage): EndpointTraffic {
     latencySumMs: message.latencySumMs,
     inFlight: message.inFlight,
     ejectedBy: message.ejectedBy,
+    connections: message.connections && connectionsFromWire(message.connections),
+  };
+}
+
+/** The encoder throws for a sum that does not fit its field. */
+function connectionsToWire(counts: ConnectionCounts): ConnectionTraffic {
+  const uint32 = (count: number): number => Math.min(count, 0xffff_ffff);
+  const uint64 = (count: number): bigint => BigInt(Math.min(count, Number.MAX_SAFE_INTEGER));
+  const closed = Object.entries(counts.closed).filter(([, count]) => count > 0);
+  return {
+    open: uint32(counts.open),
+    opened: uint32(counts.opened),
+    sentBytes: uint64(counts.sentBytes),
+    receivedBytes: uint64(counts.receivedBytes),
+    closed: new Map(closed.map(([reason, count]) => [reason, uint32(count)])),
+  };
+}
+
+function connectionsFromWire(message: ConnectionTraffic): ConnectionCounts {
+  return {
+    open: message.open,
+    opened: message.opened,
+    sentBytes: Number(message.sentBytes),
+    receivedBytes: Number(message.receivedBytes),
+    closed: byCloseReason((reason) => message.closed.get(reason) ?? 0),
   };
 }
 
@@ -148,7 +176,9 @@ export const trafficCodec: TrafficCodec = {
     let endpointCount = 0;
     for (const sum of sums) {
       const otherRows = sum.isServed ? sum.callers : sum.routes;
-      const size = sum.endpoints.length + otherRows.length + 2 * sum.requests.length;
+      const connectionRows = sum.endpoints.filter(({ connections }) => connections);
+      const size =
+        sum.endpoints.length + connectionRows.length + otherRows.length + 2 * sum.requests.length;
       if (services.length > 0 && endpointCount + size > MAX_ENDPOINTS_A_MESSAGE) {
         yield TrafficReport.encode(trafficToWire(services)).finish();
         services = [];

@@ -166,8 +166,8 @@ scraping, alerts and dashboards. Metrics of an unused feature may be absent. For
 
 test("docs/reference/metrics.md lists every metric", async () => {
   const programs = {
-    server: declaredMetrics("src/apps/control-plane", "weir_route"),
-    agent: declaredMetrics("src/apps/agent", "weir_agent_route"),
+    server: declaredMetrics("src/apps/control-plane"),
+    agent: declaredMetrics("src/apps/agent"),
     kubernetes: declaredMetrics("src/apps/kubernetes"),
   };
   let page = METRICS_HEAD;

@@ -61,7 +61,7 @@ test.skipIf(findChromium() === undefined)(
     await page.goto(`http://${replica.server().adminAddress}/#/topology`);
     expect(await page.locator(".node.gateway").textContent()).toBe("edge gateway");
     expect(await page.locator(".node", { hasText: "job" }).textContent()).toBe(
-      "job has no instances",
+      "job outbound calls only",
     );
     expect(await page.locator(".node title").allTextContents()).toEqual([
       `${WIDE}: 100 % fail, 10 unhealthy, 10 without heartbeat`,

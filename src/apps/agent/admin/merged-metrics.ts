@@ -5,7 +5,11 @@ import {
 } from "../../../core/model/metrics-text.ts";
 
 /** Gauges to which each process contributes a part. For other gauges, the first source's value applies. */
-const SUMMED_GAUGES = new Set(["weir_agent_in_flight", "process_resident_memory_bytes"]);
+const SUMMED_GAUGES = new Set([
+  "weir_agent_in_flight",
+  "weir_agent_connections_open",
+  "process_resident_memory_bytes",
+]);
 
 /** A worker that has ejected an endpoint, or is short of files, matters as much as the primary. */
 const LARGEST_GAUGES = new Set(["weir_agent_ejected_endpoints", "process_open_fds"]);

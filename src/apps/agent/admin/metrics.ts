@@ -2,6 +2,7 @@ import type { ConnectionState } from "../../../client/connection-loop.ts";
 import { type MetricFamily, MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
+import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.ts";
@@ -58,6 +59,11 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
     Array.from(upstream.stats.routes.all(), (counts) => [key, counts] as const),
   );
   routeMetrics(text, "weir_agent_route", routes);
+  connectionMetrics(
+    text,
+    "weir_agent",
+    services.map(({ key, upstream }) => [key, upstream.stats.connections?.read()]),
+  );
   counters(text, services);
   endpoints(text, services);
   limited(text, services);

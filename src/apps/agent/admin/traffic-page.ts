@@ -32,5 +32,6 @@ function endpointCounters(load: EndpointLoad, { stats }: UpstreamService): Endpo
 function countersOf(stats: AttemptStats): AttemptCounters {
   const { inFlight, begun, succeeded, failed, latency } = stats;
   const { latency: latencyCounts, latencyLower: latencyLowerCounts } = bucketsOf(latency);
-  return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts };
+  const connections = stats.connections?.read();
+  return { inFlight, begun, succeeded, failed, latencyCounts, latencyLowerCounts, connections };
 }

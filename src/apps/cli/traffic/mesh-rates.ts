@@ -11,7 +11,7 @@ export type ServiceMeshDetail = ReturnType<typeof serviceMeshDetail>;
 
 /** A service as `weir stat` publishes it: what the agents of the whole mesh saw during the last 10 to 20 s. */
 export function serviceMeshRates(measured: MeasuredService) {
-  const { instanceCount, servingCount, traffic, requests } = measured;
+  const { instanceCount, servingCount, traffic, requests, connections } = measured;
   const service = serviceKey(measured.namespace, measured.service);
   return {
     service,
@@ -19,22 +19,25 @@ export function serviceMeshRates(measured: MeasuredService) {
     servingCount,
     ...withRetries(traffic),
     requests: outcomes(requests),
+    ...(connections && { connections }),
   };
 }
 
 /** One service by instance and by caller, the busiest first. */
 export function serviceMeshDetail(detail: TrafficDetail) {
-  const instances = detail.instances.map(({ id, state, traffic, requests }) => ({
+  const instances = detail.instances.map(({ id, state, traffic, requests, connections }) => ({
     id,
     state,
     ejectedBy: traffic?.ejectedBy ?? 0,
     ...rates(traffic),
     requests: outcomes(requests),
+    ...(connections && { connections }),
   }));
-  const callers = detail.callers.map(({ source, traffic, requests }) => ({
+  const callers = detail.callers.map(({ source, traffic, requests, connections }) => ({
     source,
     ...withRetries(traffic),
     requests: outcomes(requests),
+    ...(connections && { connections }),
   }));
   return {
     ...serviceMeshRates(detail.service),

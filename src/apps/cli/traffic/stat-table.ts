@@ -1,6 +1,7 @@
 import { counted } from "../../../core/model/counted.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import { type Column, table } from "../table.ts";
+import { connectionTables } from "./connection-table.ts";
 import {
   type Outcomes,
   type ServiceMeshDetail,
@@ -71,10 +72,14 @@ const NO_RATES = {
 
 /** A line for each service. */
 export function servicesText(services: readonly ServiceMeshRates[], hasColours: boolean): string {
-  return table([...SERVICES, ERRORS], services.map(serviceRow), hasColours);
+  const named = services.map((one) => ({ ...one, name: one.service }));
+  return [
+    table([...SERVICES, ERRORS], services.map(serviceRow), hasColours),
+    ...connectionTables(named, hasColours),
+  ].join("\n");
 }
 
-/** A service with its instances below it, then its operations and its callers. */
+/** A service with its instances below it, then its connections, its operations and its callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
     // Attempts show the failures that retries hid, and requests what callers gave up on.
@@ -86,8 +91,14 @@ export function detailText(detail: ServiceMeshDetail, hasColours: boolean): stri
   const service = table(INSTANCES, [serviceRow(detail), ...instances], hasColours);
   const operations = detail.operations.map((one) => seenRates({ ...NO_RATES, ...one }));
   const callers = detail.callers.map(seenRates);
+  const named = [
+    { ...detail, name: detail.service },
+    ...detail.instances.map((one) => ({ ...one, name: `  ${one.id}` })),
+    ...detail.callers.map((one) => ({ ...one, name: `from ${one.source || "others"}` })),
+  ];
   return [
     service,
+    ...connectionTables(named, hasColours),
     ...(operations.length === 0 ? [] : [table(OPERATIONS, operations, hasColours)]),
     ...(callers.length === 0 ? [] : [table(CALLERS, callers, hasColours)]),
   ].join("\n");

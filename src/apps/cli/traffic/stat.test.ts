@@ -20,7 +20,7 @@ function stats(perSecond: number, more: Partial<Stats> = {}): Stats {
 function service(name: string, servingCount: number, traffic: Stats): TrafficDetail {
   const measured = { namespace: "default", service: name, servingCount, instanceCount: 2, traffic };
   return {
-    service: { ...measured, requests: undefined },
+    service: { ...measured, requests: undefined, connections: undefined },
     instances: [],
     callers: [],
     operations: [],
@@ -30,12 +30,24 @@ function service(name: string, servingCount: number, traffic: Stats): TrafficDet
 const ORDERS: TrafficDetail = {
   ...service("orders", 1, stats(30, { failedShare: 0.1, retriesPerSecond: 2 })),
   instances: [
-    { id: "o-1", state: "unhealthy", traffic: stats(0, { ejectedBy: 2.1 }), requests: undefined },
-    { id: "o-2", state: "healthy", traffic: stats(30), requests: undefined },
+    {
+      id: "o-1",
+      state: "unhealthy",
+      traffic: stats(0, { ejectedBy: 2.1 }),
+      requests: undefined,
+      connections: undefined,
+    },
+    {
+      id: "o-2",
+      state: "healthy",
+      traffic: stats(30),
+      requests: undefined,
+      connections: undefined,
+    },
   ],
   callers: [
-    { source: "", traffic: stats(10), requests: undefined },
-    { source: "default/web", traffic: stats(20), requests: undefined },
+    { source: "", traffic: stats(10), requests: undefined, connections: undefined },
+    { source: "default/web", traffic: stats(20), requests: undefined, connections: undefined },
   ],
 };
 

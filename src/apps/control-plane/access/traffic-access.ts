@@ -11,7 +11,7 @@ import type { Guard } from "../rights/guard.ts";
 import { serviceCallers } from "../service-access/service-callers.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
-const NO_FIGURES = { traffic: undefined, requests: undefined } as const;
+const NO_FIGURES = { traffic: undefined, requests: undefined, connections: undefined } as const;
 
 /** The traffic of the mesh, for callers that may list its services. */
 export class TrafficAccess implements TrafficService {

@@ -22,7 +22,7 @@ export interface MeasuredReplica {
   readonly watches: WatchSessions;
   readonly xds: XdsSessions;
   readonly rights: Rights;
-  readonly traffic: Pick<Traffic, "store">;
+  readonly traffic: Pick<Traffic, "store" | "clock">;
 }
 
 /** The server's metrics for Prometheus. */
@@ -80,7 +80,7 @@ export function serverMetrics(
     one(broken),
   );
   requestMetrics(text, traffic.store);
-  trafficMetrics(text, traffic.store);
+  trafficMetrics(text, traffic.store, traffic.clock.nowMs());
   countMetrics(text, admin.counts());
   resourceMetrics(text, resources);
   const cluster = admin.cluster();

@@ -1,4 +1,5 @@
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
+import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
 import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
@@ -9,7 +10,7 @@ const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
  * What agents see of the services, so that agents need not be scraped. Each replica counts what its own agents tell: the
  * sum over the replicas is the mesh.
  */
-export function trafficMetrics(text: MetricsText, store: TrafficStore): void {
+export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: number): void {
   const services = store.services().map(([key, { totals }]) => [key, totals.attempts] as const);
   text.counter(
     "weir_service_requests_total",
@@ -34,4 +35,9 @@ export function trafficMetrics(text: MetricsText, store: TrafficStore): void {
     .services()
     .flatMap(([key, stats]) => stats.routes.totals().map((counts) => [key, counts] as const));
   routeMetrics(text, "weir_route", routes);
+  connectionMetrics(
+    text,
+    "weir_service",
+    store.services().map(([key, { totals }]) => [key, totals.connections(nowMs)]),
+  );
 }

@@ -1,6 +1,7 @@
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resultText } from "../../../core/model/request-outcome.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
+import type { ConnectionStats } from "../../../core/telemetry/recent-connections.ts";
 import type { Figures } from "../../../core/telemetry/recent-traffic.ts";
 import type { RequestStats } from "../../../core/telemetry/request-stats.ts";
 import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
@@ -83,8 +84,20 @@ function callersAsJson(
   }));
 }
 
-function figuresAsJson({ traffic, requests }: Figures): FiguresRow {
-  return { ...asJson(traffic), requests: requestsAsJson(requests) };
+function figuresAsJson({ traffic, requests, connections }: Figures): FiguresRow {
+  return {
+    ...asJson(traffic),
+    requests: requestsAsJson(requests),
+    connections: connections && connectionsAsJson(connections),
+  };
+}
+
+function connectionsAsJson({ open, closes, ...rates }: ConnectionStats): ConnectionStats {
+  return {
+    open,
+    ...asJson(rates),
+    closes: closes.map(({ reason, perSecond }) => ({ reason, perSecond: short(perSecond) ?? 0 })),
+  };
 }
 
 /** Steps of the history in a minute. */

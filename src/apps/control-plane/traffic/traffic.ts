@@ -106,7 +106,7 @@ export class Traffic {
     this.#record(sums, true);
     const nowMs = this.clock.nowMs();
     for (const rest of this.#unreported.take(nowMs))
-      this.store.record(rest, rest.isOwn ? "requests" : "none", nowMs);
+      this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
     const subject = subjects.of("traffic", this.#replicaId);

@@ -708,6 +708,28 @@ export interface TrafficFigures {
   ejectedBy: number;
 }
 
+/** The statistics of TCP connections and upgraded connections, such as WebSockets, over the last 10 to 20 seconds. */
+export interface ConnectionFigures {
+  /** The number of open connections. */
+  open: number;
+  /** The rate of new connections. */
+  openedPerSecond: number;
+  /** The rate of bytes from clients to instances. */
+  sentBytesPerSecond: number;
+  /** The rate of bytes from instances to clients. */
+  receivedBytesPerSecond: number;
+  /** The close reasons that occurred, most frequent first. */
+  closes: ConnectionCloses[];
+}
+
+/** The connections that closed for one reason. */
+export interface ConnectionCloses {
+  /** The reason: `client`, `instance`, `dropped`, `unanswered`, `reset`, `idle` or `mesh`. */
+  reason: string;
+  /** The rate at which connections closed for this reason. */
+  perSecond: number;
+}
+
 /** The traffic statistics of a service. */
 export interface ServiceFigures {
   /** The namespace of the service. */
@@ -723,7 +745,11 @@ export interface ServiceFigures {
     | TrafficFigures
     | undefined;
   /** The statistics per request. The field is unset if no agent has called the service within the last hour. */
-  requests: RequestFigures | undefined;
+  requests:
+    | RequestFigures
+    | undefined;
+  /** The statistics of TCP connections and WebSockets. The field is unset if none was open recently. */
+  connections: ConnectionFigures | undefined;
 }
 
 /** The response of AdminService.ListTraffic. */
@@ -753,7 +779,11 @@ export interface InstanceFigures {
     | TrafficFigures
     | undefined;
   /** The statistics of requests whose last attempt went to this instance. */
-  requests: RequestFigures | undefined;
+  requests:
+    | RequestFigures
+    | undefined;
+  /** The statistics of TCP connections and WebSockets. The field is unset if none was open recently. */
+  connections: ConnectionFigures | undefined;
 }
 
 /** The statistics of the traffic from one caller to a service. */
@@ -768,7 +798,11 @@ export interface CallerFigures {
     | TrafficFigures
     | undefined;
   /** The caller's statistics per request. */
-  requests: RequestFigures | undefined;
+  requests:
+    | RequestFigures
+    | undefined;
+  /** The statistics of TCP connections and WebSockets. The field is unset if none was open recently. */
+  connections: ConnectionFigures | undefined;
 }
 
 /** The response of AdminService.GetTraffic. */
@@ -3656,8 +3690,163 @@ export const TrafficFigures: MessageFns<TrafficFigures> = {
   },
 };
 
+function createBaseConnectionFigures(): ConnectionFigures {
+  return { open: 0, openedPerSecond: 0, sentBytesPerSecond: 0, receivedBytesPerSecond: 0, closes: [] };
+}
+
+export const ConnectionFigures: MessageFns<ConnectionFigures> = {
+  encode(message: ConnectionFigures, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.open !== 0) {
+      writer.uint32(9).double(message.open);
+    }
+    if (message.openedPerSecond !== 0) {
+      writer.uint32(17).double(message.openedPerSecond);
+    }
+    if (message.sentBytesPerSecond !== 0) {
+      writer.uint32(25).double(message.sentBytesPerSecond);
+    }
+    if (message.receivedBytesPerSecond !== 0) {
+      writer.uint32(33).double(message.receivedBytesPerSecond);
+    }
+    for (const v of message.closes) {
+      ConnectionCloses.encode(v!, writer.uint32(42).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionFigures {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConnectionFigures();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.open = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.openedPerSecond = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.sentBytesPerSecond = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.receivedBytesPerSecond = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.closes.push(ConnectionCloses.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseConnectionCloses(): ConnectionCloses {
+  return { reason: "", perSecond: 0 };
+}
+
+export const ConnectionCloses: MessageFns<ConnectionCloses> = {
+  encode(message: ConnectionCloses, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.reason !== "") {
+      writer.uint32(10).string(message.reason);
+    }
+    if (message.perSecond !== 0) {
+      writer.uint32(17).double(message.perSecond);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionCloses {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConnectionCloses();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.perSecond = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseServiceFigures(): ServiceFigures {
-  return { namespace: "", service: "", instanceCount: 0, servingCount: 0, traffic: undefined, requests: undefined };
+  return {
+    namespace: "",
+    service: "",
+    instanceCount: 0,
+    servingCount: 0,
+    traffic: undefined,
+    requests: undefined,
+    connections: undefined,
+  };
 }
 
 export const ServiceFigures: MessageFns<ServiceFigures> = {
@@ -3679,6 +3868,9 @@ export const ServiceFigures: MessageFns<ServiceFigures> = {
     }
     if (message.requests !== undefined) {
       RequestFigures.encode(message.requests, writer.uint32(50).fork()).join();
+    }
+    if (message.connections !== undefined) {
+      ConnectionFigures.encode(message.connections, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -3742,6 +3934,14 @@ export const ServiceFigures: MessageFns<ServiceFigures> = {
             }
 
             message.requests = RequestFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.connections = ConnectionFigures.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -3872,7 +4072,7 @@ export const GetTrafficRequest: MessageFns<GetTrafficRequest> = {
 };
 
 function createBaseInstanceFigures(): InstanceFigures {
-  return { id: "", state: 0, traffic: undefined, requests: undefined };
+  return { id: "", state: 0, traffic: undefined, requests: undefined, connections: undefined };
 }
 
 export const InstanceFigures: MessageFns<InstanceFigures> = {
@@ -3888,6 +4088,9 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
     }
     if (message.requests !== undefined) {
       RequestFigures.encode(message.requests, writer.uint32(34).fork()).join();
+    }
+    if (message.connections !== undefined) {
+      ConnectionFigures.encode(message.connections, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -3937,6 +4140,14 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
             message.requests = RequestFigures.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.connections = ConnectionFigures.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3951,7 +4162,7 @@ export const InstanceFigures: MessageFns<InstanceFigures> = {
 };
 
 function createBaseCallerFigures(): CallerFigures {
-  return { source: "", traffic: undefined, requests: undefined };
+  return { source: "", traffic: undefined, requests: undefined, connections: undefined };
 }
 
 export const CallerFigures: MessageFns<CallerFigures> = {
@@ -3964,6 +4175,9 @@ export const CallerFigures: MessageFns<CallerFigures> = {
     }
     if (message.requests !== undefined) {
       RequestFigures.encode(message.requests, writer.uint32(26).fork()).join();
+    }
+    if (message.connections !== undefined) {
+      ConnectionFigures.encode(message.connections, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -4003,6 +4217,14 @@ export const CallerFigures: MessageFns<CallerFigures> = {
             }
 
             message.requests = RequestFigures.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.connections = ConnectionFigures.decode(reader, reader.uint32());
             continue;
           }
         }

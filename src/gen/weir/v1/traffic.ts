@@ -160,6 +160,30 @@ export interface EndpointTraffic {
    * range is the lower half of the bucket on a logarithmic scale.
    */
   latencyLower: number[];
+  /** The TCP connections and upgraded connections, such as WebSockets. The field is unset if there were none. */
+  connections: ConnectionTraffic | undefined;
+}
+
+/** The TCP connections and upgraded connections to one endpoint. Each connection also counts as one attempt. */
+export interface ConnectionTraffic {
+  /** The number of connections that are open at the time of the report. */
+  open: number;
+  /** The number of new connections. */
+  opened: number;
+  /** The bytes that clients sent to the instance, including those on open connections. */
+  sentBytes: bigint;
+  /** The bytes that clients received from the instance, including those on open connections. */
+  receivedBytes: bigint;
+  /**
+   * The number of closed connections by reason: `client`, `instance`, `dropped`, `unanswered`, `reset`, `idle` or
+   * `mesh`. The server ignores other reasons.
+   */
+  closed: Map<string, number>;
+}
+
+export interface ConnectionTraffic_ClosedEntry {
+  key: string;
+  value: number;
 }
 
 /**
@@ -659,6 +683,7 @@ function createBaseEndpointTraffic(): EndpointTraffic {
     ejectedBy: 0,
     refused: 0,
     latencyLower: [],
+    connections: undefined,
   };
 }
 
@@ -701,6 +726,9 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
         writer.uint32(v);
       }
       writer.join();
+    }
+    if (message.connections !== undefined) {
+      ConnectionTraffic.encode(message.connections, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -817,6 +845,170 @@ export const EndpointTraffic: MessageFns<EndpointTraffic> = {
             }
 
             break;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.connections = ConnectionTraffic.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseConnectionTraffic(): ConnectionTraffic {
+  return { open: 0, opened: 0, sentBytes: 0n, receivedBytes: 0n, closed: new Map() };
+}
+
+export const ConnectionTraffic: MessageFns<ConnectionTraffic> = {
+  encode(message: ConnectionTraffic, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.open !== 0) {
+      writer.uint32(8).uint32(message.open);
+    }
+    if (message.opened !== 0) {
+      writer.uint32(16).uint32(message.opened);
+    }
+    if (message.sentBytes !== 0n) {
+      if (BigInt.asUintN(64, message.sentBytes) !== message.sentBytes) {
+        throw new globalThis.Error("value provided for field message.sentBytes of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.sentBytes);
+    }
+    if (message.receivedBytes !== 0n) {
+      if (BigInt.asUintN(64, message.receivedBytes) !== message.receivedBytes) {
+        throw new globalThis.Error("value provided for field message.receivedBytes of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.receivedBytes);
+    }
+    message.closed.forEach((value, key) => {
+      ConnectionTraffic_ClosedEntry.encode({ key: key as any, value }, writer.uint32(42).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionTraffic {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConnectionTraffic();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.open = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.opened = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sentBytes = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.receivedBytes = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            const entry5 = ConnectionTraffic_ClosedEntry.decode(reader, reader.uint32());
+            if (entry5.value !== undefined) {
+              message.closed.set(entry5.key, entry5.value);
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseConnectionTraffic_ClosedEntry(): ConnectionTraffic_ClosedEntry {
+  return { key: "", value: 0 };
+}
+
+export const ConnectionTraffic_ClosedEntry: MessageFns<ConnectionTraffic_ClosedEntry> = {
+  encode(message: ConnectionTraffic_ClosedEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== 0) {
+      writer.uint32(16).uint32(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ConnectionTraffic_ClosedEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseConnectionTraffic_ClosedEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.value = reader.uint32();
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

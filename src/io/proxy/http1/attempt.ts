@@ -1,5 +1,6 @@
 import { readOrcaReport } from "../../../core/balancing/orca-report.ts";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
+import type { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { connectEnd, errorText } from "../../error-text.ts";
 import type { RequestHead } from "../../http1/request-head.ts";
@@ -36,7 +37,7 @@ export interface AttemptContext {
   /** Request and response are complete. */
   answered(): void;
   /** The endpoint accepted an upgrade to another protocol. */
-  switched(connection: RequestCarrier): void;
+  switched(connection: RequestCarrier, meter: ConnectionMeter): void;
 }
 
 /** One attempt to get a response from one endpoint. */
@@ -303,7 +304,10 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   #switch(): void {
     const connection = this.#connection;
     this.#connection = undefined;
-    if (connection !== undefined) this.#context.switched(connection);
+    const { meter } = this.response;
+    if (connection === undefined || meter === undefined) return;
+    this.#listener.connectionOpened?.(meter);
+    this.#context.switched(connection, meter);
   }
 
   switchEnded(): void {

@@ -1,5 +1,6 @@
 import { type HeaderList, withDefaults } from "../../../core/routing/message-changes.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
+import type { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import type {
   AttemptLimits,
   AttemptListener,
@@ -99,7 +100,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   }
 
   get bytesRelayed(): number {
-    return this.#tunnel?.bytesRelayed ?? this.#attempt?.response.bytesRelayed ?? 0;
+    return this.#tunnel?.meter.receivedBytes ?? this.#attempt?.response.bytesRelayed ?? 0;
   }
 
   /** Whether the client should stop sending for now. */
@@ -197,6 +198,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   }
 
   revoke(): void {
+    this.#tunnel?.meter.closing("mesh");
     this.client.cut(true);
   }
 
@@ -224,8 +226,8 @@ export class Http1Exchange implements Exchange, AttemptContext {
     else this.client.close();
   }
 
-  switched(connection: RequestCarrier): void {
-    this.#tunnel = new Tunnel(this.client, connection, () => {
+  switched(connection: RequestCarrier, meter: ConnectionMeter): void {
+    this.#tunnel = new Tunnel(this.client, connection, meter, () => {
       this.#attempt?.switchEnded();
     });
     this.client.readOn();
@@ -233,7 +235,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
 
   timePassed(): void {
     if (this.#tunnel === undefined) this.#attempt?.timePassed();
-    else this.#tunnel.cut();
+    else this.#tunnel.cut("idle");
   }
 
   clientDrained(): void {
@@ -258,6 +260,6 @@ export class Http1Exchange implements Exchange, AttemptContext {
   clientClosed(): void {
     clearTimeout(this.#halfClose);
     if (this.#tunnel === undefined) this.#attempt?.clientClosed();
-    else this.#tunnel.cut();
+    else this.#tunnel.cut("client");
   }
 }

@@ -1,4 +1,5 @@
 import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
+import { ConnectionMeter, WebSocketMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { AttemptListener } from "../../../ports/exchange.ts";
 import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
 import { changedFields } from "../../http1/connection-options.ts";
@@ -93,6 +94,8 @@ export class ResponseRelay {
   changes: HeaderChanges | undefined;
   /** May drop the response. */
   listener: AttemptListener | undefined;
+  /** Measures the new protocol after a switch, starting with the bytes that followed the head. */
+  meter: ConnectionMeter | undefined;
   readonly #request: RelayedRequest;
   readonly #sink: AnswerSink;
   readonly #heads: ResponseHeads;
@@ -258,6 +261,8 @@ export class ResponseRelay {
       return;
     }
     this.state = "switched";
+    this.meter = /^websocket$/i.test(head.upgrade) ? new WebSocketMeter() : new ConnectionMeter();
+    this.meter.received(rest);
     const upgradeHeaders = `connection: upgrade\r\nupgrade: ${head.upgrade}\r\n\r\n`;
     this.#sink.write(
       this.#changed(head.lines) + this.#addedLines(head.status) + upgradeHeaders,

@@ -1,10 +1,10 @@
+import type { CloseEvent, ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { ConnectionUser, RequestCarrier } from "../endpoint/endpoint-connection.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 
 /** Copies bytes between a client and an endpoint after an upgrade, until both have closed or the idle timeout passes. */
 export class Tunnel implements ConnectionUser {
-  /** Sent to the client. */
-  bytesRelayed = 0;
+  readonly meter: ConnectionMeter;
   /** Whether bytes wait because the endpoint does not read. */
   isBlocked = false;
   readonly #client: ExchangeClient;
@@ -13,7 +13,13 @@ export class Tunnel implements ConnectionUser {
   #isOpen = true;
 
   /** @param ended is called once, when the endpoint's connection is closed. */
-  constructor(client: ExchangeClient, connection: RequestCarrier, ended: () => void) {
+  constructor(
+    client: ExchangeClient,
+    connection: RequestCarrier,
+    meter: ConnectionMeter,
+    ended: () => void,
+  ) {
+    this.meter = meter;
     this.#client = client;
     this.#connection = connection;
     this.#ended = ended;
@@ -24,12 +30,13 @@ export class Tunnel implements ConnectionUser {
 
   /** @param bytes from the client. */
   send(bytes: Buffer): void {
+    this.meter.sent(bytes);
     this.#client.timer.start(this.#client.idleTimeoutMs);
     this.isBlocked = !this.#connection.write("", bytes);
   }
 
   received(bytes: Buffer): boolean {
-    this.bytesRelayed += bytes.length;
+    this.meter.received(bytes);
     this.#client.timer.start(this.#client.idleTimeoutMs);
     this.#client.write("", bytes);
     return !this.#client.isBlocked;
@@ -45,12 +52,14 @@ export class Tunnel implements ConnectionUser {
   }
 
   endpointEnded(): void {
+    this.meter.closing("instance");
     this.#client.end();
   }
 
   closed(error?: Error): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
+    this.meter.closing(error === undefined ? "instance" : "reset");
     this.#ended();
     // The client must see a failure, not an orderly end.
     if (error === undefined) this.#client.close();
@@ -58,11 +67,13 @@ export class Tunnel implements ConnectionUser {
   }
 
   clientEnded(): void {
+    this.meter.closing("client");
     this.#connection.end();
   }
 
   /** Closes both connections at once: the client has left, or the idle timeout has passed. */
-  cut(): void {
+  cut(event: CloseEvent): void {
+    this.meter.closing(event);
     this.#connection.destroy();
     this.closed();
   }

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { AttemptEnd } from "../../../core/resilience/outcome.ts";
+import { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import { errorText } from "../../error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
@@ -18,8 +19,7 @@ export type RelayEnd = Extract<AttemptEnd, "responded" | "truncated" | "client-g
 
 /** Copies bytes in both directions, each until its sender closes it. A failure of one side is passed to the other. */
 export class ByteRelay implements ConnectionUser {
-  /** Sent to the client. */
-  bytesRelayed = 0;
+  readonly meter = new ConnectionMeter();
   readonly #client: Socket;
   readonly #connection: EndpointConnection;
   readonly #ended: (end: RelayEnd, detail: string) => void;
@@ -38,17 +38,18 @@ export class ByteRelay implements ConnectionUser {
     // Database connections may be silent for hours, so there is no idle timeout.
     client.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
     readLent(client, (bytes) => {
+      this.meter.sent(bytes);
       if (!connection.write("", bytes)) client.pause();
     });
-    if (client.readableEnded) connection.end();
-    else client.on("end", () => connection.end());
+    if (client.readableEnded) this.#clientEnded();
+    else client.on("end", () => this.#clientEnded());
     client.on("drain", () => connection.resume());
     client.on("close", (hasFailed) => this.#clientClosed(hasFailed));
     client.resume();
   }
 
   received(bytes: Buffer): boolean {
-    this.bytesRelayed += bytes.length;
+    this.meter.received(bytes);
     // A TLS client that has closed its sending side receives nothing more.
     if (!this.#client.writable) return true;
     writeLent(this.#client, "", bytes);
@@ -60,10 +61,12 @@ export class ByteRelay implements ConnectionUser {
   }
 
   endpointEnded(): void {
+    this.meter.closing("instance");
     this.#client.end();
   }
 
   closed(error: Error | undefined): void {
+    this.meter.closing(error === undefined ? "instance" : "reset");
     if (error === undefined) {
       this.#client.setTimeout(MAX_UNREAD_MS, () => this.#client.destroy());
       this.#end("responded", "");
@@ -71,6 +74,11 @@ export class ByteRelay implements ConnectionUser {
     }
     this.#end("truncated", errorText(error));
     resetSocket(this.#client);
+  }
+
+  #clientEnded(): void {
+    this.meter.closing("client");
+    this.#connection.end();
   }
 
   #clientClosed(hasFailed: boolean): void {

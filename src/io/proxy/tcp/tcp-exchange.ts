@@ -25,6 +25,8 @@ export interface TcpClient {
   readonly caller?: Caller | undefined;
   /** Sent to the endpoint before the client's bytes. */
   readonly preamble: Buffer;
+  /** Whether the client itself sent the preamble. Default: `false`. */
+  readonly isPreambleFromClient?: boolean;
   /** Status in the access log after success: that of the CONNECT for tunnels, 0 for plain TCP. */
   readonly status: number;
   /** An endpoint is connected. */
@@ -67,7 +69,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   }
 
   get bytesRelayed(): number {
-    return this.#relay?.bytesRelayed ?? 0;
+    return this.#relay?.meter.receivedBytes ?? 0;
   }
 
   header(): string {
@@ -106,6 +108,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   }
 
   revoke(): void {
+    this.#relay?.meter.closing("mesh");
     resetSocket(this.#client.socket);
   }
 
@@ -118,6 +121,8 @@ export class TcpExchange implements Exchange, ConnectionOwner {
     this.#relay = new ByteRelay(socket, connection, (end, detail) => {
       this.#ended(end, end === "responded" ? status : 0, detail);
     });
+    if (this.#client.isPreambleFromClient) this.#relay.meter.sent(preamble);
+    this.#listener?.connectionOpened?.(this.#relay.meter);
   }
 
   /** Handles failures to connect. Later events go to the relay. */

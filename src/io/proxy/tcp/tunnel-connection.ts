@@ -134,6 +134,7 @@ export class TunnelConnection implements ClientRelay {
       socket,
       address: socket.remoteAddress ?? "",
       preamble: this.#heard,
+      isPreambleFromClient: true,
       status: refused === undefined ? 200 : 0,
       connected: () => void (isEstablished || socket.write(ESTABLISHED)),
       refuse: (refusal: Refusal) => {

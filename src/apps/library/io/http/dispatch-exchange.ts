@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { channel } from "node:diagnostics_channel";
+import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Dispatcher } from "undici";
 import {
@@ -36,6 +37,7 @@ import {
 } from "./dispatch-headers.ts";
 import { Http2Attempt } from "./http2-attempt.ts";
 import { deliverOwn } from "./own-response.ts";
+import { SocketMeter } from "./socket-meter.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
 /** What all exchanges of a program share. */
@@ -351,6 +353,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     addTo(headers, this.#added);
     this.#isOver = true;
     this.#listener.headReceived?.();
+    if (socket instanceof Socket) this.#listener.connectionOpened?.(new SocketMeter(socket));
     socket.once("close", () => this.#end("responded", status, ""));
     this.#handler.onRequestUpgrade?.(this, status, headers, socket);
   }

@@ -1,0 +1,42 @@
+import type { Socket } from "node:net";
+import type { CloseEvent, MeteredConnection } from "../../../../core/telemetry/connection-meter.ts";
+
+/** Measures an upgraded connection by the counters of its socket, because the application reads and writes the socket itself. */
+export class SocketMeter implements MeteredConnection {
+  readonly #socket: Socket;
+  readonly #requestBytes: number;
+  readonly #responseBytes: number;
+  #firstEnd: CloseEvent | undefined;
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+    this.#requestBytes = socket.bytesWritten;
+    // The bytes that followed the response head are still in the socket's buffer.
+    this.#responseBytes = socket.bytesRead - socket.readableLength;
+    socket.prependOnceListener("end", () => {
+      this.#firstEnd = socket.writableEnded ? "client" : "instance";
+    });
+  }
+
+  get sentBytes(): number {
+    return this.#socket.bytesWritten - this.#requestBytes;
+  }
+
+  get receivedBytes(): number {
+    return this.#socket.bytesRead - this.#responseBytes;
+  }
+
+  get isAsked(): boolean {
+    return this.sentBytes > 0;
+  }
+
+  get isAnswered(): boolean {
+    return this.receivedBytes > 0;
+  }
+
+  get closeEvent(): CloseEvent | undefined {
+    const { errored } = this.#socket;
+    // An error without a system call comes from the application, which has destroyed the socket.
+    return this.#firstEnd ?? (errored && "syscall" in errored ? "reset" : undefined);
+  }
+}

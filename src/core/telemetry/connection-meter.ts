@@ -1,0 +1,94 @@
+import type { CloseReason } from "./connection-counts.ts";
+
+/** A server's own timeout for unused connections is longer than this. */
+const IMMEDIATE_MS = 1_000;
+
+/** The first byte of a WebSocket Close frame. Source: RFC 6455, 5.5.1. */
+const CLOSE_FRAME = 0x88;
+
+/** The frame header and the masking key of a client's control frame. */
+const CLIENT_HEADER_BYTES = 6;
+
+/** The close codes from Internal Error to Bad Gateway, with which a server reports its own failure. */
+const SERVER_ERRORS = { first: 1011, last: 1014 } as const;
+
+/** The event that began to close a connection. */
+export type CloseEvent = Exclude<CloseReason, "dropped" | "unanswered">;
+
+/** One open connection, as the statistics sample it. */
+export interface MeteredConnection {
+  readonly sentBytes: number;
+  readonly receivedBytes: number;
+  /** Whether the client has sent application data. */
+  readonly isAsked: boolean;
+  /** Whether the instance has sent application data. */
+  readonly isAnswered: boolean;
+  readonly closeEvent: CloseEvent | undefined;
+}
+
+/** Measures a connection for the relay that copies its bytes. */
+export class ConnectionMeter implements MeteredConnection {
+  sentBytes = 0;
+  receivedBytes = 0;
+  isAsked = false;
+  isAnswered = false;
+  closeEvent: CloseEvent | undefined;
+
+  sent(bytes: Uint8Array): void {
+    this.sentBytes += bytes.length;
+    this.isAsked ||= bytes.length > 0;
+  }
+
+  received(bytes: Uint8Array): void {
+    this.receivedBytes += bytes.length;
+    this.isAnswered ||= bytes.length > 0;
+  }
+
+  /** Only the first event counts, because the later events are its consequences. */
+  closing(event: CloseEvent): void {
+    this.closeEvent ??= event;
+  }
+}
+
+/**
+ * A WebSocket closes with Close frames, after which the server ends the TCP connection. To find the side that closed first
+ * without parsing every frame, this meter looks only at the start of a read.
+ */
+export class WebSocketMeter extends ConnectionMeter {
+  #hasInstanceClosed = false;
+  #hasClientClosed = false;
+
+  override sent(bytes: Uint8Array): void {
+    const isClose =
+      bytes[0] === CLOSE_FRAME && bytes.length === CLIENT_HEADER_BYTES + ((bytes[1] ?? 0) & 0x7f);
+    this.#hasClientClosed = isClose && !this.#hasInstanceClosed;
+    if (isClose) this.sentBytes += bytes.length;
+    else super.sent(bytes);
+  }
+
+  override received(bytes: Uint8Array): void {
+    this.#hasInstanceClosed = bytes[0] === CLOSE_FRAME;
+    if (this.#hasInstanceClosed && this.#isRejection(bytes)) this.receivedBytes += bytes.length;
+    else super.received(bytes);
+  }
+
+  override closing(event: CloseEvent): void {
+    if (event !== "client" && event !== "instance") super.closing(event);
+    else if (this.#hasClientClosed) super.closing("client");
+    else super.closing(this.#hasInstanceClosed ? "instance" : event);
+  }
+
+  /** Any other Close frame may be the reply to a client's Close frame that shared a read with a message. */
+  #isRejection(frame: Uint8Array): boolean {
+    const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
+    return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);
+  }
+}
+
+/** Classifies a connection that has closed. */
+export function closeReasonOf(connection: MeteredConnection, durationMs: number): CloseReason {
+  const { isAsked, isAnswered, closeEvent = "client" } = connection;
+  if (isAnswered || closeEvent === "idle" || closeEvent === "mesh") return closeEvent;
+  if (closeEvent === "client") return isAsked ? "unanswered" : "client";
+  return isAsked || durationMs < IMMEDIATE_MS ? "dropped" : closeEvent;
+}

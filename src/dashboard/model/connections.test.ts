@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { activity } from "./connections.js";
+
+const connections = { open: 2, sentBytesPerSecond: 20_000, receivedBytesPerSecond: 1_500 };
+
+test.each([
+  ["a database", { perSecond: 0, connections }, "21.5 kB/s"],
+  ["a web service with a few WebSockets", { perSecond: 120, connections }, "120/s"],
+  ["an idle service", { perSecond: 0 }, "0/s"],
+])("the activity of %s has a fitting unit", (_, row, text) => {
+  expect(activity(row)).toBe(text);
+});

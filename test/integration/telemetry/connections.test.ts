@@ -1,0 +1,110 @@
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { WebSocket as UndiciWebSocket } from "undici";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
+import { serviceMeshDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
+import { detailText } from "../../../src/apps/cli/traffic/stat-table.ts";
+import type { Protocol } from "../../../src/core/model/instance.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { anAgent } from "../../support/agent.ts";
+import { anInstance } from "../../support/builders.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
+import { tcpService } from "../../support/tcp-service.ts";
+
+const WITHIN = { timeout: 30_000 };
+
+/** Starts a control plane with the service `orders`, and an agent that calls the service. */
+async function aCalledService(port: number, protocol: Protocol) {
+  const server = await aControlPlaneServer();
+  const api = connectApi(server.address);
+  onTestFinished(() => api.close());
+  const instance = anInstance({
+    id: "a",
+    ports: [{ name: "main", port, protocol }],
+    leaseMs: 300_000,
+  });
+  await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+  const agent = await anAgent(server.address, `tcp: [{ listen: "127.0.0.1:0", service: orders }]`);
+  const page = async (): Promise<string> =>
+    (await fetch(`http://${agent.adminAddress}/endpoints`)).text();
+  await expect.poll(page, WITHIN).toContain(String(port));
+  return { server, api, agent };
+}
+
+/** Reads the connection metrics that are not 0, by their last label or else by their name. */
+async function countsAt(address: string | undefined): Promise<Record<string, number>> {
+  const text = await (await fetch(`http://${address}/metrics`)).text();
+  const lines = text.matchAll(
+    /^weir_\w+_connections?_(\w+)\{service="default\/orders"(?:,\w+="(\w+)")?\} ([1-9]\d*)$/gm,
+  );
+  return Object.fromEntries(
+    Array.from(lines, ([, name, label, value]) => [label ?? name, Number(value)]),
+  );
+}
+
+test("the bytes of an open TCP connection and the reasons of closed ones reach the metrics and weir stat", async () => {
+  const { port } = await tcpService((socket) => {
+    socket.on("end", () => socket.end());
+    socket.on("data", (data) => {
+      if (String(data) === "ping") socket.write("answer");
+      if (String(data) === "drop") socket.end();
+    });
+  });
+  const { server, api, agent } = await aCalledService(port, "tcp");
+  const send = (text: string): Socket => {
+    const socket = connect(Number(agent.tcpAddresses[0]?.split(":")[1]), "127.0.0.1");
+    onTestFinished(() => void socket.destroy());
+    socket.on("error", () => {}).write(text);
+    return socket.resume();
+  };
+  await once(send("ping"), "data");
+  await once(send("drop"), "close");
+  await once(send("note").end(), "close");
+
+  const counts = { open: 1, opened_total: 3, dropped: 1, unanswered: 1, sent: 12, received: 6 };
+  await expect.poll(() => countsAt(agent.adminAddress), WITHIN).toEqual(counts);
+  await expect.poll(() => countsAt(server.adminAddress), WITHIN).toEqual(counts);
+  const name = { namespace: "default", service: "orders" };
+  const stat = async (): Promise<string> => {
+    await once(send("drop"), "close");
+    return detailText(serviceMeshDetail(await api.admin.getTraffic(name)), false);
+  };
+  await expect.poll(stat, WITHIN).toMatch(/^ {2}a +1 .* B .* dropped/m);
+
+  await api.admin.evict({ lease: { ...name, instanceId: "a", registrationId: "" } });
+  await expect.poll(() => countsAt(agent.adminAddress), WITHIN).toMatchObject({ mesh: 1 });
+});
+
+test("agents and the library count WebSockets that an instance drops after the handshake", async () => {
+  const program = await aServer(() => {});
+  new WebSocketServer({ server: program.server }).on("connection", (socket, { url }) => {
+    if (url === "/drop") socket.terminate();
+    else if (url === "/error") socket.close(1011);
+    else socket.send("hello");
+  });
+  const { server, agent } = await aCalledService(program.port, "http1");
+  for (const path of ["/drop", "/error", "/greet"]) {
+    const socket = new WebSocket(`ws://${agent.listenAddress}${path}`, {
+      headers: { host: "orders.weir" },
+    });
+    await once(
+      socket.on("message", () => socket.close()),
+      "close",
+    );
+  }
+  await expect
+    .poll(() => countsAt(agent.adminAddress), WITHIN)
+    .toMatchObject({ opened_total: 3, dropped: 2, client: 1 });
+
+  const { dispatcher } = await aMesh(server.address, { subscribe: ["orders"] });
+  for (const path of ["/drop", "/greet"]) {
+    const socket = new UndiciWebSocket(`ws://orders.weir${path}`, { dispatcher });
+    socket.addEventListener("message", () => socket.close());
+    await new Promise((resolve) => socket.addEventListener("close", resolve));
+  }
+  // Two greetings take 7 bytes each, their Close frames 2 each, and the Close frame with a code takes 4.
+  await expect
+    .poll(() => countsAt(server.adminAddress), WITHIN)
+    .toMatchObject({ opened_total: 5, dropped: 3, received: 22 });
+});
