@@ -73,6 +73,33 @@ groups:
             Callers disconnected before the response was complete, usually because the service hangs. `weir stat SERVICE` shows
             the affected operations, and `weir top` shows the affected instances.
 
+      - alert: WeirConnectionsDropped
+        expr: |
+          (sum by (cluster, service) (increase(weir_service_connections_closed_total{reason=~"dropped|reset"}[5m])) >= 5)
+          / (
+            sum by (cluster, service) (increase(weir_service_connections_closed_total[5m]))
+            + sum by (cluster, service) (weir_service_connections_open)
+          ) > 0.1
+          unless on (cluster, service) ALERTS{alertname="WeirServiceFailing"}
+        # This is longer than the range, so that one restart of an instance does not fire the alert.
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} drops {{ $value | humanizePercentage }} of its TCP connections or WebSockets"
+          description: >-
+            Instances accept connections, and then reset them or close them without sending any data. `weir stat SERVICE` shows
+            the affected instances.
+
+      - alert: WeirServiceUnknown
+        expr: sum by (cluster, name) (increase(weir_unknown_service_requests_total[5m])) >= 5
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Clients call {{ $labels.name }}, which is not a registered service"
+          description: >-
+            Every call to the name fails. `weir check` names a caller. Correct the name or its namespace at the caller, or start
+            the service.
+
       - alert: WeirServiceSlow
         # Replace the threshold of one second with the latency that your users accept.
         expr: |
@@ -410,6 +437,25 @@ groups:
           description: >-
             The agents have stopped, are hanging, or reject updates. A replica's `/alarms` page lists the agents and the cause.
             Check the agents' logs.
+
+      - alert: WeirRequestsUnrouted
+        expr: sum by (cluster, instance) (rate(weir_agent_unrouted_total[5m])) > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The agent at {{ $labels.instance }} finds no service for {{ $value | humanize }} requests per second"
+          description: >-
+            The requests match no route, or the control plane does not tell the agent about their service. Set `accessLog: errors`
+            to see the requested hosts, and run `weir check` on the agent's machine.
+
+      - alert: WeirRequestsInvalid
+        # The threshold is higher, because a public port always receives some invalid requests.
+        expr: sum by (cluster, instance) (rate(weir_agent_rejected_total[5m])) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The agent at {{ $labels.instance }} rejects {{ $value | humanize }} invalid requests per second"
+          description: "The requests are malformed, are too large or lack a token. Set `accessLog: errors` to see their clients."
 
       - alert: WeirChangesArriveLate
         expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(weir_watch_ack_seconds_bucket[5m]))) > 1

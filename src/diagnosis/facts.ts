@@ -3,6 +3,7 @@ import type { ServiceCallers } from "../api/callers.ts";
 import type { ClusterSummary } from "../api/cluster.ts";
 import type { CaFacts } from "../core/identity/trust.ts";
 import type { CertificateState } from "../core/model/gateway-report.ts";
+import type { BrokenConnections } from "../core/telemetry/recent-connections.ts";
 import type { BadRequests } from "../core/telemetry/service-traffic-stats.ts";
 import type { CertificateFacts } from "../ports/check-probe.ts";
 import type {
@@ -44,6 +45,12 @@ export interface MeshFacts {
   }[];
   /** Services that only a Route defines, by the names that commands take. */
   readonly routedOnly?: readonly (Pick<ServiceMeasures, "refused"> & { readonly name: string })[];
+  /** The calls of the last two minutes to names that no service has, each with one of its callers or `""`. */
+  readonly unknownServices?: readonly {
+    readonly name: string;
+    readonly count: number;
+    readonly source: string;
+  }[];
   /** Their streams broke, and no replica has heard of them since. */
   readonly lostAgents?: readonly Pick<AgentFacts, "id" | "peer" | "lagMs">[];
 }
@@ -82,6 +89,7 @@ export interface ServiceMeasures {
   readonly failed?: BadRequests | undefined;
   readonly refused?: BadRequests | undefined;
   readonly abandoned?: BadRequests | undefined;
+  readonly brokenConnections?: BrokenConnections | undefined;
   /** Successes of the last 10 to 20 seconds. */
   readonly perSecond: number;
   readonly p99Ms: number | undefined;

@@ -71,6 +71,34 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     ),
   },
   {
+    id: "service-drops-connections",
+    severity: "warning",
+    title: "A service drops too many TCP connections or WebSockets",
+    why: "Instances accept connections, and then reset them or close them without sending any data.",
+    alarm: { forMs: 60_000, limit: 10, limitName: "percent" },
+    find: ofTraffic(({ brokenConnections }, percent) => {
+      const { count = 0, total = 0 } = brokenConnections ?? {};
+      const share = (100 * count) / total;
+      if (count < MIN_FAILED || share <= percent) return undefined;
+      return `Instances dropped or reset ${rounded(share)} % of connections: ${count} of ${total} within two minutes.`;
+    }),
+  },
+  {
+    id: "service-unknown",
+    severity: "error",
+    title: "Clients call a service that is not registered",
+    why: "Every call fails. Either the name or its namespace is wrong, or the service has not started.",
+    alarm: { forMs: 60_000, isPaused: ({ server }) => server?.isSettled === false },
+    find: (facts) =>
+      (facts.unknownServices ?? [])
+        .filter(({ count }) => count >= MIN_FAILED)
+        .map(({ name, count, source }) => ({
+          subject: name,
+          what: `${count} calls failed within two minutes because no service has the name.${source && ` One caller is ${source}.`}`,
+          fix: `${weir(facts, "services")}    # correct the name at the caller, or start the service`,
+        })),
+  },
+  {
     id: "service-slow",
     severity: "warning",
     title: "The 99th percentile of a service's latency is too high",

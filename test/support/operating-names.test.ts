@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { ALL_RULES } from "../../src/apps/cli/check/rules.ts";
 import { PROGRAM_SCHEMAS } from "../../src/apps/cli/programs/program-flags.ts";
 import { settingsOf } from "../../src/config/setting.ts";
+import { declaredMetrics } from "./declared-metrics.ts";
 import { repositoryFile } from "./text-fences.ts";
 
 /** Metrics, findings and flags in the pages on running a cluster, and metrics in the alerts, must exist under their names. */
@@ -35,7 +36,9 @@ test("every metric is one that a replica serves", () => {
     (name) => name !== "weir_",
   );
   expect(names.length).toBeGreaterThan(15);
-  expect(names.filter((name) => !sources.includes(`"${name}"`))).toEqual([]);
+  // Some names are composed of a prefix and a suffix.
+  const declared = new Set(declaredMetrics("src/apps/control-plane").map(({ name }) => name));
+  expect(names.filter((name) => !declared.has(name) && !sources.includes(`"${name}"`))).toEqual([]);
 });
 
 test("every finding of weir check is a rule", () => {

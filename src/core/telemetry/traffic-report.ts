@@ -72,6 +72,8 @@ export interface OutboundTraffic extends CommonTraffic {
   readonly routes: readonly RouteTraffic[];
   /** Whether the caller reaches all endpoints by TLS. */
   readonly isEncrypted: boolean;
+  /** A replica sets this if no service has the name. Only `unavailable` is counted then. */
+  readonly isUnknown?: true;
 }
 
 /** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
@@ -84,6 +86,13 @@ export interface InboundTraffic extends CommonTraffic {
 }
 
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
+
+/** Whether a report counts calls to a name that no service has. */
+export function isToUnknown(
+  traffic: ServiceTraffic,
+): traffic is OutboundTraffic & { isUnknown: true } {
+  return !traffic.isServed && traffic.isUnknown === true;
+}
 
 /** The fields of an empty outbound report. */
 export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {

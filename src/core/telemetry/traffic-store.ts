@@ -2,6 +2,7 @@ import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
 import { type Exported, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
+import { UnknownServices } from "./unknown-services.ts";
 
 /** A service has no statistics once its history is empty. Its metrics remain. */
 const HISTORY_MS = 3_610_000;
@@ -13,6 +14,7 @@ const MAX_RETENTION_MS = 600_000;
 export class TrafficStore {
   /** The identities that inbound listeners observed. They are kept much longer than the statistics. */
   readonly callers = new CallerStatsStore();
+  readonly unknown = new UnknownServices();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
 
   /** @param nowMs never less than before */
@@ -41,6 +43,7 @@ export class TrafficStore {
   /** Call it about once a minute. @param retentionMs how long a silent service stays after it has left the registry */
   forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean, retentionMs: number): void {
     this.callers.forgetSilent(nowMs, exists);
+    this.unknown.forgetSilent(nowMs);
     for (const [key, stats] of this.#services) {
       const isSilent = nowMs - stats.heardAtMs > Math.min(retentionMs, MAX_RETENTION_MS);
       if (isSilent && !exists(key)) this.#services.delete(key);

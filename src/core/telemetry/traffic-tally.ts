@@ -24,7 +24,9 @@ export class TrafficTally {
   #services = new Map<string, ServiceSum>();
 
   add(traffic: ServiceTraffic): void {
-    const side = traffic.isServed ? "served" : `from ${traffic.source}`;
+    const side = traffic.isServed
+      ? "served"
+      : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
     const key = `${side} ${traffic.namespace}/${traffic.service}`;
     let sum = this.#services.get(key);
     if (sum === undefined) {

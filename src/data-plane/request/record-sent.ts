@@ -46,6 +46,9 @@ export function recordSent(context: SentContext, exchange: Exchange, sent: SentR
     operationOf(exchange.traffic, exchange.method, (decision ?? route ?? exchange).path);
   if (called !== undefined)
     countRequest({ called, chosen, decision, operation, endpointId, result, latencyMs });
+  // Any visitor can ask a public port for an unknown host, and hosts outside the mesh have a chosen service.
+  else if (chosen === undefined && (route !== undefined || !sent.isPublic))
+    context.accessLog.unroutedCount += 1;
   const reason = sent.reason ?? flagOfRefusal(result);
   if (!context.accessLog.wants(status, reason)) return;
   const forwardedFor = exchange.header("x-forwarded-for");

@@ -17,6 +17,8 @@ export class AccessLog {
   readonly #log: Log;
   mode: AccessLogMode;
   rejectedCount = 0;
+  /** Valid requests that failed before their service was known, and that therefore appear in no service's statistics. */
+  unroutedCount = 0;
   readonly #tap: Tap | undefined;
 
   /**

@@ -9,6 +9,7 @@ import { requestsOfAttempts } from "../../core/telemetry/request-rows.ts";
 import {
   type EndpointTraffic,
   type InboundTraffic,
+  isToUnknown,
   type OutboundTraffic,
   type RequestCount,
   SENT_NOTHING,
@@ -32,10 +33,11 @@ const MAX_CAUSE_LENGTH = 80;
 const MAX_ENDPOINT_LENGTH = 256;
 const PRINTABLE = /^[ -~]*$/;
 
-/** What instances served has a field of its own: older replicas would count it a second time. */
+/** Inbound traffic and unknown names have their own fields, because older replicas would count them as calls to a service. */
 export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
   return {
-    services: all.filter(({ isServed }) => !isServed).map(serviceToWire),
+    services: all.filter((one) => !one.isServed && !one.isUnknown).map(serviceToWire),
+    unknown: all.filter(isToUnknown).map(serviceToWire),
     served: all.filter(({ isServed }) => isServed).map(serviceToWire),
   };
 }
@@ -191,7 +193,11 @@ export const trafficCodec: TrafficCodec = {
   },
   decode(bytes) {
     try {
-      return trafficFromWire(TrafficReport.decode(bytes));
+      const message = TrafficReport.decode(bytes);
+      const unknown = message.unknown.map(
+        (one): OutboundTraffic => ({ ...outboundFromWire(one), isUnknown: true }),
+      );
+      return [...trafficFromWire(message), ...unknown];
     } catch {
       return [];
     }

@@ -44,6 +44,9 @@ const HEALTHY: Readonly<Record<string, string>> = {
   'weir_requests_total{instance="a",service="s",outcome="refused"}': "+6",
   'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+30",
   'weir_requests_refused_total{instance="a",service="s",by="access"}': "+6",
+  'weir_service_connections_open{instance="a",service="s"}': "10",
+  'weir_service_connections_closed_total{instance="a",service="s",reason="unanswered"}': "+60",
+  'weir_service_connections_closed_total{instance="a",service="s",reason="dropped"}': "+2",
   'weir_rights_refused_total{instance="a"}': "+1",
   'weir_agent_certificate_expiry_timestamp_seconds{instance="c",id="x"}': "10000",
   'weir_agent_control_plane_connected{instance="c"}': "1",
@@ -96,6 +99,12 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'weir_requests_total{instance="a",service="s",outcome="refused"}': "+126",
     'weir_requests_refused_total{instance="a",service="s",by="limit:all"}': "+120",
   },
+  WeirConnectionsDropped: {
+    'weir_service_connections_closed_total{instance="a",service="s",reason="dropped"}': "+30",
+  },
+  WeirServiceUnknown: { 'weir_unknown_service_requests_total{instance="a",name="t"}': "+6" },
+  WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
+  WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },
   WeirRequestsAbandoned: {
     'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+300",
   },

@@ -38,6 +38,8 @@ export const ALARM_FAULTS: readonly Fault[] = [
     "service-route-fails",
     "service-refused",
     "service-abandoned",
+    "service-drops-connections",
+    "service-unknown",
     "ca-expires-soon",
     "token-expires-soon",
     "certificate-not-renewed",

@@ -32,6 +32,7 @@ export interface MetricsInput {
   /** Whether a local port of each TCP service refuses connections. */
   readonly closedUpstreams?: readonly (readonly [ServiceKey, boolean])[];
   readonly rejectedCount?: number;
+  readonly unroutedCount?: number;
   readonly process: ProcessStats;
   /** The certificates in use: those of its identity, and those of its ports as `file:PATH` or `acme:HOST`. */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
@@ -70,6 +71,9 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const rejected =
     "Requests rejected before routing because they were invalid, were too large or lacked a token.";
   text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
+  const unrouted =
+    "Requests that failed because no route matched, or because no control plane had described their service.";
+  text.counter("weir_agent_unrouted_total", unrouted, one(input.unroutedCount ?? 0));
   text.gauge("weir_agent_in_flight", "Requests in flight.", one(input.inFlight));
   text.gauge(
     "weir_agent_upstream_closed",

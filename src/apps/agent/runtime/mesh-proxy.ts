@@ -185,6 +185,7 @@ export class MeshProxy {
         ...(source.closedUpstreams?.() ?? []),
       ]),
       rejectedCount: this.#accessLog.rejectedCount,
+      unroutedCount: this.#accessLog.unroutedCount,
       process: processStats(),
       svids: [...(identity?.svids() ?? []), ...byName.values()],
     });

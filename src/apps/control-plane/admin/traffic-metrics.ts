@@ -31,6 +31,11 @@ export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: nu
       sum: latencySumMs / 1_000,
     })),
   );
+  text.counter(
+    "weir_unknown_service_requests_total",
+    "Requests to names that no service has. At most 20 names have their own series, and further names count as (other).",
+    store.unknown.calls(nowMs).map(({ name, total }) => ({ labels: { name }, value: total })),
+  );
   const routes = store
     .services()
     .flatMap(([key, stats]) => stats.routes.totals().map((counts) => [key, counts] as const));

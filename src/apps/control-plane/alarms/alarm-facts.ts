@@ -1,5 +1,6 @@
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
+import { OTHER_NAMES } from "../../../core/telemetry/unknown-services.ts";
 import type {
   GatewayCertificateFacts,
   MeshFacts,
@@ -59,8 +60,22 @@ export class AlarmCollector {
         const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
         return { name: nameOf({ namespace, name }), refused };
       }),
+      unknownServices: this.#unknownServices(nowMs),
       lostAgents: missing.map(({ id, peer, sinceMs }) => ({ id, peer, lagMs: nowMs - sinceMs })),
     });
+  }
+
+  #unknownServices(nowMs: number): NonNullable<MeshFacts["unknownServices"]> {
+    const { discovery, traffic } = this.#plane;
+    return traffic.store.unknown
+      .calls(nowMs)
+      .flatMap(({ name: key, recentCount: count, source }) => {
+        if (key === OTHER_NAMES) return { name: key, count, source };
+        const { namespace, service: name } = splitServiceKey(key);
+        return discovery.find(key)?.exists
+          ? []
+          : { name: nameOf({ namespace, name }), count, source };
+      });
   }
 
   #failingRoutes(): NonNullable<MeshFacts["failingRoutes"]> {
@@ -101,6 +116,7 @@ export class AlarmCollector {
         failed: stats?.badRequests(["server_error", "no_response"], nowMs),
         refused: stats?.badRequests(["refused"], nowMs),
         abandoned: stats?.badRequests(["abandoned"], nowMs),
+        brokenConnections: stats?.brokenConnections(nowMs),
         perSecond: perSecond * successShare,
         p99Ms,
       };

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
+import { anInput, TestAgent } from "../../../../test/support/control-plane.ts";
 import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
 import { aReport } from "../../../../test/support/traffic-reports.ts";
 import { serviceKey } from "../../../core/model/names.ts";
+import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";
 
 const ORDERS = serviceKey("default", "orders");
@@ -41,4 +43,27 @@ test("replicas tell each other what their agents saw, once", async () => {
     const [row] = traffic.of(ORDERS)?.endpoints(pair.clock.nowMs()) ?? [];
     expect(row).toMatchObject({ id: "a", traffic: { failedShare: 0.1 } });
   }
+});
+
+test("calls to unregistered names reach every replica's alarms under a bounded number of names", async () => {
+  const pair = new ReplicaPair();
+  const [one, two] = [pair.start("one"), pair.start("two")];
+  await pair.pass(3_000);
+  const names = ["orders", ...Array.from({ length: 99 }, (_, i) => `guess-${i}`)];
+  const reports = names.map((service) =>
+    aReport({ service, source: "default/web", unavailable: 5 }),
+  );
+  new TestAgent(one, "web", false).watch().session.reportTraffic(reports);
+  await pair.pass(2_000);
+  const unknown = () => new AlarmCollector(two).facts([], []).unknownServices ?? [];
+  expect(unknown()).toHaveLength(21);
+  expect(unknown()[0]).toEqual({ name: "orders", count: 5, source: "default/web" });
+  expect(unknown()[20]).toMatchObject({ name: "(other)", count: 400 });
+  const stores = [one.traffic.store, two.traffic.store];
+  expect(stores.map((store) => store.unknown.calls(0)[0]?.total)).toEqual([5, 0]);
+  expect(stores.flatMap((store) => store.services())).toEqual([]);
+
+  two.replica.register(anInput());
+  await pair.pass(1_000);
+  expect(unknown()[0]?.name).toBe("guess-0");
 });

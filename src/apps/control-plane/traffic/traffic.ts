@@ -4,7 +4,11 @@ import { sweepIntervalMs } from "../../../core/registry/retention.ts";
 import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
-import type { OutboundTraffic, ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
+import {
+  isToUnknown,
+  type OutboundTraffic,
+  type ServiceTraffic,
+} from "../../../core/telemetry/traffic-report.ts";
 import { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
 import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
@@ -65,7 +69,9 @@ export class Traffic {
 
   /** An agent tells what it saw since its last report. */
   reported(traffic: ServiceTraffic): void {
-    this.#own.add(traffic);
+    this.#own.add(
+      isToUnknown(traffic) ? this.store.unknown.bounded(traffic, this.clock.nowMs()) : traffic,
+    );
   }
 
   /** `listener` gets the sums of all replicas: those of callers, and those of instances. */
@@ -123,6 +129,10 @@ export class Traffic {
   #record(sums: readonly ServiceTraffic[], isOwn: boolean): void {
     const nowMs = this.clock.nowMs();
     for (const sum of sums) {
+      if (isToUnknown(sum)) {
+        this.store.unknown.record(sum, isOwn, nowMs);
+        continue;
+      }
       this.store.record(sum, isOwn ? "all" : "none", nowMs);
       if (!sum.isServed) this.#noteMissed(sum);
       this.#unreported.add(sum, nowMs, isOwn);

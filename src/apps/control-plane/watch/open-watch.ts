@@ -89,15 +89,7 @@ export class OpenWatch implements WatchSession {
   }
 
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
-    for (const one of traffic) {
-      // Names that never existed would fill the memory.
-      const view = one.isServed
-        ? this.#context.discovery.find(keyOf(one))
-        : this.#watcher.subscriptions.get(keyOf(one))?.view;
-      // A restart makes a replica forget a service without instances, while its outage goes on.
-      const isMissed = !one.isServed && one.hadInstances && findsNoInstance(one);
-      if (view !== undefined && (view.exists || isMissed)) this.#context.traffic?.(one);
-    }
+    for (const one of traffic) this.#count(one);
     const toWatch = traffic
       .flatMap((one) => (one.isServed ? keyOf(one) : []))
       .filter(
@@ -115,6 +107,22 @@ export class OpenWatch implements WatchSession {
 
   answerTap(answer: TapAnswer): void {
     this.#context.questions.answered(this.#watcher, answer);
+  }
+
+  /** Only services that exist get statistics, because arbitrary names would fill the memory. */
+  #count(report: ServiceTraffic): void {
+    const { discovery, traffic } = this.#context;
+    const key = keyOf(report);
+    if (report.isServed) {
+      if (discovery.find(key)?.exists) traffic?.(report);
+      return;
+    }
+    const view = this.#watcher.subscriptions.get(key)?.view;
+    // A restart makes a replica forget a service without instances, while its outage goes on.
+    if (view && (view.exists || (report.hadInstances && findsNoInstance(report))))
+      traffic?.(report);
+    else if (report.unavailable > 0 && !discovery.find(key)?.exists)
+      traffic?.({ ...report, isUnknown: true });
   }
 
   /** The next report gets another answer, so none is kept for a stream that does not read. */

@@ -52,6 +52,11 @@ export interface TrafficReport {
   services: ServiceTraffic[];
   /** The inbound traffic from all callers, as measured at the serving instances. These entries have no `source`. */
   served: ServiceTraffic[];
+  /**
+   * The calls to names that no service has, counted in `unavailable`. Only replicas use this field, between each other.
+   * Agents report such calls in `services`.
+   */
+  unknown: ServiceTraffic[];
 }
 
 /** The traffic from one service to another service. */
@@ -207,7 +212,7 @@ export interface CallerTraffic {
 }
 
 function createBaseTrafficReport(): TrafficReport {
-  return { services: [], served: [] };
+  return { services: [], served: [], unknown: [] };
 }
 
 export const TrafficReport: MessageFns<TrafficReport> = {
@@ -217,6 +222,9 @@ export const TrafficReport: MessageFns<TrafficReport> = {
     }
     for (const v of message.served) {
       ServiceTraffic.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.unknown) {
+      ServiceTraffic.encode(v!, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -248,6 +256,14 @@ export const TrafficReport: MessageFns<TrafficReport> = {
             }
 
             message.served.push(ServiceTraffic.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unknown.push(ServiceTraffic.decode(reader, reader.uint32()));
             continue;
           }
         }

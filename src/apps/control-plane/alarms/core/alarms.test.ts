@@ -117,6 +117,16 @@ test.each<[string, Partial<MeshFacts>, string]>([
     withService({ abandoned: ofThousand(101) }),
     "60 +service-abandoned orders",
   ],
+  [
+    "dropped connections",
+    withService({ brokenConnections: { count: 11, total: 100 } }),
+    "60 +service-drops-connections orders",
+  ],
+  [
+    "calls to a misspelled name",
+    { unknownServices: [{ name: "odrers", count: 5, source: "" }] },
+    "60 +service-unknown odrers",
+  ],
   ["latency", withService({ p99Ms: 2_048 }), "300 +service-slow orders"],
   ["an agent that is gone", LOST, "60 +agent-stale agent web"],
   [
