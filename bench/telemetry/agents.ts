@@ -1,22 +1,29 @@
-/** Agents that watch three services each and, once told so, tell every second what they sent. */
+/** Agents that watch three services each and, once told so, report their traffic at the interval that the replica requests. */
+
 import { NO_LOCALITY } from "../../src/core/model/instance.ts";
 import type { RegistrationId } from "../../src/core/model/names.ts";
+import { ReportBatcher } from "../../src/core/telemetry/report-batcher.ts";
+import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
-import type { WatchStream } from "../../src/ports/watch-source.ts";
 import { anInstance } from "../../test/support/builders.ts";
 import { trafficOf } from "./traffic.ts";
 
 const SERVICES = ["orders", "carts", "users"];
 const ENDPOINTS = 4;
 
+/** Real agents are not in step, and reports that arrive together would cost less. */
+const START_SPREAD_MS = 3_000;
+
 interface Order {
   readonly address: string;
   readonly agents: number;
 }
 
+type Report = (traffic: readonly ServiceTraffic[]) => void;
+
 const source = grpcWatchSource();
-const streams: WatchStream[] = [];
+const reporters: Report[] = [];
 
 async function open({ address, agents }: Order): Promise<void> {
   const api = connectApi(address);
@@ -26,13 +33,14 @@ async function open({ address, agents }: Order): Promise<void> {
     await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
   }
   for (let i = 0; i < agents; i++) {
-    streams.push(openOne(address, `agent-${i}`));
+    reporters.push(openOne(address, `agent-${i}`));
     // All at once would overflow the server's queue of connections.
     if (i % 50 === 49) await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }
 
-function openOne(address: string, agentId: string): WatchStream {
+function openOne(address: string, agentId: string): Report {
+  const batcher = new ReportBatcher();
   const about = { isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "bench" };
   const stream = source.open(
     { name: address, address },
@@ -51,22 +59,27 @@ function openOne(address: string, agentId: string): WatchStream {
         const nonce = { type, namespace, service, version, chunk };
         stream.acknowledge([{ nonce, rejected: [], digestMismatch: false, held: false }]);
       },
-      heartbeat() {},
+      heartbeat(seconds = 1) {
+        batcher.setSeconds(seconds);
+      },
       drain() {},
       end({ message }) {
         throw new Error(`the stream of ${agentId} ended: ${message}`);
       },
     },
   );
-  return stream;
+  return (traffic) => {
+    const due = batcher.pass(traffic, performance.now());
+    if (due.length > 0) stream.reportTraffic(due);
+  };
 }
 
 function report(): void {
   const traffic = SERVICES.map((service) => trafficOf(service, "default/web", ENDPOINTS));
-  for (const [i, stream] of streams.entries()) {
+  for (const [i, reportOne] of reporters.entries()) {
     setTimeout(
-      () => setInterval(() => stream.reportTraffic(traffic), 1_000),
-      (i * 1_000) / streams.length,
+      () => setInterval(() => reportOne(traffic), 1_000),
+      (i * START_SPREAD_MS) / reporters.length,
     );
   }
 }

@@ -86,7 +86,7 @@ async function controlPlanePercent({ say }: TelemetryOptions): Promise<number> {
     await pause(SETTLE_MS);
     const silent = await measure();
     agents.send("report");
-    await pause(2_000);
+    await pause(6_000);
     return (await measure()) - silent;
   } finally {
     await end(agents);

@@ -11,6 +11,7 @@ import type { Endpoint } from "../core/model/endpoint.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../core/model/names.ts";
 import { VersionVector } from "../core/model/version-vector.ts";
 import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
+import { ReportBatcher } from "../core/telemetry/report-batcher.ts";
 import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { Destination } from "../ports/destination.ts";
 import type {
@@ -93,6 +94,7 @@ export class EndpointWatch {
   readonly #seen: VersionVector;
   /** Services whose draining endpoints were reported on the current stream. */
   readonly #introduced = new Set<ServiceKey>();
+  readonly #batcher = new ReportBatcher();
   #hello: AgentHello;
   #stream: WatchStream | undefined;
   #epoch = 0;
@@ -142,6 +144,7 @@ export class EndpointWatch {
     this.#loop.finish();
     if (stream !== undefined) {
       this.#acks.flush();
+      sendTraffic(stream, this.#batcher.flush());
       await new Promise<void>((resolve) => {
         const cancel = this.#options.clock.after(GOODBYE_MS, () => resolve());
         this.#goodbye = () => {
@@ -201,10 +204,7 @@ export class EndpointWatch {
   /** Tells what requests this agent sent. @param take is called only while there is a stream, so that nothing is lost. */
   reportTraffic(take: () => readonly ServiceTraffic[]): void {
     if (this.#stream === undefined || !this.#loop.isConnected) return;
-    const traffic = take();
-    for (let i = 0; i < traffic.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
-      this.#stream.reportTraffic(traffic.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
-    }
+    sendTraffic(this.#stream, this.#batcher.pass(take(), this.#options.clock.nowMs()));
   }
 
   /** @param take is called only while there is a stream */
@@ -225,7 +225,8 @@ export class EndpointWatch {
         events.alive();
         this.#update(update);
       },
-      heartbeat: () => {
+      heartbeat: (reportSeconds = 1) => {
+        this.#batcher.setSeconds(reportSeconds);
         this.#lastUpdateAtMs = this.#options.clock.nowMs();
         events.alive();
       },
@@ -291,6 +292,7 @@ export class EndpointWatch {
     this.#cancelBeat();
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
+    this.#batcher.setSeconds(1);
     this.#acks.clear();
     this.#reported.clear();
     this.#introduced.clear();
@@ -385,6 +387,11 @@ export class EndpointWatch {
     this.#cancelRetry = undefined;
     for (const key of [...this.#outOfSync]) this.#askAgain(key, false);
   }
+}
+
+function sendTraffic(stream: WatchStream, traffic: readonly ServiceTraffic[]): void {
+  for (let i = 0; i < traffic.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE)
+    stream.reportTraffic(traffic.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
 }
 
 function reportOf(key: ServiceKey, endpoint: Endpoint, count: number): InFlightReport {

@@ -14,7 +14,8 @@ export interface WatchSink {
   readonly isPinned?: boolean;
   /** Sends one prepared message. @returns false on back-pressure: nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
-  heartbeat(): void;
+  /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
+  heartbeat(reportSeconds?: number): void;
   /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
   drain(retryAfterMs: number, reason: string, moveTo: string): void;
   limits?(limits: LimitShares): void;

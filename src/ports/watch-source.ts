@@ -51,7 +51,8 @@ export interface ServiceSubscription {
 export interface WatchListener {
   welcome(welcome: WatchWelcome): void;
   update(update: Update): void;
-  heartbeat(): void;
+  /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
+  heartbeat(reportSeconds?: number): void;
   limits?(limits: LimitShares): void;
   tap?(question: TapQuestion): void;
   /** The server did not take some subscriptions; the stream continues. */

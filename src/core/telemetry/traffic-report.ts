@@ -55,6 +55,8 @@ export const MAX_CALLERS = 1_000;
 interface CommonTraffic {
   readonly namespace: string;
   readonly service: string;
+  /** The time that the report covers. Gauges, such as `inFlight`, are sums of one reading per second. */
+  readonly seconds: number;
   readonly endpoints: readonly EndpointTraffic[];
   readonly requests: readonly RequestCount[];
 }
@@ -97,6 +99,7 @@ export function isToUnknown(
 /** The fields of an empty outbound report. */
 export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
   isServed: false,
+  seconds: 1,
   endpoints: [],
   requests: [],
   source: "",
@@ -110,6 +113,7 @@ export const SENT_NOTHING: Omit<OutboundTraffic, "namespace" | "service"> = {
 /** The fields of an empty inbound report. */
 export const SERVED_NOTHING: Omit<InboundTraffic, "namespace" | "service"> = {
   isServed: true,
+  seconds: 1,
   endpoints: [],
   requests: [],
   callers: [],

@@ -1,5 +1,6 @@
 import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { CallerStatsStore } from "./caller-stats-store.ts";
+import { partsBySecond } from "./report-parts.ts";
 import { type Exported, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServices } from "./unknown-services.ts";
@@ -16,6 +17,8 @@ export class TrafficStore {
   readonly callers = new CallerStatsStore();
   readonly unknown = new UnknownServices();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
+  /** The parts of longer reports that belong to each of the next seconds. */
+  readonly #upcoming: (readonly [ServiceTraffic, Exported])[][] = [];
 
   /** @param nowMs never less than before */
   record(traffic: ServiceTraffic, exported: Exported, nowMs: number): void {
@@ -23,10 +26,22 @@ export class TrafficStore {
       this.callers.record(traffic, nowMs);
       return;
     }
+    if (traffic.seconds > 1) {
+      for (const [second, part] of partsBySecond(traffic).entries()) {
+        this.#upcoming[second] ??= [];
+        this.#upcoming[second].push([part, exported]);
+      }
+      return;
+    }
     const key = serviceKey(traffic.namespace, traffic.service);
     const stats = this.#services.get(key) ?? new ServiceTrafficStats(nowMs);
     this.#services.set(key, stats);
     stats.record(traffic, exported, nowMs);
+  }
+
+  /** Records the next part of each report that covers several seconds, so that steady traffic has steady rates and charts. */
+  secondPassed(nowMs: number): void {
+    for (const [part, exported] of this.#upcoming.shift() ?? []) this.record(part, exported, nowMs);
   }
 
   /** Returns `undefined` for a service without traffic during the last hour. */

@@ -27,7 +27,7 @@ export class TrafficTally {
     const side = traffic.isServed
       ? "served"
       : `${traffic.isUnknown ? "unknown" : "from"} ${traffic.source}`;
-    const key = `${side} ${traffic.namespace}/${traffic.service}`;
+    const key = `${traffic.seconds} ${side} ${traffic.namespace}/${traffic.service}`;
     let sum = this.#services.get(key);
     if (sum === undefined) {
       sum = new ServiceSum(traffic);
@@ -44,7 +44,7 @@ export class TrafficTally {
   }
 }
 
-/** The sum of reports that have the same service, direction and source. */
+/** The sum of reports that have the same service, direction, source and duration. */
 class ServiceSum {
   readonly #first: ServiceTraffic;
   readonly #requests = new RequestRows();

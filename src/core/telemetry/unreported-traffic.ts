@@ -1,6 +1,8 @@
 import { isAnswered } from "../model/request-outcome.ts";
 import { scaled } from "./request-rows.ts";
 import { countOf } from "./request-stats.ts";
+import { SlidingWindow } from "./sliding-window.ts";
+import { ALARM_WINDOW } from "./stats-windows.ts";
 import {
   type EndpointTraffic,
   type OutboundTraffic,
@@ -43,8 +45,12 @@ export class UnreportedTraffic {
   readonly #sent = new Map<string, Heard[]>();
   #served: Heard[] = [];
   readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
+  /** The longest report interval that agents have used recently. */
+  readonly #intervals = new SlidingWindow({ ...ALARM_WINDOW, newSlice: () => ({ seconds: 1 }) });
 
   add(traffic: ServiceTraffic, nowMs: number, isOwn = false): void {
+    const longest = this.#intervals.current(nowMs);
+    longest.seconds = Math.max(longest.seconds, traffic.seconds);
     const heard = { traffic, atMs: nowMs, isOwn };
     if (traffic.isServed) this.#served.push(heard);
     else if (this.#sent.get(keyOf(traffic))?.push(heard) === undefined)
@@ -53,12 +59,14 @@ export class UnreportedTraffic {
 
   /** Call it each second. @returns the unreported part of what instances served some seconds ago */
   take(nowMs: number): Unreported[] {
-    const isDue = ({ atMs }: Heard): boolean => nowMs - atMs >= MAX_SKEW_MS;
+    const longest = Math.max(1, ...this.#intervals.slices(nowMs).map(({ seconds }) => seconds));
+    const skewMs = MAX_SKEW_MS + (longest - 1) * 1_000;
+    const isDue = ({ atMs }: Heard): boolean => nowMs - atMs >= skewMs;
     const due = Map.groupBy(this.#served.filter(isDue), ({ traffic }) => keyOf(traffic));
     this.#served = this.#served.filter((heard) => !isDue(heard));
     const found = [...due].flatMap(([key, served]) => this.#unreported(key, served));
     for (const [key, reports] of this.#sent) {
-      const kept = reports.filter(({ atMs }) => nowMs - atMs < 2 * MAX_SKEW_MS);
+      const kept = reports.filter(({ atMs }) => nowMs - atMs < 2 * skewMs);
       if (kept.length === 0) this.#sent.delete(key);
       else this.#sent.set(key, kept);
     }
@@ -78,10 +86,10 @@ export class UnreportedTraffic {
         return rest ? { rest, requests: restOf(rows, countsOf(all), countsOf(rest)) } : [];
       });
       if (rests.length === 0) return [];
-      const { namespace, service } = traffic;
+      const { namespace, service, seconds } = traffic;
       const endpoints = rests.map(({ rest }) => rest);
       const requests = rests.flatMap((one) => one.requests);
-      return { ...SENT_NOTHING, namespace, service, endpoints, requests, isOwn };
+      return { ...SENT_NOTHING, namespace, service, seconds, endpoints, requests, isOwn };
     });
   }
 

@@ -54,6 +54,7 @@ export class TrafficReporter {
     return {
       ...splitServiceKey(key),
       isServed: false,
+      seconds: 1,
       source,
       endpoints: this.#endpointsOf(new Set([...loads, ...former.loads]), stats),
       requests,

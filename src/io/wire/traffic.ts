@@ -5,6 +5,7 @@ import {
   halfBucketsOf,
   LATENCY_BUCKETS,
 } from "../../core/telemetry/latency-histogram.ts";
+import { validReportSeconds } from "../../core/telemetry/report-batcher.ts";
 import { requestsOfAttempts } from "../../core/telemetry/request-rows.ts";
 import {
   type EndpointTraffic,
@@ -82,6 +83,7 @@ function outboundFromWire(message: ServiceMessage): OutboundTraffic {
     isServed: false,
     namespace: message.namespace,
     service: message.service,
+    seconds: validReportSeconds(message.seconds),
     endpoints,
     requests: requestsIn(message, endpoints),
     source: message.source,
@@ -99,6 +101,7 @@ function inboundFromWire(message: ServiceMessage): InboundTraffic {
     isServed: true,
     namespace: message.namespace,
     service: message.service,
+    seconds: validReportSeconds(message.seconds),
     endpoints,
     requests: requestsIn(message, endpoints),
     callers: message.callers,

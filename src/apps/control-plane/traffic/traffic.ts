@@ -113,6 +113,7 @@ export class Traffic {
     const nowMs = this.clock.nowMs();
     for (const rest of this.#unreported.take(nowMs))
       this.store.record(rest, rest.isOwn ? "without-attempts" : "none", nowMs);
+    this.store.secondPassed(nowMs);
     if (this.#peers === undefined || sums.length === 0) return;
     const { bus, subjects, codec } = this.#peers;
     const subject = subjects.of("traffic", this.#replicaId);

@@ -4,6 +4,7 @@ import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
+import { reportSecondsFor } from "../../../core/telemetry/report-batcher.ts";
 import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
@@ -245,7 +246,9 @@ export class WatchSessions implements Follower {
     const { clock } = this.#options;
     return clock.after(HEARTBEAT_INTERVAL_MS / HEARTBEAT_SLOTS, () => {
       const slot = this.#slots[this.#slot++ % HEARTBEAT_SLOTS];
-      for (const watcher of slot ?? []) if (watcher.isWritable) watcher.sink.heartbeat();
+      const reportSeconds = reportSecondsFor(this.size);
+      for (const watcher of slot ?? [])
+        if (watcher.isWritable) watcher.sink.heartbeat(reportSeconds);
       this.#fanOut.cutSilent(clock.nowMs());
       this.#cancelBeat = this.#scheduleBeat();
     });

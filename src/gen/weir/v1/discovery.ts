@@ -311,6 +311,11 @@ export interface ReportInFlight {
 export interface WatchHeartbeat {
   /** The sequence number of the heartbeat. */
   sequence: bigint;
+  /**
+   * A server with many agents sets this field to ask for one traffic report in this number of seconds, instead of one
+   * per second. An agent may ignore the request.
+   */
+  trafficReportSeconds?: number | undefined;
 }
 
 /** A message from the server on a Watch stream. The first message is `welcome`. */
@@ -1722,7 +1727,7 @@ export const ReportInFlight: MessageFns<ReportInFlight> = {
 };
 
 function createBaseWatchHeartbeat(): WatchHeartbeat {
-  return { sequence: 0n };
+  return { sequence: 0n, trafficReportSeconds: undefined };
 }
 
 export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
@@ -1732,6 +1737,9 @@ export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
         throw new globalThis.Error("value provided for field message.sequence of type uint64 too large");
       }
       writer.uint32(8).uint64(message.sequence);
+    }
+    if (message.trafficReportSeconds !== undefined) {
+      writer.uint32(16).uint32(message.trafficReportSeconds);
     }
     return writer;
   },
@@ -1755,6 +1763,14 @@ export const WatchHeartbeat: MessageFns<WatchHeartbeat> = {
             }
 
             message.sequence = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.trafficReportSeconds = reader.uint32();
             continue;
           }
         }

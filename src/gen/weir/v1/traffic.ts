@@ -93,6 +93,11 @@ export interface ServiceTraffic {
    * not a typo.
    */
   hadInstances: boolean;
+  /**
+   * The number of one-second reports that were added up for this entry, at most 3. The value 0 means 1. The fields
+   * `in_flight`, `ejected_by` and `open` are added up like the counts.
+   */
+  seconds: number;
 }
 
 /** A count of requests that had the same result. */
@@ -294,6 +299,7 @@ function createBaseServiceTraffic(): ServiceTraffic {
     requests: [],
     countsRequests: false,
     hadInstances: false,
+    seconds: 0,
   };
 }
 
@@ -337,6 +343,9 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
     }
     if (message.hadInstances !== false) {
       writer.uint32(256).bool(message.hadInstances);
+    }
+    if (message.seconds !== 0) {
+      writer.uint32(264).uint32(message.seconds);
     }
     return writer;
   },
@@ -456,6 +465,14 @@ export const ServiceTraffic: MessageFns<ServiceTraffic> = {
             }
 
             message.hadInstances = reader.bool();
+            continue;
+          }
+          case 33: {
+            if (tag !== 264) {
+              break;
+            }
+
+            message.seconds = reader.uint32();
             continue;
           }
         }

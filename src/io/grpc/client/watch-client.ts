@@ -106,7 +106,7 @@ function receive(
       return;
     }
     case "heartbeat":
-      listener.heartbeat();
+      listener.heartbeat(message.value.trafficReportSeconds);
       return;
     case "limits":
       listener.limits?.(message.value as unknown as LimitShares);

@@ -21,8 +21,12 @@ export class WatchWriter implements WatchSink {
     return this.#call.write(frame);
   }
 
-  heartbeat(): void {
-    this.write({ $case: "heartbeat", value: { sequence: BigInt(++this.#heartbeats) } });
+  heartbeat(reportSeconds: number = 1): void {
+    const trafficReportSeconds = reportSeconds > 1 ? reportSeconds : undefined;
+    this.write({
+      $case: "heartbeat",
+      value: { sequence: BigInt(++this.#heartbeats), trafficReportSeconds },
+    });
   }
 
   drain(retryAfterMs: number, reason: string, moveTo: string): void {

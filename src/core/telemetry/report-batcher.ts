@@ -1,0 +1,59 @@
+import type { ServiceTraffic } from "./traffic-report.ts";
+import { TrafficTally } from "./traffic-tally.ts";
+
+/** Longer intervals would delay alarms and rollouts noticeably. */
+const MAX_REPORT_SECONDS = 3;
+
+/** A replica processes this many reports per second with about 6 % of a core. */
+const REPORTS_PER_SECOND = 400;
+
+/** The timer that produces the reports may fire slightly early. */
+const TIMER_SLACK_MS = 100;
+
+/** Limits a report interval that another process has sent. Earlier releases send 0. */
+export function validReportSeconds(seconds: number): number {
+  return Math.min(Math.max(1, seconds), MAX_REPORT_SECONDS);
+}
+
+/** Returns the report interval that a replica requests from its agents. */
+export function reportSecondsFor(agentCount: number): number {
+  return validReportSeconds(Math.ceil(agentCount / REPORTS_PER_SECOND));
+}
+
+/**
+ * Merges the reports of several seconds for a busy replica, whose cost depends on the number of messages and rows rather than
+ * on the counts. Traffic that passes routing rules is not delayed, because a rollout may be judging its instances.
+ */
+export class ReportBatcher {
+  readonly #held = new TrafficTally();
+  #seconds = 1;
+  #batch: { readonly seconds: number; readonly dueAtMs: number } | undefined;
+
+  /** The interval applies from the next batch on. */
+  setSeconds(seconds: number): void {
+    this.#seconds = validReportSeconds(seconds);
+  }
+
+  /** Takes the reports of one second, from any of the agent's processes. Returns the reports to send now. */
+  pass(reports: readonly ServiceTraffic[], nowMs: number): readonly ServiceTraffic[] {
+    const seconds = this.#seconds;
+    if (seconds === 1 && this.#batch === undefined) return reports;
+    this.#batch ??= { seconds, dueAtMs: nowMs + (seconds - 1) * 1_000 };
+    const urgent: ServiceTraffic[] = [];
+    for (const report of reports) {
+      if (!report.isServed && report.routes.length > 0) urgent.push(report);
+      else this.#held.add(report);
+    }
+    if (nowMs < this.#batch.dueAtMs - TIMER_SLACK_MS) return urgent;
+    const held = this.flush();
+    if (seconds > 1) this.#batch = { seconds, dueAtMs: nowMs + seconds * 1_000 };
+    return [...urgent, ...held];
+  }
+
+  /** Returns the reports that are waiting. */
+  flush(): ServiceTraffic[] {
+    const seconds = this.#batch?.seconds ?? 1;
+    this.#batch = undefined;
+    return this.#held.take().map((sum) => ({ ...sum, seconds }));
+  }
+}

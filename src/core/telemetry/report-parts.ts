@@ -1,0 +1,41 @@
+import { combineConnections } from "./connection-counts.ts";
+import type { Latencies } from "./latency-histogram.ts";
+import type { OutboundTraffic } from "./traffic-report.ts";
+
+/** Divides a report into one part for each second that it covers. The parts have whole counts that add up to the report's. */
+export function partsBySecond(report: OutboundTraffic): OutboundTraffic[] {
+  return Array.from({ length: report.seconds }, (_, index) => partOf(report, index));
+}
+
+function partOf(report: OutboundTraffic, index: number): OutboundTraffic {
+  const { seconds } = report;
+  // A larger count never gets a smaller part, so a part without requests has no latencies either.
+  const part = (count: number): number => Math.floor((count + seconds - 1 - index) / seconds);
+  const share = (count: number): number => part(count) / Math.max(1, count);
+  const times = ({ latency, latencySumMs }: Latencies, count: number): Latencies => ({
+    latency: latency.map(part),
+    latencySumMs: latencySumMs * share(count),
+  });
+  return {
+    ...report,
+    seconds: 1,
+    retries: part(report.retries),
+    unavailable: part(report.unavailable),
+    // Agents do not merge reports that have routes.
+    routes: index === 0 ? report.routes : [],
+    requests: report.requests
+      .map((row) => ({ ...row, count: part(row.count), ...times(row, row.count) }))
+      .filter(({ count }) => count > 0),
+    endpoints: report.endpoints.map(({ connections, ...endpoint }) => ({
+      id: endpoint.id,
+      succeeded: part(endpoint.succeeded),
+      clientErrors: part(endpoint.clientErrors),
+      failed: part(endpoint.failed),
+      cancelled: part(endpoint.cancelled),
+      inFlight: part(endpoint.inFlight),
+      ejectedBy: part(endpoint.ejectedBy),
+      ...times(endpoint, endpoint.succeeded + endpoint.failed),
+      connections: connections && combineConnections(connections, connections, part),
+    })),
+  };
+}
