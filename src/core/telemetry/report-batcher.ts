@@ -4,7 +4,7 @@ import { TrafficTally } from "./traffic-tally.ts";
 /** Longer intervals would delay alarms and rollouts noticeably. */
 const MAX_REPORT_SECONDS = 3;
 
-/** A replica processes this many reports per second with about 6 % of a core. */
+/** The report rate that a replica aims for, so that statistics take less than a tenth of a core. */
 const REPORTS_PER_SECOND = 400;
 
 /** The timer that produces the reports may fire slightly early. */

@@ -93,10 +93,12 @@ export class FollowedRollout {
     this.use.add(side, traffic.endpoints, nowMs);
     if (isOver(this.spec) || nowMs < this.#countsFromMs) return;
     for (const { id, ejectedBy } of traffic.endpoints) if (ejectedBy > 0) this.#ejected.add(id);
+    const byId = new Map(traffic.endpoints.map(({ id, connections }) => [id, connections]));
     for (const [id, samples] of samplesOf(traffic)) {
       const version = this.#roles.get(id);
-      if (samples.size > 0 && (version === "fresh" || version === "old"))
-        this.#counted.push({ side, version, samples });
+      const connections = byId.get(id);
+      if ((samples.size > 0 || connections) && (version === "fresh" || version === "old"))
+        this.#counted.push({ side, version, samples, connections });
     }
   }
 
@@ -113,8 +115,10 @@ export class FollowedRollout {
     this.#counted = [];
     this.#ejected.clear();
     for (const { counted } of percent === 100 ? [batch] : this.#outages.pass(batch, percent))
-      for (const { side, version, samples } of counted)
+      for (const { side, version, samples, connections } of counted) {
         this.traffic.add(side, version, samples, nowMs);
+        this.traffic.addConnections(side, version, connections, nowMs);
+      }
   }
 
   /** Counts anew when an absent version arrives. Otherwise a fault of both would weigh more in the new version's counts. */

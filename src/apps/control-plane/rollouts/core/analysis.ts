@@ -28,7 +28,7 @@ export type Verdict =
   | { readonly kind: "fail"; readonly why: string; readonly operation: string };
 
 /** The chance that one test fails a version that is as good as the old one. The operations share it. */
-const FALSE_ALARM = 0.001;
+export const FALSE_ALARM = 0.001;
 
 /** The same for tests of the last minute, which are repeated for as long as a rollout lasts. */
 export const RECENT_FALSE_ALARM = 0.000_001;
@@ -43,7 +43,7 @@ const MIN_REQUESTS = 50;
 const LATENCY_SLACK_MS = 2;
 
 /** The rise that one operation alone, or client errors, must rule out. A smaller one would take very long. */
-const COARSE_GAP = 0.1;
+export const COARSE_GAP = 0.1;
 
 /** An operation with this share of the requests must pass by itself. */
 const FREQUENT = 0.05;

@@ -1,3 +1,4 @@
+import type { ConnectionCounts } from "../../../../core/telemetry/connection-counts.ts";
 import { type Samples, totalOf } from "./sample.ts";
 import { SIDES, type Side, type Version } from "./step-traffic.ts";
 
@@ -6,6 +7,7 @@ export interface Counted {
   readonly side: Side;
   readonly version: Version;
   readonly samples: Samples;
+  readonly connections?: ConnectionCounts | undefined;
 }
 
 /** The reports that arrived between two evaluations of a rollout. */
@@ -56,12 +58,12 @@ export class OutageFilter {
    */
   pass(batch: Batch, percent: number): Batch[] {
     const { atMs: nowMs } = batch;
-    if (batch.counted.length > 0) {
+    if (batch.counted.some(({ samples }) => samples.size > 0)) {
       const tallies = { callers: talliesOf(batch, "callers"), served: talliesOf(batch, "served") };
       this.#recent = [tallies, ...this.#recent].slice(0, MAX_COMBINED);
       if (SIDES.some((side) => this.#showsOutage(side, batch, percent))) this.#outageAtMs = nowMs;
-      this.#held.push(batch);
     }
+    if (batch.counted.length > 0) this.#held.push(batch);
     if (this.isInOutage(nowMs)) this.#held = [];
     const first = this.#held.findIndex((one) => nowMs - one.atMs < MARGIN_MS && hasFailures(one));
     return this.#held.splice(0, first === -1 ? this.#held.length : first);

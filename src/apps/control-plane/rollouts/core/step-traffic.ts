@@ -1,6 +1,12 @@
 import { OTHER } from "../../../../core/model/operation.ts";
+import {
+  type ConnectionCounts,
+  NO_CONNECTIONS,
+  sumOfConnections,
+} from "../../../../core/telemetry/connection-counts.ts";
 import { SlidingWindow, type WindowOptions } from "../../../../core/telemetry/sliding-window.ts";
 import { judge, RECENT_FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
+import { connectionFailure } from "./connection-analysis.ts";
 import { merged, NO_SAMPLE, type Sample, type Samples, sumOf, totalOf } from "./sample.ts";
 import { StepTime } from "./step-time.ts";
 
@@ -36,13 +42,19 @@ const SERVED_LEAD = 2;
 /** Each agent names 100 at most, but not all name the same. */
 const MAX_OPERATIONS = 200;
 
-type Counts = Record<Side, Record<Version, Map<string, Sample>>>;
+interface SideCounts extends Record<Version, Map<string, Sample>> {
+  readonly connections: Record<Version, ConnectionCounts>;
+}
+
+type Counts = Record<Side, SideCounts>;
 
 function noCounts(): Counts {
-  return {
-    callers: { fresh: new Map(), old: new Map() },
-    served: { fresh: new Map(), old: new Map() },
-  };
+  const side = (): SideCounts => ({
+    fresh: new Map(),
+    old: new Map(),
+    connections: { fresh: NO_CONNECTIONS, old: NO_CONNECTIONS },
+  });
+  return { callers: side(), served: side() };
 }
 
 /** What both versions were asked during one step of a rollout. */
@@ -53,6 +65,10 @@ export class StepTraffic {
   readonly #all = noCounts();
   /** The baseline by operation, as far as this replica has counted it. */
   #earlier: Readonly<Record<Side, Samples>> = { callers: new Map(), served: new Map() };
+  #earlierConnections: Record<Side, ConnectionCounts> = {
+    callers: NO_CONNECTIONS,
+    served: NO_CONNECTIONS,
+  };
   #operations = new Set<string>();
   readonly #recent: SlidingWindow<Counts>;
 
@@ -67,6 +83,7 @@ export class StepTraffic {
   restarted(nowMs: number): StepTraffic {
     const next = new StepTraffic(this.#stepTimeMs, nowMs);
     next.#earlier = this.#earlier;
+    next.#earlierConnections = { ...this.#earlierConnections };
     next.#operations = this.#operations;
     return next;
   }
@@ -76,6 +93,11 @@ export class StepTraffic {
     const next = this.restarted(nowMs);
     const earlier = (side: Side): Samples => merged(this.#earlier[side], this.#all[side].old);
     next.#earlier = { callers: earlier("callers"), served: earlier("served") };
+    for (const side of SIDES)
+      next.#earlierConnections[side] = sumOfConnections(
+        this.#earlierConnections[side],
+        this.#all[side].connections.old,
+      );
     return next;
   }
 
@@ -88,6 +110,16 @@ export class StepTraffic {
       for (const counts of [this.#all[side][version], present[side][version]])
         counts.set(operation, sumOf(counts.get(operation) ?? NO_SAMPLE, sample));
     }
+  }
+
+  addConnections(
+    side: Side,
+    version: Version,
+    counts: ConnectionCounts | undefined,
+    nowMs: number,
+  ): void {
+    for (const { connections } of [this.#all[side], this.#recent.current(nowMs)[side]])
+      connections[version] = sumOfConnections(connections[version], counts);
   }
 
   compare(question: Question, nowMs: number): Comparison {
@@ -125,6 +157,29 @@ export class StepTraffic {
       falseAlarm: RECENT_FALSE_ALARM,
     });
     const verdict = lately.kind === "fail" ? lately : judge(fresh, old, tolerance, { needsEach });
-    return { fresh, old, verdict };
+    if (verdict.kind === "fail") return { fresh, old, verdict };
+    const failure = this.#connectionFailure(side, baseline !== undefined, tolerance, nowMs);
+    return { fresh, old, verdict: failure ?? verdict };
+  }
+
+  #connectionFailure(
+    side: Side,
+    usesBaseline: boolean,
+    tolerance: Tolerance,
+    nowMs: number,
+  ): Verdict | undefined {
+    const { fresh, old } = this.#all[side].connections;
+    const before = usesBaseline ? this.#earlierConnections[side] : undefined;
+    const recent = (version: Version): ConnectionCounts =>
+      this.#recent
+        .slices(nowMs)
+        .reduce(
+          (sum, counts) => sumOfConnections(sum, counts[side].connections[version]),
+          NO_CONNECTIONS,
+        );
+    return (
+      connectionFailure(fresh, before ?? old, tolerance) ??
+      connectionFailure(recent("fresh"), before ?? recent("old"), tolerance, RECENT_FALSE_ALARM)
+    );
   }
 }

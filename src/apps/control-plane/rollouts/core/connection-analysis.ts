@@ -1,0 +1,36 @@
+import {
+  type ConnectionCounts,
+  closedCount,
+} from "../../../../core/telemetry/connection-counts.ts";
+import { COARSE_GAP, FALSE_ALARM, type Tolerance, type Verdict } from "./analysis.ts";
+import { evidenceOfBad, type Share } from "./share-test.ts";
+
+/**
+ * Fails a version that leaves clearly more TCP connections or WebSockets without data than the old version. Such connections
+ * count as successful requests, because only a comparison shows whether the protocol expects a reply.
+ */
+export function connectionFailure(
+  fresh: ConnectionCounts,
+  old: ConnectionCounts,
+  { errorIncrease }: Tolerance,
+  falseAlarm: number = FALSE_ALARM,
+): Verdict | undefined {
+  const isOneWay = old.sentBytes > 0 && old.receivedBytes === 0;
+  // If both sides close after one message, timing decides between `dropped` and `unanswered`.
+  if (isOneWay && 2 * silentCount(old) > closedCount(old)) return undefined;
+  const shareOf = (counts: ConnectionCounts): Share => ({
+    // Some of the closed connections may have been opened before the step.
+    hits: Math.min(counts.opened, isOneWay ? counts.closed.dropped : silentCount(counts)),
+    count: counts.opened,
+  });
+  const shares = { fresh: shareOf(fresh), old: shareOf(old) };
+  const hypotheses = { good: 0, gap: Math.max(COARSE_GAP, errorIncrease / 100) };
+  if (evidenceOfBad(shares, hypotheses) < -Math.log(falseAlarm)) return undefined;
+  const text = ({ hits, count }: Share): string => `${hits} of ${count}`;
+  const why = `the new version dropped or never answered ${text(shares.fresh)} connections, and the old one ${text(shares.old)}`;
+  return { kind: "fail", operation: "", why };
+}
+
+function silentCount({ closed }: ConnectionCounts): number {
+  return closed.dropped + closed.unanswered;
+}
