@@ -448,6 +448,19 @@ groups:
             The requests match no route, or the control plane does not tell the agent about their service. Set `accessLog: errors`
             to see the requested hosts, and run `weir check` on the agent's machine.
 
+      - alert: WeirUpstreamClosed
+        # The kernel refuses these connections, so no request counter includes them.
+        expr: |
+          count by (cluster, service) (weir_agent_upstream_closed == 1)
+          unless on (cluster, service) ALERTS{alertname="WeirServiceEmpty"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} agents refuse TCP connections to {{ $labels.service }}"
+          description: >-
+            The service is not registered, or the instance that an upstream selects is missing or unhealthy. The log of each agent
+            names the port and the cause.
+
       - alert: WeirRequestsInvalid
         # The threshold is higher, because a public port always receives some invalid requests.
         expr: sum by (cluster, instance) (rate(weir_agent_rejected_total[5m])) > 1

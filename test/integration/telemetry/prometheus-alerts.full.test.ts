@@ -104,6 +104,7 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   WeirServiceUnknown: { 'weir_unknown_service_requests_total{instance="a",name="t"}': "+6" },
   WeirRequestsUnrouted: { 'weir_agent_unrouted_total{instance="c"}': "+12" },
+  WeirUpstreamClosed: { 'weir_agent_upstream_closed{instance="c",service="t"}': "1" },
   WeirRequestsInvalid: { 'weir_agent_rejected_total{instance="c"}': "+120" },
   WeirRequestsAbandoned: {
     'weir_requests_total{instance="a",service="s",outcome="abandoned"}': "+300",
