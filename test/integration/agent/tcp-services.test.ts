@@ -7,7 +7,7 @@ import { ask } from "../../support/http-client.ts";
 import { AS_TCP, aJoinedMesh } from "../../support/joined-mesh.ts";
 import { aServer } from "../../support/mesh.ts";
 import { IS_LINUX } from "../../support/requirements.ts";
-import { allOf, tcpService } from "../../support/tcp-service.ts";
+import { allOf, echo, tcpService } from "../../support/tcp-service.ts";
 import { testAuthority } from "../../support/test-identity.ts";
 
 const ca = await testAuthority();
@@ -144,4 +144,19 @@ test("an agent labels a TCP service that is registered as HTTP", async () => {
     .poll(() => page(agent, "/endpoints"))
     .toMatch(new RegExp(`"weir-not-http": ?"port ${port} `));
   expect(await page(agent, "/endpoints")).toContain("weir-tls");
+});
+
+test("concurrent transfers that end with a full TLS record arrive complete before the half-close", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.beside(orders, (await tcpService(echo)).port, AS_TCP);
+  const caller = await mesh.agent(
+    web,
+    settings({ tcp: [{ listen: "127.0.0.1:0", service: "orders" }] }),
+  );
+  await caller.sees();
+  const echoed = [1, 3, 512, 513].map(async (records) => {
+    const sent = Buffer.alloc(records * 16_384, `a pattern of ${records} records.`);
+    return (await allOf(caller.connect().end(sent))).equals(sent);
+  });
+  expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
 });

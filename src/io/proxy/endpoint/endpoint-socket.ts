@@ -6,7 +6,7 @@ import { dialOptions } from "../../listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
-import { READ_BYTES, readLent } from "./socket-reader.ts";
+import { READ_BYTES, readTunnel } from "./socket-reader.ts";
 
 /** TCP keep-alive detects dead machines, because streams may be silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
@@ -69,7 +69,7 @@ export function openEndpointSocket(
   // On a socket of its own, which `resetSocket` needs.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
   const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
-  readLent(socket, (bytes) => received(bytes) || socket.pause());
+  readTunnel(socket, received);
   return socket;
 }
 

@@ -30,7 +30,7 @@ export class RecordGatherer {
 
   /** @param record is borrowed. @returns `false` to pause */
   add(record: Buffer): boolean {
-    if (holder !== this) holder?.flush();
+    if (holder !== this || record.length > RECORD_BYTES) holder?.flush();
     // A full record is mostly followed by another one.
     const isLast = record.length < RECORD_BYTES;
     if (holder === undefined && (isLast || record.length > RECORD_BYTES))

@@ -1,6 +1,7 @@
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { MuxStream } from "../mux/mux-stream.ts";
+import { RecordGatherer } from "./record-gatherer.ts";
 
 /** One read takes a body of 64 KiB together with its head. */
 export const READ_BYTES = 112 * 1024;
@@ -37,6 +38,19 @@ export function readLent(socket: Socket, received: (bytes: Buffer) => void): () 
     reader = undefined;
     socket.off("data", received);
   };
+}
+
+/**
+ * Reads one side of a TCP tunnel until it closes. TLS records that arrive together are passed on together.
+ * @param received gets borrowed bytes, and returns `false` to pause the socket
+ */
+export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean): void {
+  const pause = (): void => void socket.pause();
+  if (!("encrypted" in socket)) return void readLent(socket, (bytes) => received(bytes) || pause());
+  const records = new RecordGatherer(received, pause);
+  readLent(socket, (bytes) => records.add(bytes) || pause());
+  for (const event of ["end", "error", "close"])
+    socket.prependListener(event, () => records.flush());
 }
 
 function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean): void {

@@ -5,7 +5,7 @@ import { errorText } from "../../error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
-import { readLent } from "../endpoint/socket-reader.ts";
+import { readTunnel } from "../endpoint/socket-reader.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 
 /** How long an endpoint may take to read the last bytes of a client that has left after an orderly end. */
@@ -37,9 +37,9 @@ export class ByteRelay implements ConnectionUser {
     connection.user = this;
     // Database connections may be silent for hours, so there is no idle timeout.
     client.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
-    readLent(client, (bytes) => {
+    readTunnel(client, (bytes) => {
       this.meter.sent(bytes);
-      if (!connection.write("", bytes)) client.pause();
+      return connection.write("", bytes);
     });
     if (client.readableEnded) this.#clientEnded();
     else client.on("end", () => this.#clientEnded());
