@@ -181,12 +181,14 @@ tcp:
   expect(tcp).toEqual([
     {
       listen: "127.0.0.1:5432",
+      service: "shop/postgres",
       host: "postgres.shop.weir",
       acceptProxyProtocol: false,
       sendProxyProtocol: false,
     },
     {
       listen: "[::1]:6379",
+      service: "other/cache",
       host: "cache.other.weir",
       acceptProxyProtocol: true,
       sendProxyProtocol: false,
