@@ -8,6 +8,9 @@ import { counted, rate } from "./format-stats.js";
 
 const BYTE_UNITS = ["B", "kB", "MB", "GB"];
 
+/** The mean length of the period that the rates cover. */
+const WINDOW_SECONDS = 15;
+
 /** @param {number} perSecond */
 export function byteRate(perSecond) {
   const power = BYTE_UNITS.filter((_, i) => i > 0 && perSecond >= 1_000 ** i).length;
@@ -46,9 +49,10 @@ export function sumOfLoads(a, b) {
   };
 }
 
-/** The share of the closed connections that instances dropped. @param {Connections | undefined} connections */
+/** The share of the recent connections, open or closed, that instances dropped. @param {Connections | undefined} connections */
 export function droppedShare(connections) {
-  const { closes = [] } = connections ?? {};
+  const { closes = [], open = 0 } = connections ?? {};
   const dropped = closes.find(({ reason }) => reason === "dropped");
-  return dropped ? dropped.perSecond / closes.reduce((sum, one) => sum + one.perSecond, 0) : 0;
+  const all = closes.reduce((sum, one) => sum + one.perSecond, open / WINDOW_SECONDS);
+  return dropped ? dropped.perSecond / all : 0;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { activity } from "./connections.js";
+import { activity, droppedShare } from "./connections.js";
 
 const connections = { open: 2, sentBytesPerSecond: 20_000, receivedBytesPerSecond: 1_500 };
 
@@ -9,4 +9,9 @@ test.each([
   ["an idle service", { perSecond: 0 }, "0/s"],
 ])("the activity of %s has a fitting unit", (_, row, text) => {
   expect(activity(row)).toBe(text);
+});
+
+test("one dropped connection among many open ones is a small share", () => {
+  const closes = [{ reason: "dropped", perSecond: 1 / 15 }];
+  expect(droppedShare({ ...connections, open: 99, openedPerSecond: 0, closes })).toBeCloseTo(0.01);
 });
