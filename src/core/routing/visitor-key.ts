@@ -15,6 +15,9 @@ const COOKIE = "cookie:";
 /** Bounds the work for one request. The draws almost always find a backend that has at least 5 % of the weight. */
 const MAX_DRAWS = 100;
 
+/** A shared cache may otherwise store the cookie, and give every visitor the same key. Source: RFC 9111, 5.2.2.7 and 7.3. */
+const NOT_SHARED = ["cache-control", 'private="set-cookie"'] as const;
+
 const NO_HEADERS: ReadonlySet<string> = new Set();
 
 /** The field that holds the visitor key, as `cookie:NAME`. Only a split that is sticky by a cookie has one. */
@@ -42,6 +45,6 @@ export function drawVisitorKey(
 /** The change that sends a visitor key to the client. @param field from `visitorFieldOf` */
 export function visitorCookie(field: string, key: string): MessageChanges {
   const cookie = `${field.slice(COOKIE.length)}=${key}; Path=/; HttpOnly`;
-  const response = changesOf(NO_HEADERS, [["set-cookie", cookie]]);
+  const response = changesOf(NO_HEADERS, [["set-cookie", cookie], NOT_SHARED]);
   return { host: undefined, request: undefined, response };
 }
