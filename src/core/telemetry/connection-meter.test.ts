@@ -51,3 +51,12 @@ test.each([
 ])("a WebSocket with the events '%s' within %i ms closes as %s", (steps, ms, reason) => {
   expect(reasonAfter(new WebSocketMeter(), steps, ms)).toBe(reason);
 });
+
+test.each([
+  ["CancelRequest", "0000001004d2162e0000000100000002", "instance"],
+  ["SSLRequest", "0000000804d2162f", "dropped"],
+])("PostgreSQL's %s (%s) without a reply closes as %s", (_, hex, reason) => {
+  const meter = new ConnectionMeter();
+  meter.sent(Buffer.from(hex, "hex"));
+  expect(reasonAfter(meter, "instance", 5)).toBe(reason);
+});

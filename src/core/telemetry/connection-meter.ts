@@ -12,6 +12,9 @@ const CLIENT_HEADER_BYTES = 6;
 /** The close codes from Internal Error to Bad Gateway, with which a server reports its own failure. */
 const SERVER_ERRORS = { first: 1011, last: 1014 } as const;
 
+/** The request code of PostgreSQL's CancelRequest, 80877102, which follows a length of four bytes. */
+const CANCEL_REQUEST = { offset: 4, code: [0x04, 0xd2, 0x16, 0x2e] } as const;
+
 /** The event that began to close a connection. */
 export type CloseEvent = Exclude<CloseReason, "dropped" | "unanswered">;
 
@@ -21,7 +24,7 @@ export interface MeteredConnection {
   readonly receivedBytes: number;
   /** Whether the client has sent application data. */
   readonly isAsked: boolean;
-  /** Whether the instance has sent application data. */
+  /** Whether the instance has sent application data, or is known to owe none. */
   readonly isAnswered: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
@@ -35,6 +38,7 @@ export class ConnectionMeter implements MeteredConnection {
   closeEvent: CloseEvent | undefined;
 
   sent(bytes: Uint8Array): void {
+    if (this.sentBytes === 0 && isCancelRequest(bytes)) this.isAnswered = true;
     this.sentBytes += bytes.length;
     this.isAsked ||= bytes.length > 0;
   }
@@ -83,6 +87,11 @@ export class WebSocketMeter extends ConnectionMeter {
     const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
     return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);
   }
+}
+
+/** A PostgreSQL client cancels a query on a new connection, which a healthy server closes without a reply. */
+function isCancelRequest(bytes: Uint8Array): boolean {
+  return CANCEL_REQUEST.code.every((byte, i) => bytes[CANCEL_REQUEST.offset + i] === byte);
 }
 
 /** Classifies a connection that has closed. */
