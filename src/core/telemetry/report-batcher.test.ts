@@ -67,3 +67,17 @@ test("a request counts once although its caller's report arrives late", () => {
   unreported.add({ ...REPORT, seconds: 3 }, 4_500);
   expect(unreported.take(5_000)).toEqual([]);
 });
+
+test("open connections are counted correctly if only some seconds have routed requests", () => {
+  const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
+  const pool = [{ inFlight: 30, connections: { ...NO_CONNECTIONS, open: 30 } }];
+  const [batcher, store] = [aBatcher(3), new TrafficStore()];
+  for (let nowMs = 0; nowMs <= 15_000; nowMs += 1_000) {
+    const report = aReport({ endpoints: pool, routes: nowMs % 3_000 === 0 ? routes : [] });
+    for (const sent of batcher.pass([report], nowMs)) store.record(sent, "all", nowMs);
+    store.secondPassed(nowMs);
+  }
+  const stats = store.of(serviceKey("default", "orders"), 15_000);
+  expect(stats?.figures(15_000).connections?.open).toBe(30);
+  expect(batcher.pass([REPORT], 90_000)).toMatchObject([{ seconds: 3 }]);
+});

@@ -1,3 +1,4 @@
+import { BoundedTable } from "./bounded-table.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { TrafficTally } from "./traffic-tally.ts";
 
@@ -9,6 +10,12 @@ const REPORTS_PER_SECOND = 400;
 
 /** The timer that produces the reports may fire slightly early. */
 const TIMER_SLACK_MS = 100;
+
+/** A service's reports stay undelayed for this long after its last routed request. */
+const ROUTED_FOR_MS = 60_000;
+
+/** Far more than the services with routing rules that one agent calls. */
+const MAX_ROUTED = 10_000;
 
 /** Limits a report interval that another process has sent. Earlier releases send 0. */
 export function validReportSeconds(seconds: number): number {
@@ -26,6 +33,7 @@ export function reportSecondsFor(agentCount: number): number {
  */
 export class ReportBatcher {
   readonly #held = new TrafficTally();
+  readonly #routed = new BoundedTable<true>(MAX_ROUTED);
   #seconds = 1;
   #batch: { readonly seconds: number; readonly dueAtMs: number } | undefined;
 
@@ -39,9 +47,10 @@ export class ReportBatcher {
     const seconds = this.#seconds;
     if (seconds === 1 && this.#batch === undefined) return reports;
     this.#batch ??= { seconds, dueAtMs: nowMs + (seconds - 1) * 1_000 };
+    this.#routed.expire(nowMs - ROUTED_FOR_MS);
     const urgent: ServiceTraffic[] = [];
     for (const report of reports) {
-      if (!report.isServed && report.routes.length > 0) urgent.push(report);
+      if (this.#isUrgent(report, nowMs)) urgent.push(report);
       else this.#held.add(report);
     }
     if (nowMs < this.#batch.dueAtMs - TIMER_SLACK_MS) return urgent;
@@ -55,5 +64,14 @@ export class ReportBatcher {
     const seconds = this.#batch?.seconds ?? 1;
     this.#batch = undefined;
     return this.#held.take().map((sum) => ({ ...sum, seconds }));
+  }
+
+  /** A batch that lacks some seconds of a service would understate its gauges, so the quiet seconds are urgent too. */
+  #isUrgent(report: ServiceTraffic, nowMs: number): boolean {
+    if (report.isServed) return false;
+    const name = `${report.namespace}/${report.service}`;
+    if (report.routes.length === 0) return this.#routed.get(name) === true;
+    this.#routed.use(name, () => true, nowMs);
+    return true;
   }
 }
