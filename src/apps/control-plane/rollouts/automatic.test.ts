@@ -77,3 +77,20 @@ test("a version that stands in for the old one does not become the next one's ya
     retired: [{ version: "v2" }],
   });
 });
+
+test("a passing version is adopted when the old one has left and the traffic has stopped", async () => {
+  const service = aService("v1");
+  const rollout = { ...AUTOMATIC.rollout, stepTime: "10s", stepTimeout: "90s" };
+  await service.apply("Policy", { rollout });
+  await service.run(3);
+  await service.runs("v1", "v2");
+  await service.run(16, EQUAL);
+  await service.runs("v2");
+  await service.run(20);
+  expect(await service.status()).toMatchObject({
+    percent: 100,
+    detail: expect.stringContaining("traffic has stopped"),
+  });
+  await service.run(100);
+  expect(await service.status()).toMatchObject({ state: "adopted", to: "version=v2" });
+});

@@ -5,7 +5,7 @@ import type {
   RolloutStatus,
   VersionFigures,
 } from "../../../gen/weir/v1/route.ts";
-import { comparisonOf } from "./core/rollout.ts";
+import { comparisonOf, lacksEvidence } from "./core/rollout.ts";
 import { hasArrived, isOver } from "./core/rollout-spec.ts";
 import { NO_SAMPLE, quantileMs, type Sample, successesOf, totalOf } from "./core/sample.ts";
 import type { Comparison } from "./core/step-traffic.ts";
@@ -33,8 +33,7 @@ export function statusOf(
   const { verdict } = comparison;
   const facts = { service, rollout, verdict, members, nowMs };
   const isDue = spec.state === "observing" && nowMs - traffic.sinceMs >= spec.stepTimeMs;
-  const isLacking =
-    verdict.kind === "undecided" || (verdict.kind === "pass" && traffic.time.hasStopped(nowMs));
+  const isLacking = lacksEvidence(verdict, traffic, nowMs);
   const state = isDue && isLacking ? "too-few-requests" : spec.state;
   const isStuck = isDue && (isLacking || verdict.kind === "fail" || !works(spec, "fresh", members));
   const overruled = isOver(spec) ? undefined : rollouts.whyOverruled(service, spec.to);

@@ -40,6 +40,15 @@ export function comparisonOf(spec: RolloutSpec, traffic: StepTraffic, nowMs: num
   );
 }
 
+/** Whether the step needs more requests before it can pass or fail. */
+export function lacksEvidence(
+  { kind }: Comparison["verdict"],
+  traffic: StepTraffic,
+  nowMs: number,
+): boolean {
+  return kind === "undecided" || (kind === "pass" && traffic.time.hasStopped(nowMs));
+}
+
 /** @returns `undefined` when it stays as it is */
 export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | undefined {
   const { wallMs: changedAtMs, nowMs, traffic, members } = facts;
@@ -47,7 +56,7 @@ export function advanced(spec: RolloutSpec, facts: RolloutFacts): RolloutSpec | 
   // While it is all that works, a worse version stays.
   if (verdict.kind === "fail" && works(spec, "old", members))
     return failed(spec, verdict.why, facts);
-  const absent = afterAbsence(spec, verdict.kind === "undecided", facts);
+  const absent = afterAbsence(spec, lacksEvidence(verdict, traffic, nowMs), facts);
   if (absent !== undefined) return absent;
   if (spec.state === "delivering" && facts.isDelivered)
     return { ...spec, state: "observing", changedAtMs };
