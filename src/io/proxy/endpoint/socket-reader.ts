@@ -45,7 +45,8 @@ export function readLent(socket: Socket, received: (bytes: Buffer) => void): () 
  * @param received gets borrowed bytes, and returns `false` to pause the socket
  */
 export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean): void {
-  const pause = (): void => void socket.pause();
+  // Reading ahead would copy a third of a bulk transfer into new buffers, which cause full garbage collections.
+  const pause = (): void => void Socket.prototype.pause.call(socket);
   if (!("encrypted" in socket)) return void readLent(socket, (bytes) => received(bytes) || pause());
   const records = new RecordGatherer(received, pause);
   readLent(socket, (bytes) => records.add(bytes) || pause());
