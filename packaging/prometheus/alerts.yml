@@ -92,7 +92,8 @@ groups:
 
       - alert: WeirServiceUnknown
         expr: sum by (cluster, name) (increase(weir_unknown_service_requests_total[5m])) >= 5
-        for: 5m
+        # This is longer than the range, so that a caller that starts before its service does not fire the alert.
+        for: 10m
         labels: { severity: critical }
         annotations:
           summary: "Clients call {{ $labels.name }}, which is not a registered service"
@@ -440,7 +441,7 @@ groups:
 
       - alert: WeirRequestsUnrouted
         expr: sum by (cluster, instance) (rate(weir_agent_unrouted_total[5m])) > 0.1
-        for: 5m
+        for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The agent at {{ $labels.instance }} finds no service for {{ $value | humanize }} requests per second"
@@ -449,7 +450,7 @@ groups:
             to see the requested hosts, and run `weir check` on the agent's machine.
 
       - alert: WeirUpstreamClosed
-        # The kernel refuses these connections, so no request counter includes them.
+        # The kernel refuses these connections, so request counters understate them.
         expr: |
           count by (cluster, service) (weir_agent_upstream_closed == 1)
           unless on (cluster, service) ALERTS{alertname="WeirServiceEmpty"}
