@@ -107,7 +107,11 @@ test("open event streams do not take the connections of other requests", async (
   let streamCount = 0;
   const proxy = await proxyTo(
     ({ url }, response) =>
-      url === "/events" ? response.write(`data: ${++streamCount}\n\n`) : response.end("page"),
+      url === "/events"
+        ? response
+            .setHeader("Content-Type", "text/event-stream")
+            .write(`data: ${++streamCount}\n\n`)
+        : response.end("page"),
     { maxConnectionsPerEndpoint: 2, connectTimeoutMs: 20_000, retryAttempts: 0 },
   );
   for (let i = 0; i < 6; i++) {

@@ -44,7 +44,7 @@ export interface RequestCarrier {
   /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
   upgraded?(): void;
   /** A response without a length has begun, which may be a stream that lasts for hours. */
-  streamBegan?(): void;
+  streamBegan?(isEventStream: boolean): void;
   /** Closes the connection at once, without further events for its user. */
   destroy(): void;
 }
@@ -58,6 +58,9 @@ export interface ConnectionOwner {
 
 /** A handshake costs both sides a millisecond or two, and many may wait for one CPU. */
 const HANDSHAKE_FACTOR = 4;
+
+/** Other responses without a length count as streams only after this time, so that the pool limit still protects a slow server. */
+const STREAM_AFTER_MS = 5_000;
 
 /** How a connection is opened. */
 interface ConnectionWay {
@@ -90,7 +93,7 @@ export class EndpointConnection implements RequestCarrier {
   isEnded = false;
   /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
   isUpgraded = false;
-  /** When its current response began, if that has no length, as `performance.now()` gives it. */
+  /** From when its current response counts as a stream, as `performance.now()` gives it. */
   streamSinceMs: number | undefined;
   /** For protocols that write frames directly. */
   readonly socket: Socket & { readonly isDeaf?: boolean };
@@ -160,8 +163,8 @@ export class EndpointConnection implements RequestCarrier {
   /** Nothing to do: no other request uses the connection, and it is closed after the timeout. */
   doubt(): void {}
 
-  streamBegan(): void {
-    this.streamSinceMs ??= performance.now();
+  streamBegan(isEventStream: boolean): void {
+    this.streamSinceMs = performance.now() + (isEventStream ? 0 : STREAM_AFTER_MS);
   }
 
   upgraded(): void {

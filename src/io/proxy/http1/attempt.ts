@@ -231,7 +231,8 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
         return;
       case "relaying":
         this.#listener.headReceived?.();
-        if (!this.response.hasLength) this.#connection?.streamBegan?.();
+        if (this.#phase !== "relaying" && !this.response.hasLength)
+          this.#connection?.streamBegan?.(this.response.isEventStream);
         upload.forget();
         this.#enter("relaying", this.#limits.idleTimeoutMs);
         return;

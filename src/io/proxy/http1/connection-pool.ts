@@ -47,8 +47,8 @@ const DISTRUST_SWEEPS = 60;
  */
 const MAX_HANDSHAKES = 16;
 
-/** In a full pool, a response without a length counts as a stream after this time, which is a small part of the connect timeout. */
-const STREAM_AFTER_MS = 100;
+/** How often a full pool looks for streams while requests wait. This is a small part of the connect timeout. */
+const STREAM_CHECK_MS = 50;
 
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
 export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
@@ -197,7 +197,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     const limits = this.#limits;
     while (limits !== undefined && this.#connecting < this.#waiting.size) {
       if (this.#all.size - this.#longLived.size >= limits.maxConnectionsPerEndpoint) {
-        this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_AFTER_MS / 2).unref();
+        this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_CHECK_MS).unref();
         return;
       }
       const stream = [...this.#shared.values()].find(({ hasRoom }) => hasRoom)?.open();
@@ -215,7 +215,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     this.#streamCheck = undefined;
     const nowMs = performance.now();
     for (const connection of this.#all)
-      if (nowMs - (connection.streamSinceMs ?? nowMs) >= STREAM_AFTER_MS)
+      if (nowMs >= (connection.streamSinceMs ?? Number.POSITIVE_INFINITY))
         this.#longLived.add(connection);
     this.#connect();
   }

@@ -182,6 +182,10 @@ export class ResponseRelay {
     return this.#request.upgrade === "" ? SPEAKS_HTTP2 : NO_UPGRADES;
   }
 
+  get isEventStream(): boolean {
+    return /^content-type:\s*text\/event-stream/im.test(this.#head?.lines ?? "");
+  }
+
   get hasLength(): boolean {
     return this.#body.kind === "length";
   }
