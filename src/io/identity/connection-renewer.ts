@@ -2,7 +2,7 @@ import type { TLSSocket } from "node:tls";
 import { renewalDueAtMs } from "../../core/identity/renewal-time.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import type { MeshConnection } from "./connection-lifetimes.ts";
-import { bindingOf, MAX_BINDINGS, requestRenewal } from "./renewal-protocol.ts";
+import { bindingOf, isRenewal, MAX_BINDINGS, requestRenewal } from "./renewal-protocol.ts";
 import type { VerifiedPeer } from "./verified-peer.ts";
 
 /** Starts a renewal handshake with the port of an open connection. @param verified receives the certificates of that handshake */
@@ -17,6 +17,8 @@ interface Renewal {
   readonly redial: Redial;
   triedAtMs: number;
   failures: number;
+  /** An older agent takes a renewal for a client, and connects to its application, so it is asked only once. */
+  isUnsupported?: boolean;
 }
 
 /** Renews the connections that this process has opened, with one handshake for all connections to a port. */
@@ -39,7 +41,7 @@ export class ConnectionRenewer {
     const nowMs = Date.now();
     const due = lasting
       .flatMap((one) => this.#renewals.get(one) ?? [])
-      .filter((one) => this.#isDue(one, nowMs));
+      .filter((one) => !one.isUnsupported && this.#isDue(one, nowMs));
     const byPort = Map.groupBy(
       due,
       ({ connection: { socket, peer } }) =>
@@ -84,6 +86,9 @@ async function renew(renewals: readonly Renewal[], nowMs: number): Promise<void>
   let shown: { readonly own: Svid; readonly peer: VerifiedPeer } | undefined;
   const socket = first.redial(remoteAddress, remotePort, (own, peer) => {
     shown = { own, peer };
+  });
+  socket.once("secureConnect", () => {
+    for (const renewal of renewals) renewal.isUnsupported = !isRenewal(socket);
   });
   for (const binding of await requestRenewal(socket.unref(), [...byBinding.keys()])) {
     const renewal = byBinding.get(binding);

@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
-/** The ALPN protocol of a renewal. The application never sees such a connection. */
+/** The ALPN protocol of a renewal. An agent that knows it never passes such a connection to its application. */
 export const RENEWAL_PROTOCOL = "weir-renew";
 
 /** Bounds the line that a peer can make an agent buffer. Further connections are renewed by another handshake. */
