@@ -117,7 +117,9 @@ export class InstanceLocator {
 
   /** @returns `undefined` when the address was given, or is meant for other machines. */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
-    const { programHost, addressChoice, instance } = local;
+    const { programHost, addressChoice, instance, sourceAddress = host } = local;
+    // Health checks would pass at an address that the source address cannot connect to.
+    if (sourceAddress.includes(":") !== host.includes(":")) return undefined;
     if (programHost !== undefined) return { ...probedAt(local, host), programHost: host };
     const isChosenLoopback = addressChoice !== undefined && isThisMachine(instance.address.value);
     return isChosenLoopback ? this.#at(local, host) : undefined;

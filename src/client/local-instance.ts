@@ -17,6 +17,8 @@ export interface LocalInstance {
   readonly machine?: string;
   /** Where the program listens, when its address is that of its agent. */
   readonly programHost?: string;
+  /** The address from which the inbound listener connects to the program. Default: the system chooses, usually 127.0.0.1. */
+  readonly sourceAddress?: string;
   /** Where the program is also looked for, besides loopback. */
   readonly otherProgramHost?: string;
   /** Without a probe: whether one connection checks where the program listens. */

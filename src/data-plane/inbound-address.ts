@@ -20,8 +20,6 @@ export const NO_INBOUND = "none";
 export interface InboundInstance extends LocalInstance {
   /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
   readonly inbound?: string | undefined;
-  /** The address from which the inbound listener connects to the program. Default: the system chooses, usually 127.0.0.1. */
-  readonly sourceAddress?: string;
   /** Its settings say `inbound: none`. */
   readonly isDirect?: boolean;
   /** Capture keeps other machines from the program's own ports. */
@@ -90,7 +88,7 @@ function checkSourceAddress(
   if (!isOwn({ kind: "ip", value: sourceAddress }, network))
     refuse("is not an address of this machine");
   const family = isIP(programHost);
-  if (family === 0 || programHost === LOOPBACK) return;
+  if (family === 0) return;
   const isRemote = !isOwn({ kind: "ip", value: programHost }, network);
   if (family !== isIP(sourceAddress) || (isRemote && isThisMachine(sourceAddress)))
     refuse(`cannot reach the application at ${programHost}; use an address of the same network`);

@@ -16,7 +16,10 @@ export const TCP_RULES: readonly Rule[] = [
       const exposed = instances.filter(seesLoopback);
       if (exposed.length === 0) return [];
       if (
-        callers?.some((one) => one.namespace === namespace && one.service === name && one.hasRules)
+        callers?.some(
+          (one) =>
+            one.namespace === namespace && one.service === name && one.hasRules && !one.isAudit,
+        )
       )
         return [];
       return [

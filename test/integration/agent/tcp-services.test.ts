@@ -122,6 +122,7 @@ test.runIf(IS_LINUX).each([
 test.each([
   ["sourceAddress: 127.0.0.2, inbound: none", "has no effect"],
   ["sourceAddress: 192.0.2.1", "is not an address of this machine"],
+  ["sourceAddress: '::1'", "cannot reach the application at 127.0.0.1"],
   ["sourceAddress: 0.0.0.0", "is not an IP address of this machine"],
 ])("an instance with %s is rejected", async (more, message) => {
   await expect((await aJoinedMesh()).beside(orders, 1, more)).rejects.toThrow(message);

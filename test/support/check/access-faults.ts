@@ -8,6 +8,7 @@ function orders(of: Partial<ServiceCallers>): Change {
     service: "orders",
     mode: "",
     hasRules: false,
+    isAudit: false,
     isStrict: false,
   };
   return (well) => ({ ...well, callers: [{ ...service, ...none, unguardedCount: 0, ...of }] });
@@ -40,6 +41,15 @@ export const ACCESS_FAULTS: readonly Fault[] = [
     ),
     says: /from 127\.0\.0\.1 at a\.$/,
     mends: /--source-address/,
+  },
+  {
+    id: "callers-look-local",
+    change: (well) =>
+      orders({ hasRules: true, isAudit: true })(
+        instances({ id: "a", metadata: new Map([["weir-source", "loopback"]]) }, { id: "b" })(well),
+      ),
+    says: /at a/,
+    mends: /Access/,
   },
   {
     id: "port-not-http",

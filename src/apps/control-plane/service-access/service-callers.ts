@@ -31,6 +31,7 @@ export function serviceCallers(
     mode: access?.mode ?? "",
     isStrict: meshMode !== undefined && (access?.mode ?? meshMode) === "strict",
     hasRules: access?.allow !== undefined,
+    isAudit: access?.audit === true,
     unguardedCount: unmarked.length,
     plaintextCount: plaintext.length,
     plaintextInstances: plaintext.slice(0, MAX_NAMED).map(({ id }) => id),

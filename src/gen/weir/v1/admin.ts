@@ -931,6 +931,8 @@ export interface ServiceCallers {
   openPorts: string[];
   /** Whether strict mode applies to the service, through either its Access resource or the mode of the mesh. */
   isStrict: boolean;
+  /** Whether the Access resource is in audit mode, in which its `allow` list rejects no caller. */
+  isAudit: boolean;
 }
 
 /** The response of AdminService.ListCallers. */
@@ -4836,6 +4838,7 @@ function createBaseServiceCallers(): ServiceCallers {
     plaintextInstances: [],
     openPorts: [],
     isStrict: false,
+    isAudit: false,
   };
 }
 
@@ -4870,6 +4873,9 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
     }
     if (message.isStrict !== false) {
       writer.uint32(80).bool(message.isStrict);
+    }
+    if (message.isAudit !== false) {
+      writer.uint32(88).bool(message.isAudit);
     }
     return writer;
   },
@@ -4965,6 +4971,14 @@ export const ServiceCallers: MessageFns<ServiceCallers> = {
             }
 
             message.isStrict = reader.bool();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.isAudit = reader.bool();
             continue;
           }
         }
