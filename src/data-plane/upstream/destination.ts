@@ -14,6 +14,14 @@ export function usableInstance(service: UpstreamService, id: string): EndpointLo
     : load;
 }
 
+/** Whether an instance with the selected port can take a new connection. */
+export function canReach(service: UpstreamService, { instance, targetPort }: Destination): boolean {
+  const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
+  return loads.some((load) =>
+    load?.endpoint.ports.some(({ name }) => name === (targetPort ?? name)),
+  );
+}
+
 /** The port that a connection reaches before its protocol is known. Unusable instances also tell. `undefined` without instances. */
 export function portReached(
   service: UpstreamService,

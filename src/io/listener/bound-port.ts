@@ -29,7 +29,7 @@ interface BoundPort {
   /** Empty while the port is suspended. */
   sockets: readonly Server[];
   readonly socketCount: number;
-  reservation?: Server | undefined;
+  unreserve?: () => void;
   reopening?: Promise<void> | undefined;
   /** The first one gets the connections. */
   readonly holders: Holder[];
@@ -96,9 +96,8 @@ function isWanted({ holders }: BoundPort): boolean {
 /** The kernel refuses connections only while no socket listens. */
 function suspendIfUnwanted(port: BoundPort): void {
   if (isWanted(port)) return;
-  if (port.holders.length === 0) port.reservation?.close();
-  else if (CAN_SHARE_PORTS && !port.reservation?.listening)
-    port.reservation = reservePort(port.bound);
+  if (port.holders.length === 0) port.unreserve?.();
+  else if (CAN_SHARE_PORTS) port.unreserve ??= reservePort(port.bound);
   for (const one of port.sockets) one.close();
   port.sockets = [];
 }

@@ -4,26 +4,46 @@
  * when its process ends.
  */
 import { once } from "node:events";
-import { connect, createServer, type Server } from "node:net";
+import { connect, createServer } from "node:net";
 import type { HostPort } from "../../core/model/host-port.ts";
 
 const pathOf = ({ host, port }: HostPort): string => `\0weir-port-${host}:${port}`;
 
-/** The returned server is not listening if another process that shares the port holds the reservation. Close it to release the address. */
-export function reservePort(bound: HostPort): Server {
-  return createServer((socket) => socket.destroy())
-    .on("error", () => undefined)
-    .listen(pathOf(bound))
-    .unref();
+/** After a takeover, the previous process holds the reservation until it exits. */
+const RETRY_MS = 250;
+
+/** @returns a function that releases the address */
+export function reservePort(bound: HostPort): () => void {
+  const server = createServer((socket) => socket.destroy()).unref();
+  let retry: NodeJS.Timeout | undefined;
+  let isReleased = false;
+  server.on("error", () => {
+    if (!isReleased && !server.listening)
+      retry = setTimeout(() => server.listen(pathOf(bound)), RETRY_MS).unref();
+  });
+  server.listen(pathOf(bound));
+  return () => {
+    isReleased = true;
+    clearTimeout(retry);
+    server.close();
+  };
 }
 
-/** @throws an error with the code EADDRINUSE if a suspended listener has this address */
-export async function refuseReservedPort(bound: HostPort): Promise<void> {
-  const socket = connect(pathOf(bound));
-  const isReserved = await once(socket, "connect").then(
-    () => true,
-    () => false,
+/** @throws an error with the code EADDRINUSE if a suspended listener has this address, or this port on all addresses */
+export async function refuseReservedPort({ host, port }: HostPort): Promise<void> {
+  const reserved = await Promise.all(
+    [host, "0.0.0.0", "::"].map((one) => isReserved({ host: one, port })),
   );
-  socket.destroy();
-  if (isReserved) throw Object.assign(new Error("the address is in use"), { code: "EADDRINUSE" });
+  if (reserved.includes(true))
+    throw Object.assign(new Error("the address is in use"), { code: "EADDRINUSE" });
+}
+
+async function isReserved(address: HostPort): Promise<boolean> {
+  const socket = connect(pathOf(address));
+  return once(socket, "connect")
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
 }

@@ -28,7 +28,7 @@ export async function whyNotHttp(
 ): Promise<string | undefined> {
   const { ok: isFound, detail } = await settleProbe(TIMEOUT_MS, signal, ({ settle, fail }) => {
     const socket = connect(dialOptions({ kind: "hostname", value: host }, port));
-    const closed = (): void => settle(maySend, "closes without an HTTP response");
+    const closed = (): void => settle(maySend, "closes without a response");
     socket.on("error", (error) =>
       errorParts(error).code === "ECONNRESET" ? closed() : fail(error),
     );

@@ -31,18 +31,19 @@ test("an upstream reaches the port with its number or its name, behind inbound p
     orders,
     settings({ instances: [{ service: "orders", id: "o", ports, probe: { none: true } }] }),
   );
-  const [data, wrong] = [await freePort(), await freePort()];
+  const [data, wrong, closed] = [await freePort(), await freePort(), await freePort()];
   const upstream = [
     `orders:${api.port}`,
     `orders:${admin.port}`,
     `orders:data=127.0.0.1:${data}`,
+    `orders:none=127.0.0.1:${closed}/tcp`,
     `orders:none=127.0.0.1:${wrong}`,
   ];
   const caller = await mesh.agent(web, settings({ upstream }));
   await caller.sees();
   for (const { name, port } of [api, admin])
     expect((await caller.ask({ headers: { host: `orders:${port}` } })).body).toBe(name);
-  expect(await heard(data)).toBe("data");
+  expect([await heard(data), await heard(closed)]).toEqual(["data", "ECONNREFUSED"]);
   expect((await ask({ port: wrong })).body).toContain('has no port "none", only: api, admin, data');
 });
 

@@ -64,7 +64,12 @@ export async function openApplication(
   // Registered before the proxy, because open connections need the capture rules until they end.
   cleanup.defer(() => upstreams?.stop());
   const { proxy, pools, prepare: prepareProxy } = await openProxy(first, runtime, options, cleanup);
-  const servicePorts = new ServicePorts(proxy.plane.table, systemClock, log);
+  const servicePorts = new ServicePorts(
+    proxy.plane.table,
+    systemClock,
+    log,
+    first.keepTcpPortsOpen,
+  );
   proxy.addStatus(servicePorts);
 
   const prepare = async (config: ApplicationConfig, change: Change): Promise<void> => {

@@ -1,19 +1,26 @@
 import { portOf } from "../../../core/model/host-port.ts";
+import type { Port } from "../../../core/model/instance.ts";
 import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
+import { NO_INSTANCE } from "../../../core/model/request-outcome.ts";
 import type { Destination } from "../../../core/routing/port-choice.ts";
 import {
+  canReach,
   portReached,
-  usableInstance,
   whyNoDestination,
 } from "../../../data-plane/upstream/destination.ts";
 import type { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
+import { repeat } from "../../../timing/repeat.ts";
 import type { ServicePort } from "./ports/service-port.ts";
 
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
+
+/** The agent never sees a refused connection. A closed port counts as one failed call in this time, so that alarms notice it. */
+const FAILURE_EVERY_MS = 10_000;
 
 interface PortState {
   /** Outlasts the instances, because a database that has deregistered is still a database. */
@@ -25,6 +32,7 @@ interface PortState {
   /** Why the port could not be reopened. */
   problem?: string | undefined;
   cancelRetry?: () => void;
+  stopCounting?: (() => void) | undefined;
 }
 
 /**
@@ -35,9 +43,12 @@ export class ServicePorts {
   readonly #table: ServiceTable;
   readonly #clock: Clock;
   readonly #log: Log;
+  readonly #keepsOpen: boolean;
   readonly #ports = new Map<ServicePort, PortState>();
 
-  constructor(table: ServiceTable, clock: Clock, log: Log) {
+  /** @param keepsOpen the setting `keepTcpPortsOpen` */
+  constructor(table: ServiceTable, clock: Clock, log: Log, keepsOpen: boolean) {
+    this.#keepsOpen = keepsOpen;
     this.#table = table;
     this.#clock = clock;
     this.#log = log;
@@ -52,6 +63,7 @@ export class ServicePorts {
     return () => {
       unobserve();
       state.cancelRetry?.();
+      state.stopCounting?.();
       this.#ports.delete(port);
     };
   }
@@ -61,7 +73,7 @@ export class ServicePorts {
     return [...this.#ports.values()].flatMap(({ problem }) => problem ?? []);
   }
 
-  /** Whether any port of each TCP service refuses connections. The agent cannot count those, because it never sees them. */
+  /** Whether any port of each TCP service refuses connections. */
   closedUpstreams(): Map<ServiceKey, boolean> {
     const closed = new Map<ServiceKey, boolean>();
     for (const [{ service }, { isTcp, isAccepting, problem }] of this.#ports)
@@ -74,23 +86,42 @@ export class ServicePorts {
     const upstream = entry?.origin === "waiting" ? undefined : entry?.upstream;
     if (upstream === undefined && port.waitsForEndpoints) return;
     const reached = upstream && portReached(upstream, port.destination);
-    if (reached !== undefined) {
-      state.isTcp = port.isTcp || reached.protocol === "tcp";
-      if (reached.name !== state.reached) this.#warnIfShared(port, reached.name);
-      state.reached = reached.name;
-    }
+    if (reached !== undefined) this.#notePort(port, state, reached);
     // The system may give a port number that it chose to another socket as soon as the port is closed.
-    const isAccepting = !state.isTcp || portOf(port.address) === 0 || this.#hasInstance(port);
+    const isAccepting =
+      this.#keepsOpen || !state.isTcp || portOf(port.address) === 0 || this.#hasInstance(port);
     if (isAccepting !== state.isAccepting) {
       state.isAccepting = isAccepting;
+      state.stopCounting?.();
+      state.stopCounting = isAccepting
+        ? undefined
+        : repeat(this.#clock, FAILURE_EVERY_MS, () => this.#countFailure(port));
       void this.#apply(port, state);
     }
-    if (upstream === undefined || state.isRefusalLogged === !isAccepting) return;
+    if (upstream !== undefined) this.#logChange(port, state, upstream);
+  }
+
+  #notePort(port: ServicePort, state: PortState, { name, protocol }: Port): void {
+    state.isTcp = port.isTcp || protocol === "tcp";
+    if (name === state.reached) return;
+    this.#warnIfShared(port, name);
+    state.reached = name;
+    if (port.isTcp && protocol !== "tcp" && port.destination.calledPort !== undefined)
+      this.#log.warn(
+        { service: port.service },
+        `the upstream ${port.address} is declared with /tcp, but its service is registered as ${protocol}. Register a database or broker with --protocol tcp`,
+      );
+  }
+
+  #logChange(port: ServicePort, state: PortState, upstream: UpstreamService): void {
+    const { isAccepting } = state;
+    if (state.isRefusalLogged === !isAccepting) return;
     state.isRefusalLogged = !isAccepting;
     const fields = { listen: port.address, service: port.service };
     if (isAccepting) this.#log.info(fields, "the port accepts connections again");
     else {
-      const why = whyNoDestination(upstream, port.destination) ?? upstream.whyEmpty();
+      const why =
+        whyNoDestination(upstream, port.destination, upstream.candidates[0]) ?? upstream.whyEmpty();
       this.#log.warn(
         { ...fields, why },
         "the port refuses connections until its service has a usable instance",
@@ -98,16 +129,20 @@ export class ServicePorts {
     }
   }
 
+  #countFailure({ service }: ServicePort): void {
+    const stats = this.#table.entry(service)?.upstream.stats;
+    if (stats === undefined) return;
+    stats.unavailable += 1;
+    stats.requests.add("", "", NO_INSTANCE, 0);
+  }
+
   /** Includes the services to which routes lead. */
-  #hasInstance({ service, destination: { instance } }: ServicePort): boolean {
+  #hasInstance({ service, destination }: ServicePort): boolean {
     const keys = new Set([service]);
     for (const key of keys) {
       const upstream = this.#table.entry(key)?.upstream;
       if (upstream === undefined) continue;
-      if (
-        instance === undefined ? upstream.candidates.length > 0 : usableInstance(upstream, instance)
-      )
-        return true;
+      if (canReach(upstream, destination)) return true;
       for (const other of upstream.rules?.others ?? []) keys.add(other);
     }
     return false;

@@ -216,6 +216,10 @@ export const agentSchema = z.strictObject({
     "<name:port> route the application's connections to NAME:PORT through the mesh. Write SERVICE=HOST:PORT if the host name differs from the service name, and SERVICE:PORT_NAME or SERVICE@INSTANCE before the = to select a port or an instance. Append /tcp for a database or broker; repeatable",
     { isRepeatable: true, ...LIVE },
   ),
+  keepTcpPortsOpen: setting(
+    flag.default(false),
+    "keep the local port of a TCP service bound while the service has no usable instance, so that no other user can take the port. Connections are then reset instead of refused",
+  ),
   capture: setting(
     flag.default(false),
     "use nftables to redirect connections to --upstream addresses into the agent, and to block direct access to the application's ports; requires NET_ADMIN",

@@ -64,7 +64,8 @@ async function roleOf(
   deps: { readonly pools: EndpointPools; readonly log: Log; readonly security: ListenerSecurity },
 ): Promise<WorkerRole> {
   if (!isGateway(config)) {
-    const servicePorts = new ServicePorts(proxy.plane.table, clock, deps.log);
+    const { keepTcpPortsOpen } = config as ApplicationConfig;
+    const servicePorts = new ServicePorts(proxy.plane.table, clock, deps.log, keepTcpPortsOpen);
     const options = { ...deps, handler: proxy.plane.path, servicePorts };
     return {
       listeners({ config: wanted, upstreams = [] }) {

@@ -65,6 +65,7 @@ const GROUPS = {
       "port",
       "health",
       "upstream",
+      "keepTcpPortsOpen",
       "controlPlane",
       "join",
       "namespace",

@@ -1,0 +1,56 @@
+import { expect, test, vi } from "vitest";
+import { quietLog } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
+import { settingsFor } from "../../../data-plane/settings.ts";
+import { TrafficReporter } from "../../../data-plane/telemetry/traffic-reporter.ts";
+import { ServiceTable } from "../../../data-plane/upstream/service-table.ts";
+import { agentConfigFrom } from "../config.ts";
+import { ServicePorts } from "./service-ports.ts";
+
+function aPortWithoutInstances(keepsOpen: boolean) {
+  const [clock, config] = [new FakeClock(), agentConfigFrom({ flags: {}, env: {} })];
+  const table = new ServiceTable({
+    clock,
+    log: quietLog,
+    wantsAll: false,
+    settingsOf: (key) => settingsFor(config, key),
+    isPolicyFixed: () => false,
+    onSubscribe() {},
+    onForget() {},
+    onIdle() {},
+    onChange() {},
+  });
+  table.subscribe("default", "db");
+  const setAccepting = vi.fn(async () => {});
+  const stop = new ServicePorts(table, clock, quietLog, keepsOpen).follow({
+    address: "db:5432",
+    service: serviceKey("default", "db"),
+    destination: {},
+    isTcp: true,
+    waitsForEndpoints: false,
+    setAccepting,
+  });
+  const reporter = new TrafficReporter();
+  const reportAfter = (ms: number) => {
+    clock.advance(ms);
+    return reporter.take(table.upstreams(), "");
+  };
+  return { setAccepting, stop, reportAfter };
+}
+
+test("a closed port reports failed calls, which raise the alarms, until it is removed", () => {
+  const { setAccepting, stop, reportAfter } = aPortWithoutInstances(false);
+  expect(setAccepting.mock.calls).toEqual([[false]]);
+  const report = reportAfter(60_000);
+  expect(report).toMatchObject([{ service: "db", unavailable: 6 }]);
+  expect(report.map((one) => !one.isServed && findsNoInstance(one))).toEqual([true]);
+  stop();
+  expect(reportAfter(60_000)).toEqual([]);
+});
+
+test("keepTcpPortsOpen never releases the port", () => {
+  const { setAccepting, reportAfter } = aPortWithoutInstances(true);
+  expect([setAccepting.mock.calls, reportAfter(60_000)]).toEqual([[], []]);
+});
