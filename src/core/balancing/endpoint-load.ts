@@ -67,6 +67,8 @@ export class EndpointLoad {
   sessionDrain: { readonly isOver: boolean } | undefined;
   /** Connecting takes longer than within a data centre, so it always gets the whole connect timeout. */
   isFar = false;
+  /** When an ejection last ended only because the agent beside the endpoint accepted a probe. */
+  unprovenSinceMs = Number.NEGATIVE_INFINITY;
   /** When this agent last cut its long connections. What began before and then fails is not the endpoint's fault. */
   cutAtMs = Number.NEGATIVE_INFINITY;
   /** Breaks off the running calls that no connection pool carries: those of gRPC's channels. */

@@ -10,6 +10,9 @@ export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
 
 export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
 
+/** The reason that `whyUnwanted` gives for a failback. */
+export const FAILBACK = "the instance is a backup, and its master is back";
+
 /** The endpoints of a service as one agent sees them. */
 export interface ServedBy {
   /** The endpoints that new requests may go to, the lowest priority number first. */
@@ -36,9 +39,7 @@ export function whyUnwanted(
     last !== undefined &&
     isUsable(last) &&
     (now ?? load).endpoint.priority > last.endpoint.priority;
-  return isSpare && occasions.includes("failback")
-    ? "the instance is a backup, and its master is back"
-    : "";
+  return isSpare && occasions.includes("failback") ? FAILBACK : "";
 }
 
 function isSameServer(a: Endpoint, b: Endpoint): boolean {

@@ -3,6 +3,7 @@
  * carry that, and older agents ignore it.
  */
 import type { Metadata } from "./instance.ts";
+import { speaksMeshTls } from "./mesh-tls.ts";
 import { checkMetadata } from "./validate-metadata.ts";
 
 /** The application's own port numbers, in the order of the registered inbound ports: `5672,15672`. */
@@ -27,4 +28,9 @@ export function withAgentLabels(
     if (checkMetadata(undefined, "metadata", extended) === undefined) all = extended;
   }
   return all;
+}
+
+/** Whether the labels show an inbound listener, which accepts connections even while its application is down. */
+export function isBehindAgent(instance: { readonly metadata: Metadata }): boolean {
+  return speaksMeshTls(instance) || instance.metadata.has(SOURCE_LABEL);
 }

@@ -15,3 +15,8 @@ export function isSamePlace(a: Place, b: Place): boolean {
     a.port === b.port && a.address.kind === b.address.kind && a.address.value === b.address.value
   );
 }
+
+/** The pool key for the connections of upstreams that select this very instance, which a failback must leave alone. */
+export function pinnedKey(key: string): string {
+  return `${key}\npinned`;
+}

@@ -15,6 +15,7 @@ import {
 import { drawFault, type Fault, LATE } from "../../core/routing/fault.ts";
 import type { RouteMatch } from "../../core/routing/match.ts";
 import { portNameFor } from "../../core/routing/port-choice.ts";
+import { pinnedKey } from "../../core/routing/same-place.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
 import type { MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -195,7 +196,8 @@ export class ProxiedRequest implements AttemptListener {
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
     service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
-    const refusal = outcome === "client_error" ? this.#refusal : undefined;
+    const told = this.#refusal;
+    const refusal = outcome === "client_error" ? told : undefined;
     this.#refusal = undefined;
     if (refusal !== undefined) service.stats.refusedByMesh(load);
     this.#routing?.count(refusal ? "failure" : outcome, respondedAtMs - beganAtMs);
@@ -214,13 +216,13 @@ export class ProxiedRequest implements AttemptListener {
     this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
-    else this.#giveUp(end, status, nowMs);
+    else this.#giveUp(end, status, nowMs, told);
   }
 
   /** Ends the request with an error response from the agent. */
-  fail(status: number, reason: ReasonFlag, message: string): void {
+  fail(status: number, reason: ReasonFlag, message: string, known?: RequestResult): void {
     this.#exchange.reject(status, reason, this.isPublic ? publicMessage(status, reason) : message);
-    this.#finish(status, reason, this.#context.clock.nowMs());
+    this.#finish(status, reason, this.#context.clock.nowMs(), known);
   }
 
   /** Ends the request with the response of a rule. */
@@ -316,7 +318,10 @@ export class ProxiedRequest implements AttemptListener {
       this.#routing?.decision.port ??
       this.#route?.port ??
       (destination && portNameFor(endpoint, traffic, destination, service.settings.port));
-    return service.targetOf(endpoint, traffic, port);
+    const target = service.targetOf(endpoint, traffic, port);
+    return target && destination?.instance !== undefined
+      ? { ...target, key: pinnedKey(target.key) }
+      : target;
   }
 
   /** Each attempt picks anew, because health and load change. */
@@ -406,12 +411,21 @@ export class ProxiedRequest implements AttemptListener {
     this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
   }
 
-  #giveUp(end: FailedEnd, status: number, nowMs: number): void {
+  /** @param refusal by the agent beside the endpoint, which a TCP client sees as a failed connection */
+  #giveUp(end: FailedEnd, status: number, nowMs: number, refusal?: RequestResult): void {
     const failure = FAILURES[end];
-    if (failure.status === 0) return void this.#finish(status, failure.reason, nowMs);
+    // A connection that this agent closed on purpose has worked until then.
+    const wasCut = this.#connection && this.#load && this.#attemptAtMs <= this.#load.cutAtMs;
+    if (failure.status === 0)
+      return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS : undefined);
     const outside = this.#route === undefined ? this.#exchange.host : undefined;
     const story = { attempts: this.#attempts, history: this.#history, outside };
-    this.fail(failure.status, failure.reason, messageOf(end, story, this.#routing?.decision));
+    this.fail(
+      failure.status,
+      failure.reason,
+      messageOf(end, story, this.#routing?.decision),
+      refusal,
+    );
   }
 
   /** @param known the result, where it does not follow from the status */

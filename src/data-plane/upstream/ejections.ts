@@ -1,4 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { isBehindAgent } from "../../core/model/agent-labels.ts";
 import type { Random } from "../../core/model/random.ts";
 import { ejectionMs, failuresInARow } from "../../core/resilience/ejection-time.ts";
 import type { Traffic } from "../../core/routing/port-choice.ts";
@@ -134,6 +135,7 @@ export class Ejections {
       const { id, registrationId } = load.endpoint;
       // The machine may have started anew, and would answer nothing on connections from before.
       this.#deps.retirePool(poolKey(service.key, id, registrationId));
+      if (isBehindAgent(load.endpoint)) load.unprovenSinceMs = this.#deps.clock.nowMs();
       this.#return(suspect);
     } else if (isUnsent) {
       if (load.ejection !== undefined) this.#probeLater(suspect);

@@ -137,3 +137,20 @@ test("calls get time to end, and those that are broken off do not count against 
   service.end(load, "failure", startedAtMs, clock.nowMs());
   expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
+
+test.each([
+  { master: MASTER, cut: ["backup"] },
+  { master: SICK, cut: [] },
+])(
+  "a failback to a master whose agent alone has answered waits for its health check: $cut",
+  ({ master, cut }) => {
+    const db = database(["failback"], [SICK, BACKUP]);
+    Object.assign(db.service.loadOf("master") ?? {}, { unprovenSinceMs: db.clock.nowMs() });
+    db.has([MASTER, BACKUP]);
+    db.clock.advance(7_000);
+    db.has([master, BACKUP]);
+    expect(db.cut).toEqual([]);
+    db.clock.advance(3_000);
+    expect(db.cut).toEqual(cut);
+  },
+);

@@ -1,5 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
-import { whyUnwanted } from "../../core/balancing/unwanted-connections.ts";
+import { FAILBACK, whyUnwanted } from "../../core/balancing/unwanted-connections.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import { poolKey } from "./attempt-target.ts";
@@ -8,11 +8,14 @@ import type { UpstreamService } from "./upstream-service.ts";
 /** Only its duration tells a stream from a request. Requests mostly end within this time; what runs longer is broken off. */
 export const REQUEST_GRACE_MS = 5_000;
 
+/** By then, the default health check has noticed a stopped application behind its agent. */
+const FAILBACK_PROOF_MS = 10_000;
+
 /**
  * Breaks off the TCP connections and WebSockets to one process of an endpoint at once, and the requests that still run after
  * `graceMs`. Later requests use new connections. @param key from `poolKey`
  */
-export type CutPool = (key: string, why: string, graceMs: number) => void;
+export type CutPool = (key: string, why: string, graceMs: number, sparesPinned?: boolean) => void;
 
 export interface LongConnectionsDependencies {
   readonly clock: Clock;
@@ -24,7 +27,8 @@ export interface LongConnectionsDependencies {
 export class LongConnections {
   readonly #deps: LongConnectionsDependencies;
   /** Endpoints that were cut, for as long as the reason lasts: sessions may still lead new requests there. */
-  readonly #unwanted = new WeakSet<EndpointLoad>();
+  readonly #unwanted = new WeakMap<EndpointLoad, string>();
+  readonly #postponed = new WeakSet<UpstreamService>();
   readonly #cancels = new Set<() => void>();
 
   constructor(deps: LongConnectionsDependencies) {
@@ -50,7 +54,7 @@ export class LongConnections {
         ? "strict mode allows no plaintext"
         : whyUnwanted(load, service, closeConnectionsOn);
       if (why === "") this.#unwanted.delete(load);
-      else this.#cut(service, load, why);
+      else if (why !== FAILBACK || !this.#postponesFailback(service)) this.#cut(service, load, why);
     }
   }
 
@@ -59,16 +63,38 @@ export class LongConnections {
     this.#cancels.clear();
   }
 
+  /** Waits for the health check while the only sign of a master's return is that its agent accepts connections. */
+  #postponesFailback(service: UpstreamService): boolean {
+    const { clock } = this.#deps;
+    const sinceMs = service.candidates.reduce(
+      (latest, load) => Math.max(latest, load.unprovenSinceMs),
+      Number.NEGATIVE_INFINITY,
+    );
+    const waitMs = sinceMs + FAILBACK_PROOF_MS - clock.nowMs();
+    if (waitMs <= 0) return false;
+    if (this.#postponed.has(service)) return true;
+    this.#postponed.add(service);
+    const cancel = clock.after(waitMs, () => {
+      this.#cancels.delete(cancel);
+      this.#postponed.delete(service);
+      this.review(service);
+    });
+    this.#cancels.add(cancel);
+    return true;
+  }
+
   #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
-    if (this.#unwanted.has(load)) return;
-    this.#unwanted.add(load);
+    const former = this.#unwanted.get(load);
+    this.#unwanted.set(load, why);
+    // A failback has left the connections of upstreams that select this instance.
+    if (former !== undefined && (former !== FAILBACK || why === FAILBACK)) return;
     if (load.inFlight === 0) return;
     const { clock, log, cutPool } = this.#deps;
     const { id, registrationId } = load.endpoint;
     const fields = { service: service.key, instance: id, open: load.inFlight, reason: why };
     log.info(fields, "closing the connections and streams to an instance");
     load.cutAtMs = clock.nowMs();
-    cutPool(poolKey(service.key, id, registrationId), why, REQUEST_GRACE_MS);
+    cutPool(poolKey(service.key, id, registrationId), why, REQUEST_GRACE_MS, why === FAILBACK);
     const calls = [...(load.calls ?? [])];
     if (calls.length === 0) return;
     const cancel = clock.after(REQUEST_GRACE_MS, () => {

@@ -1,3 +1,4 @@
+import { pinnedKey } from "../../core/routing/same-place.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { TlsDialer } from "../identity/endpoint-tls.ts";
@@ -40,15 +41,19 @@ export class EndpointPools {
 
   /** Closes the connections of an endpoint that drains or has left, after their last request. */
   retire(key: string): void {
-    this.http1.retire(key);
-    this.http2.retire(key);
+    for (const one of [key, pinnedKey(key)]) {
+      this.http1.retire(one);
+      this.http2.retire(one);
+    }
   }
 
   /** Breaks off the TCP connections and WebSockets of an endpoint at once, and the requests that still run after `graceMs`. */
-  cut(key: string, why: string, graceMs: number): void {
-    this.tcp.cut(key, why);
-    this.http1.cut(key, why, graceMs);
-    this.http2.cut(key, why, graceMs);
+  cut(key: string, why: string, graceMs: number, sparesPinned = false): void {
+    for (const one of sparesPinned ? [key] : [key, pinnedKey(key)]) {
+      this.tcp.cut(one, why);
+      this.http1.cut(one, why, graceMs);
+      this.http2.cut(one, why, graceMs);
+    }
   }
 
   /** Closes all connections at once. */

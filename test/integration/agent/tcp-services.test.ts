@@ -1,13 +1,13 @@
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ask } from "../../support/http-client.ts";
-import { AS_TCP, aJoinedMesh } from "../../support/joined-mesh.ts";
+import { AS_TCP, aJoinedMesh, clientSocket } from "../../support/joined-mesh.ts";
 import { aServer } from "../../support/mesh.ts";
 import { IS_LINUX } from "../../support/requirements.ts";
-import { allOf, echo, tcpService } from "../../support/tcp-service.ts";
+import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
 import { testAuthority } from "../../support/test-identity.ts";
 
 const ca = await testAuthority();
@@ -161,4 +161,37 @@ test("concurrent transfers that end with a full TLS record arrive complete befor
     return (await allOf(caller.connect().end(sent))).equals(sent);
   });
   expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
+});
+
+test("a failback spares the connections that select the standby, and counts no failure", async () => {
+  const mesh = await aJoinedMesh();
+  const [primary, standby] = [await tcpService(echo), await tcpService(echo)];
+  const [any, only] = [await freePort(), await freePort()];
+  await mesh.beside(orders, standby.port, `${AS_TCP}, priority: 1`);
+  const upstream = [`orders=127.0.0.1:${any}`, `orders@o-${standby.port}=127.0.0.1:${only}`];
+  const caller = await mesh.agent(web, settings({ upstream, closeConnectionsOn: ["failback"] }));
+  await caller.sees();
+  const [moved, pinned] = [
+    clientSocket(connect(any, "127.0.0.1")),
+    clientSocket(connect(only, "127.0.0.1")),
+  ];
+  const echoed = (socket: Socket) => socket.write("x") && textOf(socket, "x");
+  await Promise.all([moved, pinned].map(echoed));
+  await mesh.beside(orders, primary.port, AS_TCP);
+  await expect.poll(() => moved.destroyed).toBe(true);
+  expect(await echoed(pinned)).toBe("x");
+  expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="success".* 1$/m);
+});
+
+test("a TCP caller that the access rules deny counts as refused", async () => {
+  const mesh = await aJoinedMesh();
+  await mesh.beside(orders, await greeter("hello"), AS_TCP);
+  const caller = await mesh.agent(
+    web,
+    settings({ tcp: [{ listen: "127.0.0.1:0", service: "orders" }] }),
+  );
+  await caller.sees();
+  await mesh.apply("Access", { allow: [] });
+  await expect(allOf(caller.connect())).rejects.toThrow("ECONNRESET");
+  expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="refused".* 1$/m);
 });

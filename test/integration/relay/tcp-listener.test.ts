@@ -128,6 +128,18 @@ test("a connection outlives its instance's place in the mesh", async () => {
   await nothingIsLeft(proxy);
 });
 
+test("a connection that its instance has closed completely is released, although the client keeps its socket", async () => {
+  const service = await tcpService((socket) => socket.end("bye"));
+  const proxy = await proxyTo([service.port]);
+  const socket = (await openListener(proxy)).open();
+  socket.allowHalfOpen = true;
+  expect(String(await allOf(socket))).toBe("bye");
+  expect(proxy.service.stats.inFlight).toBe(1);
+  // The kernel answers a keep-alive probe like this a minute after a server has closed its socket.
+  for (const one of service.sockets) one.resetAndDestroy();
+  await expect.poll(() => proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 });
+});
+
 test("an instance gets no more connections than it may have", async () => {
   const service = await tcpService(greet);
   const proxy = await proxyTo([service.port], { settings: { maxConnectionsPerEndpoint: 1 } });

@@ -17,3 +17,13 @@ function carrierOf(socket: Socket): Socket | undefined {
   hasWarned = true;
   return undefined;
 }
+
+/**
+ * Whether the kernel has ended a connection, after a reset or a failed keep-alive probe. Node does not report that once it has read
+ * the peer's end, and its public `remoteAddress` is cached.
+ */
+export function isDisconnected(
+  socket: Socket & { readonly _handle?: { getpeername?(address: object): number } | null },
+): boolean {
+  return (socket._handle?.getpeername?.({}) ?? 0) !== 0;
+}

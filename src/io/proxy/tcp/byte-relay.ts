@@ -4,7 +4,7 @@ import { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
 import { errorText } from "../../error-text.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
-import { resetSocket } from "../endpoint/reset-socket.ts";
+import { isDisconnected, resetSocket } from "../endpoint/reset-socket.ts";
 import { readTunnel } from "../endpoint/socket-reader.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 
@@ -13,6 +13,9 @@ const MAX_FAREWELL_MS = 30_000;
 
 /** How long a client may stop reading while it still has bytes of an endpoint that has closed the connection. */
 const MAX_UNREAD_MS = 300_000;
+
+/** How often a half-closed connection is checked for an endpoint that has closed it completely. */
+const HALF_CLOSED_CHECK_MS = 2_000;
 
 /** How a relay can end. */
 export type RelayEnd = Extract<AttemptEnd, "responded" | "truncated" | "client-gone">;
@@ -24,6 +27,7 @@ export class ByteRelay implements ConnectionUser {
   readonly #connection: EndpointConnection;
   readonly #ended: (end: RelayEnd, detail: string) => void;
   #isOver = false;
+  #halfClosedCheck: NodeJS.Timeout | undefined;
 
   /** @param ended is called once, when no more bytes can reach the endpoint. */
   constructor(
@@ -63,6 +67,13 @@ export class ByteRelay implements ConnectionUser {
   endpointEnded(): void {
     this.meter.closing("instance");
     this.#client.end();
+    // An idle pool keeps its socket, and would hold up drains and count against the connection limit for ever.
+    this.#halfClosedCheck ??= setInterval(() => {
+      if (!isDisconnected(this.#connection.socket)) return;
+      this.#connection.destroy();
+      this.closed(undefined);
+      this.#client.destroySoon();
+    }, HALF_CLOSED_CHECK_MS).unref();
   }
 
   closed(error: Error | undefined): void {
@@ -101,6 +112,7 @@ export class ByteRelay implements ConnectionUser {
   #end(end: RelayEnd, detail: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    clearInterval(this.#halfClosedCheck);
     this.#ended(end, detail);
   }
 }

@@ -15,6 +15,7 @@ import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import { ByteRelay } from "./byte-relay.ts";
 import type { OpenConnections } from "./open-connections.ts";
+import { TunnelDenied } from "./tunnel-status.ts";
 
 /** A client that wants a connection to a service, for any protocol. */
 export interface TcpClient {
@@ -128,6 +129,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   /** Handles failures to connect. Later events go to the relay. */
   closed(connection: EndpointConnection, error: Error | undefined): void {
     if (connection !== this.#connection || this.#relay !== undefined) return;
+    if (error instanceof TunnelDenied) this.#listener?.refusedBy?.("access");
     this.#ended(connectEnd(error), 0, errorText(error ?? new Error("it closed the connection")));
   }
 

@@ -10,6 +10,9 @@ export const CONNECTED_LINE = "\n";
 
 const MAX_LINE_LENGTH = 1_000;
 
+/** The agent beside the instance does not allow this caller. */
+export class TunnelDenied extends Error {}
+
 export function hasTunnelStatus(socket: Socket): boolean {
   return "alpnProtocol" in socket && socket.alpnProtocol === TUNNEL_STATUS_PROTOCOL;
 }
@@ -22,5 +25,6 @@ export function refusalLine(message: string): string {
 export function readTunnelStatus(bytes: Buffer): Buffer | Error {
   if (bytes[0] === CONNECTED_LINE.charCodeAt(0)) return bytes.subarray(1);
   const line = bytes.toString("utf8", 0, 4 * MAX_LINE_LENGTH).split("\n")[0] ?? "";
-  return new Error(`its agent says: ${line.replace(/\.$/, "")}`);
+  const message = `its agent says: ${line.replace(/\.$/, "")}`;
+  return line.startsWith("403:") ? new TunnelDenied(message) : new Error(message);
 }
