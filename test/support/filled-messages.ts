@@ -71,9 +71,11 @@ function sample(field: DescField, choice: number): Value {
     case "map": {
       // A key that also exists on every JavaScript object.
       const keys = ["toString", `key-${field.number}`];
+      if (field.mapKind !== "scalar") throw new Error(`${field.name} needs a sample of its values`);
+      const { ours, theirs } = scalar(field.scalar, field.number);
       return {
-        ours: new Map(keys.map((key) => [key, "value"])),
-        theirs: Object.fromEntries(keys.map((key) => [key, "value"])),
+        ours: new Map(keys.map((key) => [key, ours])),
+        theirs: Object.fromEntries(keys.map((key) => [key, theirs])),
       };
     }
   }
