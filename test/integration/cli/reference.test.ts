@@ -190,5 +190,7 @@ test("docs/reference/metrics.md lists every metric", async () => {
     ]),
   );
   const seen = recorded("metrics").filter((line) => !/_(bucket|sum|count)\{|_route$/.test(line));
-  expect(seen.filter((line) => !read.includes(line))).toEqual([]);
+  // The recording also contains the prefixes that programs pass to `connectionMetrics`.
+  const known = [...read, "source | weir_agent", "source | weir_service"];
+  expect(seen.filter((line) => !known.includes(line))).toEqual([]);
 });
