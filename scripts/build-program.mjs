@@ -53,7 +53,10 @@ async function build(target) {
         "plain-service": join(root, "src/apps/demo/plain-service.ts"),
         "agent-worker": join(root, "src/apps/agent/workers/main.ts"),
         // The same for the thread that signs certificates.
-        "signer-worker": join(root, "src/apps/control-plane/identity/io/signer-worker.ts"),
+        "signer-worker": join(
+          root,
+          "src/apps/control-plane/identity/io/certificates/signer-worker.ts",
+        ),
       },
       platform: "node",
       tsconfig: false,

@@ -2,9 +2,9 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { LocalAuthority } from "../../src/apps/control-plane/identity/io/local-authority.ts";
-import { natsPinOf } from "../../src/apps/control-plane/identity/io/nats-keys.ts";
-import { refusalsIn } from "../../src/apps/control-plane/identity/io/receipts.ts";
+import { natsPinOf } from "../../src/apps/control-plane/identity/io/bus/nats-keys.ts";
+import { refusalsIn } from "../../src/apps/control-plane/identity/io/revocation/receipts.ts";
+import { LocalAuthority } from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { identityIn } from "../../src/io/identity/peer-identity.ts";
 import { readIdentity } from "../../src/io/member/identity-folder.ts";
 

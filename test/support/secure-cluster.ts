@@ -4,8 +4,8 @@ import { serverConfigFrom } from "../../src/apps/control-plane/config.ts";
 import {
   type Initialisation,
   LocalAuthority,
-} from "../../src/apps/control-plane/identity/io/local-authority.ts";
-import { isInitialised } from "../../src/apps/control-plane/identity/io/signed-authority.ts";
+} from "../../src/apps/control-plane/identity/io/state/local-authority.ts";
+import { isInitialised } from "../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { runServer } from "../../src/apps/control-plane/main.ts";
 import type { CreateTokenRequest } from "../../src/gen/weir/v1/identity.ts";
 import { controlPlaneAccess } from "../../src/io/control-plane-access.ts";

@@ -1,4 +1,4 @@
-import { signCertificate } from "../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { signCertificate } from "../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { serviceId } from "../../src/core/identity/spiffe-id.ts";
 import type { Trust } from "../../src/core/identity/trust.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";

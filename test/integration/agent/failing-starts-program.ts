@@ -9,7 +9,7 @@ import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { runMachine } from "../../../src/apps/agent/machine/main.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
-import { isInitialised } from "../../../src/apps/control-plane/identity/io/signed-authority.ts";
+import { isInitialised } from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 

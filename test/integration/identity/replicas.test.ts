@@ -2,7 +2,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
 import { test as anyTest, expect, onTestFinished } from "vitest";
-import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/local-authority.ts";
+import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";

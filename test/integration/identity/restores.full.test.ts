@@ -1,12 +1,12 @@
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { ThreadSigner } from "../../../src/apps/control-plane/identity/io/certificates/thread-signer.ts";
 import { ClusterCa } from "../../../src/apps/control-plane/identity/io/cluster-ca.ts";
 import {
   type ReplicaFiles,
   readReplicaFiles,
-} from "../../../src/apps/control-plane/identity/io/signed-authority.ts";
-import { ThreadSigner } from "../../../src/apps/control-plane/identity/io/thread-signer.ts";
+} from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import { expect, test } from "vitest";
-import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";

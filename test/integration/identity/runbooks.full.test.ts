@@ -1,7 +1,7 @@
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { signCertificate } from "../../../src/apps/control-plane/identity/io/x509-signer.ts";
+import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NatsServerProcess } from "../../support/nats-server.ts";

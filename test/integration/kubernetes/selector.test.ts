@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { holderOfPod } from "../../../src/apps/control-plane/identity/io/names.ts";
-import { PodStates } from "../../../src/apps/control-plane/identity/io/pod-states.ts";
+import { holderOfPod } from "../../../src/apps/control-plane/identity/io/enrolment/names.ts";
+import { PodStates } from "../../../src/apps/control-plane/identity/io/kubernetes/pod-states.ts";
 import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
 import { SERVICE } from "../../../src/core/kubernetes/service-selector.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";

@@ -1,5 +1,5 @@
 import { RunningTime } from "../../../src/apps/control-plane/identity/core/running-time.ts";
-import { SharedAuthority } from "../../../src/apps/control-plane/identity/io/shared-authority.ts";
+import { SharedAuthority } from "../../../src/apps/control-plane/identity/io/state/shared-authority.ts";
 import { Unjoined } from "../../../src/apps/control-plane/identity/unjoined.ts";
 import { replaced } from "../breaks.ts";
 import { jetStreamOf } from "../jetstream/sim-jetstream.ts";

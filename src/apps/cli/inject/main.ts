@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { newKey, publicKeyOf } from "../../../io/identity/keys.ts";
-import { signCertificate } from "../../control-plane/identity/io/x509-signer.ts";
+import { signCertificate } from "../../control-plane/identity/io/certificates/x509-signer.ts";
 
 const DAY_MS = 86_400_000;
 

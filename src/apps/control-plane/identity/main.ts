@@ -12,10 +12,11 @@ import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
 import { activeRoot } from "./core/authority.ts";
 import { checkNatsMember } from "./core/nats-members.ts";
-import { AuthenticatedBus } from "./io/authenticated-bus.ts";
+import { AuthenticatedBus } from "./io/bus/authenticated-bus.ts";
+import { natsPinOf } from "./io/bus/nats-keys.ts";
+import { ThreadSigner } from "./io/certificates/thread-signer.ts";
 import { ClusterCa, type ClusterCaOptions } from "./io/cluster-ca.ts";
-import { natsPinOf } from "./io/nats-keys.ts";
-import { keepRecalled } from "./io/recalled-refusals.ts";
+import { keepRecalled } from "./io/revocation/recalled-refusals.ts";
 import {
   newReplicaKey,
   nextReplicaKey,
@@ -23,8 +24,7 @@ import {
   readReplicaFiles,
   saveAuthority,
   verified,
-} from "./io/signed-authority.ts";
-import { ThreadSigner } from "./io/thread-signer.ts";
+} from "./io/state/signed-authority.ts";
 import type { ReplicaKubernetes } from "./kubernetes/main.ts";
 
 /** Replicas that start together wait for the first one, and for NATS. */
@@ -119,7 +119,7 @@ async function firstFiles(
 }
 
 async function found(stateDir: string, log: Log): Promise<ReplicaFiles | undefined> {
-  const { LocalAuthority } = await import("./io/local-authority.ts");
+  const { LocalAuthority } = await import("./io/state/local-authority.ts");
   const params = {
     trustDomain: "weir",
     mode: "strict",

@@ -14,9 +14,9 @@ import { systemClock as clock } from "../../../io/system-clock.ts";
 import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
+import { ThreadSigner } from "../identity/io/certificates/thread-signer.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
-import { isInitialised, ownNatsMemberIn } from "../identity/io/signed-authority.ts";
-import { ThreadSigner } from "../identity/io/thread-signer.ts";
+import { isInitialised, ownNatsMemberIn } from "../identity/io/state/signed-authority.ts";
 import {
   foundingResources,
   hasClusterResources,

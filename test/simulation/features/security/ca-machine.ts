@@ -1,7 +1,7 @@
 import type {
   ReplicaFiles,
   SignedAuthority,
-} from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+} from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import type { SavedResources } from "../../../../src/apps/control-plane/resources/ports/resource-store.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";

@@ -2,13 +2,13 @@ import {
   authorityStore,
   lackingIn,
 } from "../../../../src/apps/control-plane/identity/authority-store.ts";
+import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { ClusterCa } from "../../../../src/apps/control-plane/identity/io/cluster-ca.ts";
-import { MemberCalls } from "../../../../src/apps/control-plane/identity/io/member-calls.ts";
+import type { RestoreMark } from "../../../../src/apps/control-plane/identity/io/revocation/stale-state-gate.ts";
 import type {
   ReplicaFiles,
   SignedAuthority,
-} from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
-import type { RestoreMark } from "../../../../src/apps/control-plane/identity/io/stale-state-gate.ts";
+} from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { Unjoined } from "../../../../src/apps/control-plane/identity/unjoined.ts";
 import type { ControlPlane } from "../../../../src/apps/control-plane/start.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";

@@ -2,7 +2,7 @@ import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authori
 import {
   secretsFor,
   verified,
-} from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+} from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { readJoinToken } from "../../../../src/core/identity/token-text.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import { serviceKey } from "../../../../src/core/model/names.ts";

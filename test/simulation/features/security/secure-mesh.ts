@@ -3,15 +3,18 @@ import {
   DAY_MS,
   withReplica,
 } from "../../../../src/apps/control-plane/identity/core/authority.ts";
-import { certify } from "../../../../src/apps/control-plane/identity/io/enrolment.ts";
-import { Issuer } from "../../../../src/apps/control-plane/identity/io/issuer.ts";
-import { holderOf, newTokenId } from "../../../../src/apps/control-plane/identity/io/names.ts";
-import { founded } from "../../../../src/apps/control-plane/identity/io/roots.ts";
+import { Issuer } from "../../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
+import { founded } from "../../../../src/apps/control-plane/identity/io/certificates/roots.ts";
+import { certify } from "../../../../src/apps/control-plane/identity/io/enrolment/enrolment.ts";
+import {
+  holderOf,
+  newTokenId,
+} from "../../../../src/apps/control-plane/identity/io/enrolment/names.ts";
 import {
   type OpenAuthority,
   seal,
-} from "../../../../src/apps/control-plane/identity/io/sealed-secrets.ts";
-import { signed } from "../../../../src/apps/control-plane/identity/io/signed-authority.ts";
+} from "../../../../src/apps/control-plane/identity/io/state/sealed-secrets.ts";
+import { signed } from "../../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { newKey, publicKeyOf } from "../../../../src/io/identity/keys.ts";
 import type { World } from "../../world.ts";
 import { CaMachine, type StateFolder } from "./ca-machine.ts";

@@ -1,4 +1,4 @@
-import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/member-calls.ts";
+import type { MemberCalls } from "../../../../src/apps/control-plane/identity/io/api/member-calls.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import {
   anchorsSince,

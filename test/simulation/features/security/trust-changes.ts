@@ -1,5 +1,5 @@
 import { DAY_MS } from "../../../../src/apps/control-plane/identity/core/authority.ts";
-import type { Administration } from "../../../../src/apps/control-plane/identity/io/administration.ts";
+import type { Administration } from "../../../../src/apps/control-plane/identity/io/api/administration.ts";
 import { isRevoked } from "../../../../src/core/identity/trust.ts";
 import { MeshError } from "../../../../src/core/model/mesh-error.ts";
 import { jetStreamOf } from "../../jetstream/sim-jetstream.ts";

@@ -15,14 +15,16 @@ import {
   isInitialised,
   ownNatsMemberIn,
   readAuthority,
-} from "../../../control-plane/identity/io/signed-authority.ts";
+} from "../../../control-plane/identity/io/state/signed-authority.ts";
 import type { LocalIdentity, NewClusterOptions } from "../ports/local-identity.ts";
 
 const GRPC_PORT = 7400;
 
 /** Loaded on demand, because it signs. */
 async function authorityIn(stateDir: string) {
-  const { LocalAuthority } = await import("../../../control-plane/identity/io/local-authority.ts");
+  const { LocalAuthority } = await import(
+    "../../../control-plane/identity/io/state/local-authority.ts"
+  );
   return new LocalAuthority(stateDir);
 }
 

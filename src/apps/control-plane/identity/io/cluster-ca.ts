@@ -24,17 +24,17 @@ import { SharedHolders } from "../core/shared-holders.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { AuthorityStore, SharedGuards } from "../ports/authority-store.ts";
 import type { Signer } from "../ports/signer.ts";
-import { Administration, type AdministrationOptions } from "./administration.ts";
-import type { BusKeys } from "./authenticated-bus.ts";
-import { Enrolment } from "./enrolment.ts";
-import { Issuer } from "./issuer.ts";
-import { Members } from "./members.ts";
-import { ReplicaCertificate, type ReplicaName } from "./replica-certificate.ts";
-import type { OpenAuthority } from "./sealed-secrets.ts";
-import { SharedAuthority, type SharedAuthorityOptions } from "./shared-authority.ts";
-import { type RestoreMark, StaleStateGate } from "./stale-state-gate.ts";
-import { TrustWaits } from "./trust-waits.ts";
-import { valueSigner } from "./value-signer.ts";
+import { Administration, type AdministrationOptions } from "./api/administration.ts";
+import type { BusKeys } from "./bus/authenticated-bus.ts";
+import { valueSigner } from "./bus/value-signer.ts";
+import { Issuer } from "./certificates/issuer.ts";
+import { ReplicaCertificate, type ReplicaName } from "./certificates/replica-certificate.ts";
+import { Enrolment } from "./enrolment/enrolment.ts";
+import { Members } from "./enrolment/members.ts";
+import { TrustWaits } from "./enrolment/trust-waits.ts";
+import { type RestoreMark, StaleStateGate } from "./revocation/stale-state-gate.ts";
+import type { OpenAuthority } from "./state/sealed-secrets.ts";
+import { SharedAuthority, type SharedAuthorityOptions } from "./state/shared-authority.ts";
 
 /** Deadlines are of the wall clock, so they are polled. */
 const TICK_MS = 1_000;

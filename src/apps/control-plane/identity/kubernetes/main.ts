@@ -5,9 +5,9 @@ import { systemClock as clock } from "../../../../io/system-clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { pause } from "../../../../timing/pause.ts";
 import type { Authority } from "../core/authority.ts";
-import { clusterAccounts } from "../io/cluster-accounts.ts";
-import { PinMap } from "../io/pin-map.ts";
-import { PodStates } from "../io/pod-states.ts";
+import { clusterAccounts } from "../io/kubernetes/cluster-accounts.ts";
+import { PinMap } from "../io/kubernetes/pin-map.ts";
+import { PodStates } from "../io/kubernetes/pod-states.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { KubernetesSettings } from "../settings.ts";
 

@@ -1,7 +1,12 @@
 import { spiffeId } from "../../../../core/identity/spiffe-id.ts";
 import { publicKeyOf } from "../../../../io/identity/keys.ts";
-import { natsCaKeyOf, natsKeyOf, natsPasswordOf, natsPinOf } from "../../identity/io/nats-keys.ts";
-import type { OpenAuthority } from "../../identity/io/sealed-secrets.ts";
+import {
+  natsCaKeyOf,
+  natsKeyOf,
+  natsPasswordOf,
+  natsPinOf,
+} from "../../identity/io/bus/nats-keys.ts";
+import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/ports/signer.ts";
 
 /** Pins end a server's access, not dates: a wrong clock, or a month without power, must not keep a replica from its peers. */

@@ -14,8 +14,8 @@ import {
   natsReplicas,
   withNatsMember,
 } from "../../identity/core/nats-members.ts";
+import { newNatsMemberName } from "../../identity/io/bus/nats-keys.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
-import { newNatsMemberName } from "../../identity/io/nats-keys.ts";
 import { USERS } from "../core/nats-config.ts";
 import { COPIES, damagedOf, type Group, redundancyOf } from "../core/redundancy.ts";
 import type { Credentials } from "./credentials.ts";

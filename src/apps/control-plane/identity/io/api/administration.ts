@@ -1,0 +1,162 @@
+import { randomBytes } from "node:crypto";
+import { bearerTokenText, joinTokenText } from "../../../../../core/identity/token-text.ts";
+import { isRevoked, SECURITY_MODES } from "../../../../../core/identity/trust.ts";
+import { parseHostPort } from "../../../../../core/model/host-port.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { echo } from "../../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../../core/model/violations.ts";
+import { digestOf } from "../../../../../io/identity/keys.ts";
+import type { Principal } from "../../../../../ports/authorizer.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import { type Authority, activeRoot, type Token, trustOf } from "../../core/authority.ts";
+import { makersAfter } from "../../core/holders.ts";
+import { checkNatsMembersLeft } from "../../core/nats-members.ts";
+import { withDeleted } from "../../core/refusals.ts";
+import { type Revocation, revocationOf, withRevocation } from "../../core/revocation.ts";
+import { newToken, type TokenOptions, withToken } from "../../core/tokens.ts";
+import type { Signer } from "../../ports/signer.ts";
+import { afterRotation, notesOn, type Rotation } from "../certificates/rotation-steps.ts";
+import { newTokenId } from "../enrolment/names.ts";
+import type { SharedAuthority } from "../state/shared-authority.ts";
+
+export interface AdministrationOptions {
+  readonly shared: SharedAuthority;
+  readonly sign: Signer;
+  readonly clock: Clock;
+  /** The ids of the other replicas that are alive, and the addresses that all advertise. */
+  readonly replicas: () => {
+    readonly ids: readonly string[];
+    readonly addresses: readonly string[];
+  };
+}
+
+export interface RevocationRequest {
+  readonly name: string;
+  /** Also ends what would be left of it. */
+  readonly all: boolean;
+  readonly validateOnly: boolean;
+}
+
+/** A token, and the secret that only its text will hold. @throws MeshError INVALID_ARGUMENT */
+export function mintToken(
+  params: TokenOptions,
+  maker: Pick<Token, "createdBy" | "makers">,
+  nowMs: number,
+): { readonly token: Token; readonly secret: string } {
+  const secret = randomBytes(24).toString("base64url");
+  const made = { ...maker, id: newTokenId(), secretHash: digestOf(secret) };
+  return { token: newToken(params, made, nowMs), secret };
+}
+
+/** What operators change. Methods throw MeshError. */
+export class Administration {
+  readonly #options: AdministrationOptions;
+
+  constructor(options: AdministrationOptions) {
+    this.#options = options;
+  }
+
+  /** @param given addresses of the control plane, for a cluster whose replicas advertise none */
+  async createToken(
+    params: TokenOptions,
+    given: readonly string[],
+    { name: createdBy, holder }: Principal,
+  ): Promise<{ readonly text: string; readonly token: Token }> {
+    if (given.length > 16 || !given.every((one) => parseHostPort(one)?.port))
+      throw wrong("addresses", "must be at most 16 of HOST:PORT");
+    const { authority } = this.#options.shared.current;
+    const makers = holder === undefined ? [] : makersAfter(authority, holder);
+    const { token, secret } = mintToken(
+      params,
+      { createdBy, makers },
+      this.#options.clock.wallMs(),
+    );
+    const { id } = token;
+    const { pin } = activeRoot(await this.#change((one, nowMs) => withToken(one, token, nowMs)));
+    const advertised = this.#options.replicas().addresses;
+    const parts = { id, secret, pin, addresses: advertised.length > 0 ? advertised : given };
+    return { token, text: token.isBearer ? bearerTokenText(parts) : joinTokenText(parts) };
+  }
+
+  async deleteToken(id: string): Promise<void> {
+    await this.#change((authority) => {
+      const token = authority.tokens.find((one) => one.id === id);
+      if (token) return withDeleted(authority, [{ name: id, untilMs: token.expiresAtMs }]);
+      throw new MeshError(
+        "RESOURCE_NOT_FOUND",
+        "no token has that id; `weir token list` shows them",
+      );
+    });
+  }
+
+  /** @returns also the ids of the replicas that this removes */
+  async revoke(
+    { name, all, validateOnly }: RevocationRequest,
+    { holder = "" }: Principal,
+  ): Promise<Revocation & { readonly replicaIds: string[] }> {
+    const { shared, clock } = this.#options;
+    const planned = (before: Authority, nowMs: number) => {
+      const revocation = revocationOf(before, name, nowMs);
+      const after = withRevocation(before, revocation, all, nowMs);
+      if (isRevoked(trustOf(after), holder) && !isRevoked({ revoked: [name] }, holder))
+        throw wrong("name", `that would revoke your own holder ${holder}; ${AS_ANOTHER}`);
+      const own = before.replicas.find((one) => shared.isOwn(one))?.replicaId ?? "";
+      checkNatsMembersLeft(before, after, [own, ...this.#options.replicas().ids]);
+      const gone = before.replicas.filter((one) => !after.replicas.includes(one));
+      return { after, ...revocation, replicaIds: gone.map(({ replicaId }) => replicaId) };
+    };
+    let plan: ReturnType<typeof planned> | undefined;
+    if (!validateOnly)
+      await this.#change((one, nowMs) => {
+        plan = planned(one, nowMs);
+        return plan.after;
+      });
+    return plan ?? planned(shared.current.authority, clock.wallMs());
+  }
+
+  /** @returns what the operator must know of it */
+  async rotate(rotation: Rotation): Promise<string[]> {
+    const { shared, sign, clock } = this.#options;
+    const nextKey = () => shared.nextKey();
+    const { authority } = await shared.update((open) =>
+      afterRotation(open, rotation, { sign, nowMs: clock.wallMs(), nextKey }),
+    );
+    return notesOn(rotation.step, authority, clock.wallMs());
+  }
+
+  async setMode(text: string): Promise<void> {
+    const mode = SECURITY_MODES.find((one) => one === text);
+    if (mode === undefined) throw wrong("mode", `${echo(text)} is neither permissive nor strict`);
+    const { shared, replicas } = this.#options;
+    const { authority } = shared.current;
+    if (mode === "strict" && authority.mode !== mode) {
+      const joined = new Set(authority.replicas.map(({ replicaId }) => replicaId));
+      const others = replicas().ids.filter((id) => !joined.has(id));
+      const remedy = "restart each with --join and a token of `weir token create --role replica`";
+      if (others.length > 0)
+        throw wrong("mode", `strict would cut off the replicas ${others.join(", ")}; ${remedy}`);
+      await shared.signResources();
+    }
+    await this.#change((one, nowMs) => {
+      if (one.mode === mode) return one;
+      const strictSinceMs = Math.max(nowMs, (one.strictSinceMs ?? 0) + 1);
+      return { ...one, mode, ...(mode === "strict" && { strictSinceMs }) };
+    });
+  }
+
+  async #change(change: (authority: Authority, nowMs: number) => Authority): Promise<Authority> {
+    const { shared, clock } = this.#options;
+    const after = await shared.update((open) => ({
+      ...open,
+      authority: change(open.authority, clock.wallMs()),
+    }));
+    return after.authority;
+  }
+}
+
+const AS_ANOTHER =
+  "use another identity, such as one of `weir init --name NAME` on a replica's machine";
+
+function wrong(field: string, description: string): MeshError {
+  return invalidArgument([{ field, description }]);
+}

@@ -1,0 +1,148 @@
+import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
+import { BusRequestError } from "../../../../../core/replication/bus-request-error.ts";
+import type { Bus, BusMessage, BusState, BusSubscription } from "../../../../../ports/bus.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+
+/**
+ *     0x00 0x01 | HMAC-SHA-256, 16 bytes | sender, 8 bytes | counter, 6 bytes | wall time, 6 bytes | payload
+ *
+ * Neither protobuf nor JSON begins with a zero. The MAC covers the subject, or for a reply the MAC of its request.
+ */
+const [MAC_AT, SENDER_AT, COUNTER_AT, TIME_AT, PAYLOAD_AT] = [2, 18, 26, 32, 38];
+
+/** Older messages are replays; clocks may differ as much as certificates allow. */
+const MAX_AGE_MS = 600_000;
+
+/** Runs of replicas whose counters a subscription remembers. */
+const MAX_SENDERS = 256;
+
+export interface BusKeys {
+  /** Until then messages go out unsigned, so that replicas that have not joined can read them. */
+  readonly isStrict: boolean;
+  /** The first signs; all are accepted. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface AuthenticatedBusOptions {
+  readonly keys: () => BusKeys;
+  readonly clock: Clock;
+  readonly refused: (subject: string, why: string) => void;
+}
+
+/** A bus whose messages only replicas can write. It hides nothing: that is left to TLS and the accounts of NATS. */
+export class AuthenticatedBus implements Bus {
+  readonly #bus: Bus;
+  readonly #options: AuthenticatedBusOptions;
+  readonly #sender = randomBytes(COUNTER_AT - SENDER_AT);
+  #counter = 0;
+
+  constructor(bus: Bus, options: AuthenticatedBusOptions) {
+    this.#bus = bus;
+    this.#options = options;
+  }
+
+  get state(): BusState {
+    const { state } = this.#bus;
+    return { ...state, maxPayloadBytes: Math.max(0, state.maxPayloadBytes - PAYLOAD_AT) };
+  }
+
+  publish(subject: string, payload: Uint8Array): boolean {
+    return this.#bus.publish(subject, this.#signed(subject, payload));
+  }
+
+  subscribe(pattern: string, listener: (message: BusMessage) => void): BusSubscription {
+    const counters = new Map<string, number>();
+    return this.#bus.subscribe(pattern, (message) => {
+      const { subject } = message;
+      const payload = this.#opened(subject, message.payload, subject);
+      if (payload === undefined) return;
+      if (payload !== message.payload && isReplay(counters, view(message.payload))) {
+        this.#options.refused(subject, "it was sent before");
+        return;
+      }
+      const context = replyContext(message.payload);
+      const reply = (response: Uint8Array) => message.reply(this.#signed(context, response));
+      listener({ subject, payload, reply });
+    });
+  }
+
+  async request(subject: string, payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const sent = this.#signed(subject, payload);
+    const reply = await this.#bus.request(subject, sent, timeoutMs);
+    const opened = this.#opened(replyContext(sent), reply, subject);
+    if (opened === undefined) throw new BusRequestError("timeout", subject);
+    return opened;
+  }
+
+  onState: Bus["onState"] = (listener) => this.#bus.onState(listener);
+
+  close(): Promise<void> {
+    return this.#bus.close();
+  }
+
+  #signed(context: string, payload: Uint8Array): Uint8Array {
+    const { isStrict, keys } = this.#options.keys();
+    const [key] = keys;
+    if (!isStrict || key === undefined) return payload;
+    const bytes = Buffer.allocUnsafe(PAYLOAD_AT + payload.length);
+    bytes.writeUInt16BE(1);
+    bytes.set(this.#sender, SENDER_AT);
+    bytes.writeUIntBE(++this.#counter, COUNTER_AT, 6);
+    bytes.writeUIntBE(Math.floor(this.#options.clock.wallMs()), TIME_AT, 6);
+    bytes.set(payload, PAYLOAD_AT);
+    bytes.set(macOf(key, context, bytes), MAC_AT);
+    return bytes;
+  }
+
+  #opened(context: string, payload: Uint8Array, subject: string): Uint8Array | undefined {
+    const why = this.#whyRefused(context, payload);
+    if (why === undefined) return isSigned(payload) ? payload.subarray(PAYLOAD_AT) : payload;
+    // An empty message only tries whether it may be sent.
+    if (payload.length > 0) this.#options.refused(subject, why);
+    return undefined;
+  }
+
+  #whyRefused(context: string, payload: Uint8Array): string | undefined {
+    const { isStrict, keys } = this.#options.keys();
+    if (!isSigned(payload))
+      return isStrict ? "it is not signed; a replica needs --join and a token" : undefined;
+    const bytes = view(payload);
+    const mac = bytes.subarray(MAC_AT, SENDER_AT);
+    if (!keys.some((key) => timingSafeEqual(macOf(key, context, bytes), mac)))
+      return "it is not signed by a replica of this cluster";
+    const ageMs = Math.abs(this.#options.clock.wallMs() - bytes.readUIntBE(TIME_AT, 6));
+    return ageMs > MAX_AGE_MS
+      ? "its time is more than 10 minutes off; are the clocks right?"
+      : undefined;
+  }
+}
+
+function view({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
+}
+
+function isSigned(payload: Uint8Array): boolean {
+  return payload.length >= PAYLOAD_AT && payload[0] === 0 && payload[1] === 1;
+}
+
+function macOf(key: Uint8Array, context: string, bytes: Buffer): Buffer {
+  const hmac = createHmac("sha256", key).update(`${context}\n`).update(bytes.subarray(SENDER_AT));
+  return hmac.digest().subarray(0, SENDER_AT - MAC_AT);
+}
+
+/** No subject has a space. */
+function replyContext(request: Uint8Array): string {
+  return `reply ${isSigned(request) ? view(request).toString("hex", MAC_AT, SENDER_AT) : ""}`;
+}
+
+/** The messages of one sender arrive in order or not at all. */
+function isReplay(counters: Map<string, number>, bytes: Buffer): boolean {
+  const sender = bytes.toString("latin1", SENDER_AT, COUNTER_AT);
+  const counter = bytes.readUIntBE(COUNTER_AT, 6);
+  if (counter <= (counters.get(sender) ?? 0)) return true;
+  counters.delete(sender);
+  counters.set(sender, counter);
+  const [oldest = sender] = counters.keys();
+  if (counters.size > MAX_SENDERS) counters.delete(oldest);
+  return false;
+}

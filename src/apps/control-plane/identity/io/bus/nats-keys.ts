@@ -1,0 +1,44 @@
+import { createECDH, createHash, createHmac, createPrivateKey, hkdfSync } from "node:crypto";
+import { publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { newTokenId } from "../enrolment/names.ts";
+import type { Secrets } from "../state/sealed-secrets.ts";
+
+/** The key of a replica's NATS server. It is derived, so that `replica-key.pem` is all that a restore needs. */
+export function natsKeyOf(replicaKey: string): string {
+  const { d = "" } = createPrivateKey(replicaKey).export({ format: "jwk" });
+  return derivedKey(d, "weir nats server");
+}
+
+/** As `pinned_certs` of nats-server takes it. */
+export function natsPinOf(replicaKey: string): string {
+  const spki = Buffer.from(publicKeyOf(natsKeyOf(replicaKey)), "base64");
+  return createHash("sha256").update(spki).digest("hex");
+}
+
+/** Of the CA that only NATS trusts. No rotation changes it, since a replica learns of rotations through NATS. */
+export function natsCaKeyOf({ storeKey }: Secrets): string {
+  return derivedKey(storeKey, "weir nats ca");
+}
+
+export function natsPasswordOf({ storeKey }: Secrets): string {
+  return createHmac("sha256", storeKey).update("weir nats password").digest("hex");
+}
+
+export function newNatsMemberName(): string {
+  return `weir-${newTokenId()}`;
+}
+
+/** A private key of P-256, as PEM of PKCS #8. */
+function derivedKey(secret: string, purpose: string): string {
+  const scalar = Buffer.from(hkdfSync("sha256", secret, "", purpose, 32));
+  // Keeps it below the order of the curve.
+  scalar.writeUInt8(scalar.readUInt8(0) & 0x7f, 0);
+  const pair = createECDH("prime256v1");
+  pair.setPrivateKey(scalar);
+  const point = pair.getPublicKey();
+  const key = {
+    ...{ kty: "EC", crv: "P-256", d: scalar.toString("base64url") },
+    ...{ x: point.toString("base64url", 1, 33), y: point.toString("base64url", 33) },
+  };
+  return String(createPrivateKey({ key, format: "jwk" }).export({ type: "pkcs8", format: "pem" }));
+}

@@ -1,0 +1,32 @@
+import { createHmac } from "node:crypto";
+import { splitResourceKey } from "../../../../../core/resources/resource.ts";
+import { digestOf } from "../../../../../io/identity/keys.ts";
+import type { NewRevision } from "../../../resources/core/revision.ts";
+import type { ValueSigner } from "../../../resources/ports/resource-store.ts";
+import { AUTHORITY_KIND } from "../../core/authority.ts";
+import type { OpenAuthority } from "../state/sealed-secrets.ts";
+
+/** In strict mode a client of NATS can write no resource, and can neither delete a guard nor put a former value of one back. */
+export function valueSigner(
+  current: () => OpenAuthority,
+  hasEarlierReplica: () => boolean,
+): ValueSigner {
+  const sign = ({ key, spec, changedBy, changeId }: NewRevision): string =>
+    createHmac("sha256", current().secrets.storeKey)
+      .update(JSON.stringify([key, spec, changedBy, changeId]))
+      .digest("base64url");
+  return {
+    sign,
+    accepts(revision, mac = "") {
+      if (current().authority.mode !== "strict") return true;
+      // It has the root's signature, and one of another `weir init` must be seen.
+      if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
+      return digestOf(mac) === digestOf(sign(revision));
+    },
+    guarding() {
+      const { mode, guards } = current().authority;
+      if (mode !== "strict") return undefined;
+      return { leastCount: guards?.count ?? 0, hasEarlierReplica: hasEarlierReplica() };
+    },
+  };
+}

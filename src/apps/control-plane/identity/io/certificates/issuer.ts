@@ -1,0 +1,92 @@
+import { BACKDATE_MS } from "../../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import {
+  type Authority,
+  activeRoot,
+  chainOf,
+  issuingRoot,
+  markOf,
+  type Root,
+  trustedRoots,
+} from "../../core/authority.ts";
+import type { LeafOrder, Signer, SigningPair } from "../../ports/signer.ts";
+import { newTokenId } from "../enrolment/names.ts";
+import type { OpenAuthority } from "../state/sealed-secrets.ts";
+
+/** An issuer lives three lives of a leaf and is replaced after one, so that no leaf outlives it. */
+const ISSUER_LIVES = 3;
+
+/**
+ * In every member's certificate, for clients such as Prometheus that can only verify a DNS name. Without one, OpenSSL
+ * would also take the holder for it, which no name constraint permits.
+ */
+const MEMBER_NAME = "member.weir";
+
+/** The OID 2.5.29.30 in DER. Source: RFC 5280, 4.2.1.10. */
+const NAME_CONSTRAINTS = Buffer.from("0603551d1e", "hex");
+
+/** Whether a CA above the issuers restricts their names. */
+export function isConstrained(authority: Authority): boolean {
+  return trustedRoots(authority)
+    .flatMap(({ isOwn, chain, anchor }) =>
+      isOwn ? (chain + anchor).split(/-----[A-Z ]+-----/) : [],
+    )
+    .some((base64) => Buffer.from(base64, "base64").includes(NAME_CONSTRAINTS));
+}
+
+export type Leaf = Pick<LeafOrder, "id" | "holder" | "services" | "hosts" | "publicKey">;
+
+/** This replica's intermediate CA. Its key is only in memory; it replaces itself when it is due, or when the authority says so. */
+export class Issuer {
+  readonly #sign: Signer;
+  #current:
+    | { readonly key: string; readonly madeAtMs: number; readonly pair: Promise<SigningPair> }
+    | undefined;
+
+  constructor(sign: Signer) {
+    this.#sign = sign;
+  }
+
+  /** @returns the leaf with its chain. @throws MeshError when the root has expired */
+  async issue(open: OpenAuthority, leaf: Leaf, nowMs: number): Promise<string> {
+    const { authority } = open;
+    // Members find their way to a replica's new root by the succession, and new ones know no other.
+    const isReplica = leaf.hosts.length > 0;
+    const root = isReplica ? activeRoot(authority) : issuingRoot(authority, nowMs);
+    const { expiresAtMs } = root;
+    if (expiresAtMs <= nowMs) throw new MeshError("STORAGE_FAILED", expiredRoot(expiresAtMs));
+    const by = await this.#pair(open, root, nowMs);
+    const notAfterMs = Math.min(expiresAtMs, nowMs + authority.leafLifeMs);
+    const times = { notBeforeMs: nowMs - BACKDATE_MS, notAfterMs };
+    const hosts = isReplica ? leaf.hosts : [MEMBER_NAME];
+    const pem = await this.#sign({ ...leaf, ...times, hosts, type: "leaf", by });
+    return pem + by.cert + chainOf(authority, root);
+  }
+
+  #pair({ authority, secrets }: OpenAuthority, root: Root, nowMs: number): Promise<SigningPair> {
+    const { trustDomain, generation, leafLifeMs } = authority;
+    const rootKey = root.state === "active" ? secrets.rootKey : (secrets.formerKey ?? "");
+    const wanted = `${root.pin} ${generation}`;
+    const ageMs = nowMs - (this.#current?.madeAtMs ?? 0);
+    if (this.#current?.key === wanted && ageMs >= 0 && ageMs < leafLifeMs)
+      return this.#current.pair;
+    const key = newKey();
+    const pair = this.#sign({
+      ...{ type: "issuer", trustDomain, publicKey: publicKeyOf(key) },
+      by: { cert: root.cert, key: rootKey },
+      commonName: `issuer ${newTokenId()}${markOf(root)}`,
+      notBeforeMs: nowMs - BACKDATE_MS,
+      notAfterMs: Math.min(root.expiresAtMs, nowMs + ISSUER_LIVES * leafLifeMs),
+    }).then((cert) => ({ cert, key }));
+    this.#current = { key: wanted, madeAtMs: nowMs, pair };
+    pair.catch(() => {
+      if (this.#current?.pair === pair) this.#current = undefined;
+    });
+    return pair;
+  }
+}
+
+function expiredRoot(atMs: number): string {
+  return `the cluster's root expired at ${new Date(atMs).toISOString()}; stop one replica, run \`weir ca rotate --state-dir FOLDER\` on its machine, and start it again`;
+}

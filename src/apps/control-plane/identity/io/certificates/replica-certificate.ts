@@ -1,0 +1,76 @@
+import { X509Certificate } from "node:crypto";
+import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
+import { CONTROL_PLANE_NAME } from "../../../../../core/identity/trust.ts";
+import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import type { ServerCertificate, ServerCertificates } from "../../../../../ports/certificates.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import { activeRoot, chainOf, trustOf } from "../../core/authority.ts";
+import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import { whyRejected } from "./handshake-trial.ts";
+import { type Issuer, isConstrained, type Leaf } from "./issuer.ts";
+
+export interface ReplicaName {
+  readonly replicaId: string;
+  /** Further names and addresses, for browsers and tools that check the one they dialled. */
+  readonly hosts: readonly string[];
+}
+
+/** The certificate of this replica's ports, which it issues to itself. */
+export class ReplicaCertificate implements ServerCertificates {
+  readonly #name: ReplicaName;
+  readonly #issuer: Issuer;
+  readonly #clock: Clock;
+  readonly #listeners = new Set<() => void>();
+  #current: ServerCertificate = { cert: "", key: "", clientCa: undefined, expiresAtMs: 0 };
+  #made = { of: "", atMs: 0 };
+
+  constructor(name: ReplicaName, issuer: Issuer, clock: Clock) {
+    this.#name = name;
+    this.#issuer = issuer;
+    this.#clock = clock;
+  }
+
+  current(): ServerCertificate {
+    return this.#current;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Renews it at half of its life, and when issuer or roots changed. @throws MeshError when the root has expired */
+  async refresh(open: OpenAuthority): Promise<void> {
+    const { authority } = open;
+    const nowMs = this.#clock.wallMs();
+    const { roots } = trustOf(authority);
+    const of = `${authority.generation} ${roots} ${chainOf(authority)}`;
+    const ageMs = nowMs - this.#made.atMs;
+    if (of === this.#made.of && ageMs >= 0 && ageMs < authority.leafLifeMs / 2) return;
+    const key = newKey();
+    const name = this.#name.replicaId.replaceAll(/[^\w.-]/g, "-");
+    const leaf = {
+      id: spiffeId({ trustDomain: authority.trustDomain, role: "replica", name }),
+      hosts: [...new Set([CONTROL_PLANE_NAME, ...this.#name.hosts])],
+      ...{ holder: "replica", services: [], publicKey: publicKeyOf(key) },
+    };
+    const hosts = isConstrained(authority) ? await this.#permitted(open, leaf, key) : leaf.hosts;
+    const cert = await this.#issuer.issue(open, { ...leaf, hosts }, nowMs);
+    const expiresAtMs = Date.parse(new X509Certificate(cert).validTo);
+    this.#current = { cert, key, clientCa: roots, expiresAtMs };
+    this.#made = { of, atMs: nowMs };
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** One name that a CA may not issue would void the certificate for all others. */
+  async #permitted(open: OpenAuthority, leaf: Leaf, key: string): Promise<string[]> {
+    const hosts = [CONTROL_PLANE_NAME];
+    for (const host of leaf.hosts.slice(1)) {
+      const tried = { ...leaf, hosts: [CONTROL_PLANE_NAME, host] };
+      const pair = { key, cert: await this.#issuer.issue(open, tried, this.#clock.wallMs()) };
+      if ((await whyRejected(pair, pair, activeRoot(open.authority).anchor)) === "")
+        hosts.push(host);
+    }
+    return hosts;
+  }
+}

@@ -1,0 +1,200 @@
+import { createPrivateKey, randomBytes, type X509Certificate } from "node:crypto";
+import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
+import { CONTROL_PLANE_NAME, type SecurityMode } from "../../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { certificatesIn, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
+import { pinOf, SUCCESSION } from "../../../../../io/identity/root-succession.ts";
+import { activeRoot, DAY_MS, type Root } from "../../core/authority.ts";
+import { withNewGeneration, withRoot, withRootAnnounced } from "../../core/rotation.ts";
+import type { Signer, SigningPair } from "../../ports/signer.ts";
+import { holderOf, newTokenId } from "../enrolment/names.ts";
+import { type OpenAuthority, seal } from "../state/sealed-secrets.ts";
+import { whyRejected } from "./handshake-trial.ts";
+import { Issuer } from "./issuer.ts";
+
+const ROOT_LIFE_MS = 3_650 * DAY_MS;
+
+/** Leaves of a clock that was ahead are soon replaced, but its root would lock all members out. */
+const ROOT_BACKDATE_MS = 366 * 86_400_000;
+
+/** A CA with its chain, as PEM: four tiers of RSA 4096. Six such CAs must fit into one resource, and peers follow no longer chain. */
+const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
+
+export interface RootOptions {
+  /** A CA of the team's own, with its chain. Default: Weir makes one. */
+  readonly own?: SigningPair | undefined;
+  readonly sign: Signer;
+  readonly nowMs: number;
+}
+
+export interface Founding extends RootOptions {
+  readonly trustDomain: string;
+  readonly mode: SecurityMode;
+  readonly leafLifeMs: number;
+  readonly replicaKey: string;
+}
+
+/** @throws MeshError INVALID_ARGUMENT for a CA that cannot be used */
+export async function founded(params: Founding): Promise<OpenAuthority> {
+  const { trustDomain, mode, leafLifeMs } = params;
+  const { root, key } = await newRoot(trustDomain, params);
+  const secrets = { rootKey: key, storeKey: newMacKey(), busKeys: { [root.pin]: newMacKey() } };
+  const publicKey = publicKeyOf(params.replicaKey);
+  const holder = holderOf(newTokenId(), publicKey);
+  const authority = {
+    ...{
+      id: crypto.randomUUID(),
+      trustDomain,
+      mode,
+      leafLifeMs,
+      longLeavesUntilMs: 0,
+      passedMs: params.nowMs,
+    },
+    ...{ version: 1, trustVersion: 1, generation: 1, roots: [root], tokens: [], revoked: [] },
+    replicas: [{ replicaId: "", holder, publicKey, sealed: seal(secrets, publicKey) }],
+  };
+  if (params.own !== undefined) await checkWorks({ authority, secrets }, params);
+  return { authority, secrets };
+}
+
+/** With a new root, whose key only the present replicas can open. @throws MeshError INVALID_ARGUMENT */
+export async function rotated(
+  { authority, secrets: former }: OpenAuthority,
+  params: RootOptions & {
+    readonly isCompromised: boolean;
+    /** The public key that replaces that of the only replica. */
+    readonly replicaKey?: string | undefined;
+  },
+): Promise<OpenAuthority> {
+  const { sign, nowMs, isCompromised } = params;
+  const old = activeRoot(authority);
+  const { root, key } = await newRoot(authority.trustDomain, params, authority.passedMs);
+  if (authority.roots.some(({ pin }) => pin === root.pin))
+    throw unusable("the cluster has already used it as its root; give a new one");
+  const by = { cert: old.cert, key: former.rootKey };
+  const needsCross = !isCompromised && root.anchor !== old.anchor;
+  const cross = needsCross ? (await sign({ type: "cross", by, of: root.cert })) + old.chain : "";
+  const succession = signText(former.rootKey, SUCCESSION, root.pin);
+  const next = withRoot(authority, { ...root, cross, succession }, nowMs, isCompromised);
+  const busKeys = { [old.pin]: former.busKeys[old.pin] ?? "", [root.pin]: newMacKey() };
+  const open = {
+    authority: next,
+    secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
+  };
+  if (root.isOwn) await checkWorks(open, params);
+  // Weir's own roots restrict nothing below them.
+  const isVouchedFor =
+    isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, params)) === "";
+  const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
+  const secrets =
+    announced === next ? open.secrets : { ...open.secrets, formerKey: former.rootKey };
+  const replicas = next.replicas.map((one) => {
+    const { replicaKey: publicKey = one.publicKey } = params;
+    const holder = publicKey === one.publicKey ? one.holder : holderOf(newTokenId(), publicKey);
+    return { ...one, holder, publicKey, sealed: seal(secrets, publicKey) };
+  });
+  return { authority: withNewGeneration({ ...announced, replicas }, nowMs), secrets };
+}
+
+/** @throws MeshError INVALID_ARGUMENT unless a replica and a member can connect under the active root */
+async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<void> {
+  const why = await whyNotTrusted(open, activeRoot(open.authority).anchor, params);
+  if (why === "") return;
+  const needs = `name constraints must permit DNS:weir and URI:${open.authority.trustDomain}, and extended key usages serverAuth and clientAuth`;
+  throw unusable(`TLS refuses the certificates that it would issue (${why}); its ${needs}`);
+}
+
+/** Whether peers that trust only `roots` accept a replica's and a member's new certificate. @returns `""` when they do */
+async function whyNotTrusted(
+  open: OpenAuthority,
+  roots: string,
+  { sign, nowMs }: RootOptions,
+): Promise<string> {
+  const [issuer, key] = [new Issuer(sign), newKey()];
+  const publicKey = publicKeyOf(key);
+  const issue = async (role: "replica" | "operator", hosts: string[]) => {
+    const id = spiffeId({ trustDomain: open.authority.trustDomain, role, name: "trial" });
+    const leaf = { id, holder: holderOf(newTokenId(), publicKey), services: [], hosts, publicKey };
+    return { key, cert: await issuer.issue(open, leaf, nowMs) };
+  };
+  const replica = await issue("replica", [CONTROL_PLANE_NAME]);
+  const member = await issue("operator", []);
+  return (await whyRejected(replica, member, roots)) || whyRejected(member, replica, roots);
+}
+
+function newMacKey(): string {
+  return randomBytes(32).toString("base64");
+}
+
+/** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock all members out */
+async function newRoot(
+  trustDomain: string,
+  { own, sign, nowMs }: RootOptions,
+  passedMs = nowMs,
+): Promise<{ root: Root; key: string }> {
+  const key = own === undefined ? newKey() : keyOfOwn(own);
+  const pem =
+    own?.cert ??
+    (await sign({
+      ...{ type: "root", trustDomain, by: { cert: "", key }, publicKey: publicKeyOf(key) },
+      commonName: `root ${newTokenId()}`,
+      notBeforeMs: Math.min(nowMs, passedMs) - ROOT_BACKDATE_MS,
+      notAfterMs: nowMs + ROOT_LIFE_MS,
+    }));
+  const path = checkedPath(pem, key, nowMs);
+  if (own !== undefined) {
+    await sign({ type: "check", by: { cert: path.join(""), key } }).catch((error: Error) => {
+      throw unusable(error.message);
+    });
+  }
+  const [cert = "", anchor = cert] = [path[0], path.at(-1)].map(String);
+  const expiresAtMs = Math.min(...path.map(({ validTo }) => Date.parse(validTo)));
+  const links = { cert, anchor, chain: path.slice(0, -1).join(""), cross: "", succession: "" };
+  const state = { state: "active", untilMs: 0, isOwn: own !== undefined, expiresAtMs } as const;
+  return { key, root: { ...links, ...state, pin: pinOf(links) } };
+}
+
+function keyOfOwn({ key }: SigningPair): string {
+  try {
+    return String(createPrivateKey(key).export({ type: "pkcs8", format: "pem" }));
+  } catch {
+    throw unusable("its key is not a private key in PEM without a passphrase");
+  }
+}
+
+/** From the CA to a self-signed certificate. */
+function checkedPath(pem: string, key: string, nowMs: number): X509Certificate[] {
+  const path = readPath(pem);
+  if (path[0]?.checkPrivateKey(createPrivateKey(key)) !== true)
+    throw unusable("the key is not that of the first certificate");
+  for (const [i, one] of path.entries()) {
+    const name = one.subject?.replaceAll("\n", ", ");
+    const above = path[i + 1] ?? one;
+    if (!one.ca) throw unusable(`${name} is no CA; it needs CA:TRUE and the key usage keyCertSign`);
+    if (Date.parse(one.validTo) <= nowMs) throw unusable(`${name} expired on ${one.validTo}`);
+    if (Date.parse(one.validFrom) > nowMs) throw unusable(`${name} is valid from ${one.validFrom}`);
+    if (!one.verify(above.publicKey))
+      throw unusable(`the issuer of ${name} must follow it in the file, and so on up to the root`);
+  }
+  return path;
+}
+
+function readPath(pem: string): X509Certificate[] {
+  let path: X509Certificate[];
+  try {
+    path = certificatesIn(pem);
+  } catch {
+    throw unusable("one of its certificates is damaged");
+  }
+  if (path.length === 0) throw unusable("its file holds no certificate in PEM");
+  const { characters, certificates } = MAX_OWN_CA;
+  if (path.join("").length > characters || path.length > certificates)
+    throw unusable(
+      `its chain is longer than ${certificates} certificates or ${characters} characters`,
+    );
+  return path;
+}
+
+function unusable(why: string): MeshError {
+  return new MeshError("INVALID_ARGUMENT", `that CA cannot be used: ${why}`);
+}

@@ -1,0 +1,88 @@
+import type { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { echo } from "../../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../../core/model/violations.ts";
+import {
+  type Authority,
+  activeRoot,
+  changeTimeMs,
+  issuingRoot,
+  LEAF_LIFE,
+  trustedRoots,
+} from "../../core/authority.ts";
+import { withNewGeneration, withRotationFinished } from "../../core/rotation.ts";
+import type { Signer, SigningPair } from "../../ports/signer.ts";
+import type { OpenAuthority } from "../state/sealed-secrets.ts";
+import { rotated } from "./roots.ts";
+
+export interface Rotation {
+  /** `root`, `compromised`, `finish` or `issuers`. */
+  readonly step: string;
+  readonly own: SigningPair | undefined;
+  readonly leafLifeMs: number | undefined;
+}
+
+export interface Rotating {
+  readonly sign: Signer;
+  readonly nowMs: number;
+  /** Makes a key that is to replace this replica's. @returns its public key */
+  readonly nextKey: () => Promise<string>;
+}
+
+/** One step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
+export async function afterRotation(
+  open: OpenAuthority,
+  { step, own, leafLifeMs }: Rotation,
+  { sign, nowMs: wallMs, nextKey }: Rotating,
+): Promise<OpenAuthority> {
+  const nowMs = changeTimeMs(open.authority, wallMs);
+  checkLeafLife(leafLifeMs);
+  const isRoot = step === "root" || step === "compromised";
+  if (!isRoot && step !== "issuers" && step !== "finish")
+    throw wrong("step", `${echo(step)} is none of root, compromised, finish, issuers`);
+  if (!isRoot && own !== undefined) throw wrong("ca_cert", "is for a new root only");
+  if (isRoot && own === undefined && activeRoot(open.authority).isOwn)
+    throw wrong(
+      "ca_cert",
+      "the root is the team's own CA; give the next one with --ca-cert and --ca-key",
+    );
+  let next = open;
+  const isCompromised = step === "compromised";
+  // The last replica cannot be revoked, and its key may be what was stolen.
+  const isAlone = isCompromised && open.authority.replicas.length === 1;
+  const replicaKey = isAlone ? await nextKey() : undefined;
+  if (isRoot) next = await rotated(open, { own, sign, nowMs, isCompromised, replicaKey });
+  if (step === "finish") next = { ...open, authority: withRotationFinished(open.authority, nowMs) };
+  if (step !== "issuers" && leafLifeMs === undefined) return next;
+  return { ...next, authority: withNewGeneration(next.authority, nowMs, leafLifeMs) };
+}
+
+/** @throws MeshError INVALID_ARGUMENT */
+export function checkLeafLife(ms: number = LEAF_LIFE.defaultMs): void {
+  if (ms < LEAF_LIFE.minMs || ms > LEAF_LIFE.maxMs)
+    throw wrong("certificate_ttl", "must be 5 s..30 days");
+}
+
+/** What the operator must know after a step. */
+export function notesOn(step: string, authority: Authority, nowMs: number): string[] {
+  const at = (ms = 0): string => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+  const [former, active] = [trustedRoots(authority)[0], activeRoot(authority)];
+  const ids = authority.replicas.map(({ replicaId }) => replicaId);
+  if (step === "compromised")
+    return [
+      ids.length === 1
+        ? `the replica ${ids[0]} has a new replica-key.pem: copy it, and make a new backup`
+        : `the replicas ${ids.join(", ")} hold the new root; if the files of one were stolen, run \`weir token revoke replica/ID\` and rotate again`,
+    ];
+  if (step === "finish" && former !== active)
+    return [
+      `members move to the new root now, so the former one stays trusted until ${at(former?.untilMs)}; --finish again ends that at once`,
+    ];
+  if (step !== "root" || issuingRoot(authority, nowMs) === active) return [];
+  return [
+    `the former CA cannot vouch for the new one, so it certifies members until ${at(active.waitsUntilMs)}, when all know both`,
+  ];
+}
+
+function wrong(field: string, description: string): MeshError {
+  return invalidArgument([{ field, description }]);
+}

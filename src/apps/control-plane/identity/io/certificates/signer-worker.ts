@@ -1,0 +1,10 @@
+import { parentPort } from "node:worker_threads";
+import type { CertificateOrder } from "../../ports/signer.ts";
+import { signCertificate } from "./x509-signer.ts";
+
+parentPort?.on("message", ({ id, order }: { id: number; order: CertificateOrder }) => {
+  signCertificate(order).then(
+    (pem) => parentPort?.postMessage({ id, pem }),
+    (error: Error) => parentPort?.postMessage({ id, failure: error.message }),
+  );
+});

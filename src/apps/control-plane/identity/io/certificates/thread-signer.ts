@@ -1,0 +1,60 @@
+import { extname } from "node:path";
+import { Worker } from "node:worker_threads";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import type { CertificateOrder } from "../../ports/signer.ts";
+
+/** Beside this file, also in the bundle. */
+const WORKER = new URL(`./signer-worker${extname(import.meta.url)}`, import.meta.url);
+
+/** Some seconds of work. Clients beyond it come back later. */
+const MAX_WAITING = 2_000;
+
+/** The thread holds 30 MiB, and most clusters need it a few times an hour. */
+const IDLE_MS = 30_000;
+
+type Response = { readonly id: number; readonly pem?: string; readonly failure?: string };
+
+/** Signs on a thread of its own, which runs only while there is work. */
+export class ThreadSigner {
+  readonly #waiting = new Map<number, PromiseWithResolvers<string>>();
+  #worker: Worker | undefined;
+  #idle: NodeJS.Timeout | undefined;
+  #lastId = 0;
+
+  /** @throws MeshError NOT_SYNCED, which clients retry, while too many wait */
+  readonly sign = async (order: CertificateOrder): Promise<string> => {
+    if (order.type === "leaf" && this.#waiting.size >= MAX_WAITING) {
+      const message = `${MAX_WAITING} certificates wait at this replica; retry later`;
+      throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
+    }
+    clearTimeout(this.#idle);
+    this.#worker ??= this.#start();
+    this.#worker.ref();
+    const result = Promise.withResolvers<string>();
+    this.#waiting.set(++this.#lastId, result);
+    this.#worker.postMessage({ id: this.#lastId, order });
+    return result.promise;
+  };
+
+  stop(cause: Error = new MeshError("DRAINING", "this replica is stopping")): void {
+    clearTimeout(this.#idle);
+    void this.#worker?.terminate();
+    this.#worker = undefined;
+    for (const { reject } of this.#waiting.values()) reject(cause);
+    this.#waiting.clear();
+  }
+
+  #start(): Worker {
+    const worker = new Worker(WORKER, { execArgv: [] });
+    worker.on("error", (error: Error) => worker === this.#worker && this.stop(error));
+    worker.on("message", ({ id, pem, failure }: Response) => {
+      const result = this.#waiting.get(id);
+      if (pem === undefined) result?.reject(new Error(failure));
+      else result?.resolve(pem);
+      if (!this.#waiting.delete(id) || this.#waiting.size > 0) return;
+      worker.unref();
+      this.#idle = setTimeout(() => this.stop(), IDLE_MS).unref();
+    });
+    return worker;
+  }
+}

@@ -1,0 +1,280 @@
+import { parseSpiffeId } from "../../../../../core/identity/spiffe-id.ts";
+import {
+  forAnotherIdentity,
+  isAccountHolder,
+  readJoinToken,
+} from "../../../../../core/identity/token-text.ts";
+import { isRevoked, type MemberTrust } from "../../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { isInstanceId } from "../../../../../core/model/names.ts";
+import { shortened } from "../../../../../core/model/text.ts";
+import { invalidArgument } from "../../../../../core/model/violations.ts";
+import { certificatesIn, digestOf, isSignedBy } from "../../../../../io/identity/keys.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import { pause } from "../../../../../timing/pause.ts";
+import { grantOf } from "../../core/accounts.ts";
+import {
+  type Authority,
+  GRACE_MS,
+  type Replica,
+  type Token,
+  trustOf,
+  withReplica,
+} from "../../core/authority.ts";
+import { withHolder } from "../../core/holders.ts";
+import {
+  checkNatsMember,
+  type NatsMemberRequest,
+  withNatsMember,
+} from "../../core/nats-members.ts";
+import { idsOf, type Shown, validToken, withTokenUsed } from "../../core/tokens.ts";
+import type { Accounts } from "../../ports/accounts.ts";
+import { newNatsMemberName } from "../bus/nats-keys.ts";
+import type { Issuer } from "../certificates/issuer.ts";
+import { isPublicKey, type OpenAuthority, seal } from "../state/sealed-secrets.ts";
+import type { SharedAuthority } from "../state/shared-authority.ts";
+import type { Issued, Members } from "./members.ts";
+import { holderOf, holderOfPod } from "./names.ts";
+
+/** Of one holder, so that none can occupy the signer. */
+const MAX_RENEWALS_A_MINUTE = 60;
+
+/** A token that was just made at another replica arrives within this time. */
+const TOKEN_DELAY_MS = 500;
+
+/** A leaf with three CAs of RSA. */
+const MAX_CHAIN_CHARACTERS = 32 * 1024;
+
+/** Source: HOST_NAME_MAX of Linux. */
+const MAX_MACHINE_CHARACTERS = 64;
+
+export interface Certified {
+  readonly holder: string;
+  readonly ids: readonly string[];
+  readonly certificates: string[];
+  readonly trust: MemberTrust;
+}
+
+type Grant = Pick<Token, "role" | "names"> & { readonly holder: string };
+
+/** Issues a leaf for each identity of a grant. */
+export async function certify(
+  issuer: Issuer,
+  open: OpenAuthority,
+  { publicKey, ...grant }: Grant & { readonly publicKey: string },
+  nowMs: number,
+): Promise<Certified> {
+  const { holder, role, names } = grant;
+  const leaf = { holder, publicKey, services: role === "service" ? names : [], hosts: [] };
+  const ids = idsOf(open.authority.trustDomain, grant);
+  const certificates = await Promise.all(
+    ids.map((id) => issuer.issue(open, { ...leaf, id }, nowMs)),
+  );
+  return { holder, ids, certificates, trust: trustOf(open.authority) };
+}
+
+export interface Joining {
+  readonly token: string;
+  readonly publicKey: string;
+  /** `""` unless a replica joins. */
+  readonly replicaId: string;
+  /** `""` for a caller without an identity. */
+  readonly presentId: string;
+  readonly machine: string;
+  /** Both are `""` unless a replica joins that runs a NATS server. */
+  readonly natsAddress: string;
+  readonly natsPin: string;
+}
+
+export interface EnrolmentOptions {
+  readonly shared: SharedAuthority;
+  readonly members: Members;
+  readonly issuer: Issuer;
+  readonly clock: Clock;
+  /** `undefined` where pods cannot join. */
+  readonly accounts: Accounts | undefined;
+}
+
+/** Trades tokens and former certificates for new ones. The identity is always that of the credential: a caller chooses only its key. */
+export class Enrolment {
+  readonly #options: EnrolmentOptions;
+  #renewals = { minute: 0, counts: new Map<string, number>() };
+
+  constructor(options: EnrolmentOptions) {
+    this.#options = options;
+  }
+
+  /** @throws MeshError */
+  async join({
+    token: text,
+    publicKey,
+    replicaId,
+    presentId,
+    machine,
+    natsAddress,
+    natsPin,
+  }: Joining): Promise<Certified> {
+    const { shared, issuer, clock } = this.#options;
+    const { id, secret } = readJoinToken(text);
+    checkKey(publicKey);
+    const shown = { id, secretHash: digestOf(secret), isBearer: false };
+    if (!shared.current.authority.tokens.some((one) => one.id === id))
+      await pause(clock, TOKEN_DELAY_MS);
+    checkSameIdentity(shared.current.authority, shown, presentId);
+    const token = this.#token(shared.current.authority, shown, replicaId);
+    const holder = holderOf(id, publicKey);
+    const open = await shared.update(({ authority, secrets }) => {
+      const now = this.#token(authority, shown, replicaId);
+      if (isRevoked(trustOf(authority), holder)) throw refused(`holder ${holder} was revoked`);
+      const { role, createdBy, makers } = now;
+      const names = role === "replica" ? [replicaId] : now.names;
+      const used = withHolder(withTokenUsed(authority, now, holder.slice(id.length + 1)), {
+        ...{ holder, role, names, createdBy, ...(makers && { makers }) },
+        machine: machine.replaceAll(/[^\w.-]/g, "-").slice(0, MAX_MACHINE_CHARACTERS),
+        joinedAtMs: clock.wallMs(),
+      });
+      if (replicaId === "") return { authority: used, secrets };
+      const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+      const requested = natsAddress === "" ? undefined : { address: natsAddress, pin: natsPin };
+      return { authority: withJoined(used, replica, requested), secrets };
+    });
+    return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
+  }
+
+  /** Writes nothing unless a replica joins, so pods start without a quorum. @throws MeshError */
+  async joinAccount(token: string, publicKey: string, replicaId: string): Promise<Certified> {
+    const { shared, issuer, clock, accounts, members } = this.#options;
+    if (accounts === undefined) {
+      const message =
+        "this replica accepts no service accounts; start the replicas with --kubernetes-accounts";
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
+    checkKey(publicKey);
+    const account = await accounts.review(token);
+    const grant = grantOf(account, accounts.roles, replicaId);
+    const holder = holderOfPod(`${account.namespace}/${account.name}`, account.pod?.uid ?? "");
+    if (isRevoked(members.trust, holder))
+      throw new MeshError("UNAUTHENTICATED", `holder ${holder} was revoked`);
+    this.#count(holder);
+    if (grant.role === "replica") {
+      await shared.update(({ authority, secrets }) => {
+        checkNatsMember(authority, { replicaId, publicKey }, undefined);
+        // Its predecessor lost its volume, and with it its key.
+        const replicas = authority.replicas.filter(
+          (one) => one.replicaId !== replicaId || shared.isOwn(one),
+        );
+        const replica = { replicaId, holder, publicKey, sealed: seal(secrets, publicKey) };
+        return { authority: withReplica({ ...authority, replicas }, replica), secrets };
+      });
+    }
+    // The right to make a pod includes that to give it the account of that name.
+    const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
+    const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
+    return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());
+  }
+
+  /** @param signature of `publicKey`, by the key of `chain`. @throws MeshError */
+  async renew(chain: string, publicKey: string, signature: string): Promise<Certified> {
+    const { shared, issuer, clock } = this.#options;
+    if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
+    checkKey(publicKey);
+    const former = this.#proven(chain, publicKey, signature);
+    const { role = "replica", name = "" } = parseSpiffeId(former.id) ?? {};
+    const why = role === "replica" ? "a replica issues its own" : this.#whyNotRenewed(former);
+    if (why !== undefined) throw refused(`the certificate of ${former.id} is not renewed: ${why}`);
+    this.#count(former.holder);
+    const names = role === "service" ? former.services : [name];
+    const grant = { role, names, holder: former.holder, publicKey };
+    return certify(issuer, shared.current, grant, clock.wallMs());
+  }
+
+  #token(authority: Authority, shown: Shown, replicaId: string): Token {
+    const token = validToken(authority, shown, this.#options.members.nowMs);
+    if (typeof token === "string") throw new MeshError("UNAUTHENTICATED", token);
+    if (token.role === "replica" && !isInstanceId(replicaId))
+      throw new MeshError("INVALID_ARGUMENT", `token ${token.id} is for \`weir server --join\``);
+    if (token.role !== "replica" && replicaId !== "") {
+      const message = `token ${token.id} is for the role ${token.role}; a replica needs one of \`weir token create --role replica\``;
+      throw new MeshError("INVALID_ARGUMENT", message);
+    }
+    return token;
+  }
+
+  #proven(chain: string, publicKey: string, signature: string): Issued {
+    let former: Issued | undefined;
+    try {
+      const path = chain.length > MAX_CHAIN_CHARACTERS ? [] : certificatesIn(chain);
+      const isProven = isSignedBy(String(path[0]), "renewal", publicKey, signature);
+      former = isProven ? this.#options.members.issued(path) : undefined;
+    } catch {
+      former = undefined;
+    }
+    if (former !== undefined) return former;
+    throw refused(
+      "this cluster did not issue that certificate, or its key did not sign the request",
+    );
+  }
+
+  #whyNotRenewed(former: Issued): string | undefined {
+    const { members } = this.#options;
+    if (isRevoked(members.trust, former.holder)) return `holder ${former.holder} was revoked`;
+    if (isAccountHolder(former.holder)) return "a pod renews with its --join-token-file";
+    if (former.expiresAtMs + GRACE_MS < members.nowMs) return "it expired more than 30 days ago";
+    return (members.rootOf(former)?.state ?? "dead") === "dead"
+      ? "its root was withdrawn"
+      : undefined;
+  }
+
+  #count(holder: string): void {
+    const minute = Math.floor(this.#options.clock.nowMs() / 60_000);
+    if (this.#renewals.minute !== minute) this.#renewals = { minute, counts: new Map() };
+    const count = (this.#renewals.counts.get(holder) ?? 0) + 1;
+    this.#renewals.counts.set(holder, count);
+    if (count <= MAX_RENEWALS_A_MINUTE) return;
+    const message = `holder ${holder} renewed ${MAX_RENEWALS_A_MINUTE} times in this minute; is its clock right?`;
+    throw new MeshError("LIMIT_REACHED", message, { retryAfterMs: 60_000 });
+  }
+}
+
+/** @throws MeshError */
+function withJoined(
+  authority: Authority,
+  replica: Replica,
+  requested: NatsMemberRequest | undefined,
+): Authority {
+  checkNatsMember(authority, replica, requested);
+  const joined = withReplica(authority, replica);
+  if (requested === undefined) return joined;
+  // A request that is repeated keeps its NATS member.
+  const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
+  return withNatsMember(joined, replica.publicKey, {
+    ...requested,
+    name: former?.name || newNatsMemberName(),
+  });
+}
+
+/** Also for a token that is over: its caller would go on as the identity that it has. */
+function checkSameIdentity(
+  { tokens, trustDomain }: Authority,
+  shown: Shown,
+  present: string,
+): void {
+  const token = tokens.find((one) => one.id === shown.id && one.secretHash === shown.secretHash);
+  const [id = present] = token === undefined ? [] : idsOf(trustDomain, token);
+  if (present !== "" && id !== present) throw forAnotherIdentity(id, shortened(present, 400));
+}
+
+function checkKey(publicKey: string): void {
+  if (isPublicKey(publicKey)) return;
+  throw invalidArgument([
+    { field: "public_key", description: "must be base64 of SPKI with P-256" },
+  ]);
+}
+
+function refused(why: string): MeshError {
+  return new MeshError(
+    "UNAUTHENTICATED",
+    `${why}; join again with a token of \`weir token create\``,
+  );
+}

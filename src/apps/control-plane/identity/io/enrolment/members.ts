@@ -1,0 +1,112 @@
+import { X509Certificate } from "node:crypto";
+import { parseBearerToken } from "../../../../../core/identity/token-text.ts";
+import { CONTROL_PLANE_NAME, type MemberTrust } from "../../../../../core/identity/trust.ts";
+import type { ServiceKey } from "../../../../../core/model/names.ts";
+import { digestOf } from "../../../../../io/identity/keys.ts";
+import {
+  identityIn,
+  type PeerIdentity,
+  whyDistrusted,
+} from "../../../../../io/identity/peer-identity.ts";
+import { JOIN } from "../../../../../io/listener/credentials.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import type { Member } from "../../../../../ports/mesh-callers.ts";
+import { type Authority, leastNowMs, markOf, type Root, trustOf } from "../../core/authority.ts";
+import { idsOf, validToken } from "../../core/tokens.ts";
+
+/** Each replica makes an issuer a day. */
+const MAX_KNOWN_ISSUERS = 1_000;
+
+const NOT_ISSUED = `this cluster did not issue that certificate; ${JOIN}`;
+const NOT_VERIFIED = `that certificate cannot be verified: send it with its chain, ask for the server name ${CONTROL_PLANE_NAME}, and compare the clocks`;
+
+/** A leaf that this cluster issued, whether or not it is still valid. */
+export interface Issued extends PeerIdentity {
+  /** The pin of the root above it. */
+  readonly pin: string;
+}
+
+/** Recognises the credentials that this cluster issued. */
+export class Members {
+  readonly #authority: () => Authority;
+  readonly #clock: Clock;
+  /** The pin of the root that signed each issuer, by its fingerprint. */
+  readonly #issuers = new Map<string, string>();
+  #trust: { readonly of: Authority; readonly trust: MemberTrust } | undefined;
+
+  constructor(authority: () => Authority, clock: Clock) {
+    this.#authority = authority;
+    this.#clock = clock;
+  }
+
+  /** The same object until it changes. */
+  get trust(): MemberTrust {
+    const of = this.#authority();
+    if (this.#trust?.of === of) return this.#trust.trust;
+    const [former, trust] = [this.#trust?.trust, trustOf(of)];
+    const isSame = former !== undefined && JSON.stringify(former) === JSON.stringify(trust);
+    this.#trust = { of, trust: isSame ? former : trust };
+    return this.#trust.trust;
+  }
+
+  /** Of the wall clock, unless that is known to be behind. */
+  get nowMs(): number {
+    return leastNowMs(this.#authority(), this.#clock.wallMs());
+  }
+
+  rootOf({ pin }: Issued): Root | undefined {
+    return this.#authority().roots.find((root) => root.pin === pin);
+  }
+
+  /** Checks the signatures, and no time. */
+  issued([leaf, issuer]: readonly X509Certificate[]): Issued | undefined {
+    if (leaf === undefined || issuer?.ca !== true) return undefined;
+    const pin = this.#pinAbove(issuer);
+    const identity = pin !== undefined && leaf.verify(issuer.publicKey) && identityIn(leaf);
+    return identity ? { ...identity, pin } : undefined;
+  }
+
+  readonly ofCertificate = (der: Uint8Array, isVerified: boolean): Member | string => {
+    const leaf = new X509Certificate(der);
+    const identity = identityIn(leaf);
+    // Node shows a server no chain, so an issuer's name says which root is above it.
+    const pin = this.#authority().roots.find((root) => leaf.issuer?.endsWith(markOf(root)))?.pin;
+    if (identity === undefined || pin === undefined) return NOT_ISSUED;
+    const issued = { ...identity, pin };
+    const { id: name, holder, services, expiresAtMs } = issued;
+    const whyRefused = (): string | undefined => {
+      const { state } = this.rootOf(issued) ?? {};
+      if (state !== "active" && state !== "trusted")
+        return `the certificate of ${name} is of a root that was replaced; its agent renews it, or says why it cannot`;
+      return whyDistrusted(issued, this.trust, this.nowMs);
+    };
+    if (!isVerified) return whyRefused() ?? NOT_VERIFIED;
+    return { name, holder, services, expiresAtMs, whyRefused };
+  };
+
+  readonly ofToken = (text: string): Member | string | undefined => {
+    const parsed = parseBearerToken(text);
+    if (parsed === undefined) return undefined;
+    const shown = { id: parsed.id, secretHash: digestOf(parsed.secret), isBearer: true };
+    const judged = () => validToken(this.#authority(), shown, this.nowMs);
+    const token = judged();
+    if (typeof token === "string") return token;
+    return {
+      name: idsOf(this.trust.trustDomain, token)[0] ?? "",
+      holder: token.id,
+      services: token.role === "service" ? (token.names as ServiceKey[]) : [],
+      expiresAtMs: token.expiresAtMs,
+      whyRefused: () => [judged()].find((result) => typeof result === "string"),
+    };
+  };
+
+  #pinAbove(issuer: X509Certificate): string | undefined {
+    const known = this.#issuers.get(issuer.fingerprint256);
+    if (known !== undefined) return known;
+    const isAbove = ({ cert }: Root) => issuer.verify(new X509Certificate(cert).publicKey);
+    const pin = this.#authority().roots.findLast(isAbove)?.pin;
+    if (this.#issuers.size >= MAX_KNOWN_ISSUERS) this.#issuers.clear();
+    if (pin !== undefined) this.#issuers.set(issuer.fingerprint256, pin);
+    return pin;
+  }
+}

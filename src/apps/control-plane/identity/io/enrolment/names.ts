@@ -1,0 +1,21 @@
+import { randomBytes } from "node:crypto";
+import { ACCOUNT_HOLDER } from "../../../../../core/identity/token-text.ts";
+import { digestOf } from "../../../../../io/identity/keys.ts";
+
+/** The holder that a key gets when it joins with a token. */
+export function holderOf(tokenId: string, publicKey: string): string {
+  return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
+}
+
+export function hexDigestOf(text: string, bytes: number): string {
+  return Buffer.from(digestOf(text), "base64url").toString("hex", 0, bytes);
+}
+
+export function newTokenId(): string {
+  return randomBytes(5).toString("hex");
+}
+
+/** @param account `NAMESPACE/NAME` @param podUid `""` for a token that is bound to no pod */
+export function holderOfPod(account: string, podUid: string): string {
+  return holderOf(ACCOUNT_HOLDER + hexDigestOf(account, 5), podUid);
+}

@@ -1,0 +1,50 @@
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import type { SharedAuthority } from "../state/shared-authority.ts";
+import type { Members } from "./members.ts";
+
+/** Below the idle timeouts of common load balancers. */
+const WAIT_MS = 25_000;
+
+/** Several programs of one machine may share an identity. */
+const MAX_A_HOLDER = 256;
+
+/** Members that wait for the next change of trust. */
+export class TrustWaits {
+  readonly #members: Members;
+  readonly #clock: Clock;
+  readonly #waiting = new Map<() => void, number>();
+  readonly #counts = new Map<string, number>();
+
+  constructor(shared: SharedAuthority, members: Members, clock: Clock) {
+    this.#members = members;
+    this.#clock = clock;
+    shared.onChange(() => {
+      const { version } = members.trust;
+      for (const [end, known] of this.#waiting) if (known < version) end();
+    });
+  }
+
+  /** Also resolves after a timeout. @throws MeshError LIMIT_REACHED */
+  async newerThan(known: number, holder: string, signal: AbortSignal): Promise<void> {
+    if (known < this.#members.trust.version || signal.aborted) return;
+    if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)
+      throw new MeshError("LIMIT_REACHED", `holder ${holder} already waits ${MAX_A_HOLDER} times`);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const end = (): void => resolve();
+    const cancel = this.#clock.after(WAIT_MS, end);
+    signal.addEventListener("abort", end);
+    this.#waiting.set(end, known);
+    this.#count(holder, 1);
+    await promise;
+    cancel();
+    this.#waiting.delete(end);
+    this.#count(holder, -1);
+  }
+
+  #count(holder: string, change: number): void {
+    const count = (this.#counts.get(holder) ?? 0) + change;
+    if (count === 0) this.#counts.delete(holder);
+    else this.#counts.set(holder, count);
+  }
+}

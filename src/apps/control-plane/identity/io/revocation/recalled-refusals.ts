@@ -1,0 +1,34 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { replaceFile } from "../../../../../io/file/atomic-file.ts";
+import type { Log } from "../../../../../ports/log.ts";
+import type { SharedAuthority } from "../state/shared-authority.ts";
+import { receiptOf } from "./receipts.ts";
+
+const FILE = "receipt";
+
+/**
+ * Keeps across a restart what a replica refuses beyond its `authority`, as when it is cut off and a member has told it.
+ * The file is a receipt like a member's, so one that is damaged or out of date has no effect.
+ * @returns stops that
+ */
+export function keepRecalled(shared: SharedAuthority, stateDir: string, log: Log): () => void {
+  const path = join(stateDir, FILE);
+  shared.recall(textOf(path));
+  let saving: Promise<void> = Promise.resolve();
+  return shared.onChange(() => {
+    if (shared.current.authority === shared.signed.authority || shared.whyRevoked !== "") return;
+    const receipt = receiptOf(shared.current);
+    saving = saving
+      .then(() => replaceFile(path, (file) => file.writeFile(receipt)))
+      .catch((error: Error) => log.warn({}, error.message));
+  });
+}
+
+function textOf(path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch {
+    return "";
+  }
+}

@@ -1,0 +1,26 @@
+import { isSignedBy, signText } from "../../../../../io/identity/keys.ts";
+import type { Authority } from "../../core/authority.ts";
+import { type Refusals, refusalsOf } from "../../core/refusals.ts";
+import type { OpenAuthority } from "../state/sealed-secrets.ts";
+
+const PURPOSE = "refusals";
+
+/** Twice what the limits of revocations and deleted tokens allow. */
+const MAX_CHARACTERS = 160 * 1024;
+
+/** What a state refuses, as members keep it: the root's signature, a space, and JSON. */
+export function receiptOf({ authority, secrets }: OpenAuthority): string {
+  const body = JSON.stringify(refusalsOf(authority));
+  return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
+}
+
+/** @returns `undefined` unless a root that was not withdrawn has signed it */
+export function refusalsIn(receipt: string, { roots }: Authority): Refusals | undefined {
+  const at = receipt.indexOf(" ");
+  if (at < 0 || receipt.length > MAX_CHARACTERS) return undefined;
+  const [signature, body] = [receipt.slice(0, at), receipt.slice(at + 1)];
+  const isSigned = roots.some(
+    ({ state, cert }) => state !== "dead" && isSignedBy(cert, PURPOSE, body, signature),
+  );
+  return isSigned ? (JSON.parse(body) as Refusals) : undefined;
+}

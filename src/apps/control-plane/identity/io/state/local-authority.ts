@@ -1,0 +1,184 @@
+import { joinTokenText } from "../../../../../core/identity/token-text.ts";
+import type { SecurityMode } from "../../../../../core/identity/trust.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { lockFolder } from "../../../../../io/file/folder-lock.ts";
+import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { prepareFolder, saveIdentity } from "../../../../../io/member/identity-folder.ts";
+import {
+  type Authority,
+  activeRoot,
+  LEAF_LIFE,
+  numbered,
+  type Replica,
+  withRevoked,
+} from "../../core/authority.ts";
+import { natsReplicas, withNatsMember } from "../../core/nats-members.ts";
+import { withToken } from "../../core/tokens.ts";
+import type { SigningPair } from "../../ports/signer.ts";
+import { mintToken } from "../api/administration.ts";
+import { natsPinOf, newNatsMemberName } from "../bus/nats-keys.ts";
+import { Issuer } from "../certificates/issuer.ts";
+import { founded } from "../certificates/roots.ts";
+import {
+  afterRotation,
+  checkLeafLife,
+  notesOn,
+  type Rotation,
+} from "../certificates/rotation-steps.ts";
+import { signCertificate as sign } from "../certificates/x509-signer.ts";
+import { type Certified, certify } from "../enrolment/enrolment.ts";
+import { holderOf, newTokenId } from "../enrolment/names.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
+import {
+  newReplicaKey,
+  nextReplicaKey,
+  type ReplicaFiles,
+  readReplicaFiles,
+  saveAuthority,
+  secretsFor,
+  signed,
+} from "./signed-authority.ts";
+
+/** More changes than the other replicas can have made while this one was stopped. */
+const OVERTAKE = 1_000_000;
+
+export interface Initialisation {
+  readonly trustDomain: string;
+  readonly mode: SecurityMode;
+  readonly leafLifeMs: number | undefined;
+  readonly own: SigningPair | undefined;
+}
+
+export interface NewClusterOptions {
+  /** This replica's `host:port`. */
+  readonly address: string;
+  readonly cluster: string;
+  /** Revokes all other replicas. */
+  readonly isAlone: boolean;
+}
+
+function notAlone(stateDir: string, others: readonly Replica[]): MeshError {
+  const ids = others.map(({ replicaId }) => replicaId).join(", ");
+  const message = `${stateDir} is in a cluster with ${ids}. For a token, run \`weir token create --role replica\`; to revoke those replicas and go on with this one's data, add --alone`;
+  return new MeshError("INVALID_ARGUMENT", message);
+}
+
+/** What commands do with the files of a replica on their own machine. Methods throw MeshError. */
+export class LocalAuthority {
+  readonly #stateDir: string;
+
+  constructor(stateDir: string) {
+    this.#stateDir = stateDir;
+  }
+
+  /** `undefined` before `initialise`. */
+  read(): OpenAuthority | undefined {
+    const files = readReplicaFiles(this.#stateDir);
+    const secrets = files && secretsFor(files.state.authority, files.key);
+    return secrets && { authority: files.state.authority, secrets };
+  }
+
+  async initialise({
+    leafLifeMs = LEAF_LIFE.defaultMs,
+    ...params
+  }: Initialisation): Promise<Authority> {
+    checkLeafLife(leafLifeMs);
+    const replicaKey = await newReplicaKey(this.#stateDir);
+    const nowMs = Date.now();
+    const { authority, secrets } = await founded({
+      ...params,
+      leafLifeMs,
+      replicaKey,
+      sign,
+      nowMs,
+    });
+    await saveAuthority(this.#stateDir, signed(authority, secrets));
+    return authority;
+  }
+
+  /** Access to the state directory is all that it takes, so this is also the way back for operators. */
+  async certifyOperator(name: string, folder: string): Promise<Certified> {
+    prepareFolder(folder);
+    const key = newKey();
+    const publicKey = publicKeyOf(key);
+    const holder = holderOf(newTokenId(), publicKey);
+    const grant = { role: "operator", names: [name], holder, publicKey } as const;
+    const issuedAtMs = Date.now();
+    const certified = await certify(new Issuer(sign), this.#open(), grant, issuedAtMs);
+    const { certificates, trust } = certified;
+    const { generation } = trust;
+    const replicas = natsReplicas(this.#open().authority).map(({ nats }) => nats.address);
+    const joinedAt = replicas.length > 0 ? replicas : undefined;
+    const saved = { key, certificates, trust, generation, issuedAtMs, replicas, joinedAt };
+    await saveIdentity(folder, saved, true);
+    return certified;
+  }
+
+  /**
+   * Makes this replica the only one of a cluster that runs its own NATS. It must be stopped.
+   * @returns a token for two more
+   */
+  async foundCluster({ address, cluster, isAlone }: NewClusterOptions): Promise<string> {
+    const unlock = lockFolder(this.#stateDir);
+    try {
+      const { authority: former, secrets } = this.#open();
+      const { key } = readReplicaFiles(this.#stateDir) as ReplicaFiles;
+      const [publicKey, nowMs] = [publicKeyOf(key), Date.now()];
+      const others = former.replicas.filter((one) => one.publicKey !== publicKey);
+      if (!isAlone && others.length > 0) throw notAlone(this.#stateDir, others);
+      const rest = others.reduce((one, { holder }) => withRevoked(one, holder, nowMs), former);
+      const own = former.replicas.find((one) => one.publicKey === publicKey)?.nats;
+      // Under its name, the server finds its data again.
+      const isSame = !isAlone && own !== undefined && former.nats?.hasMoved === false;
+      const natsMember = {
+        name: isSame ? own.name : newNatsMemberName(),
+        pin: natsPinOf(key),
+        address,
+      };
+      const nats = { cluster, founder: natsMember.name, hasMoved: false, names: [] };
+      const params = { role: "replica", names: [], isBearer: false, uses: 2, ttlMs: undefined };
+      const { token, secret } = mintToken(params, { createdBy: "weir init", makers: [] }, nowMs);
+      const next = withToken(
+        withNatsMember({ ...rest, nats }, publicKey, natsMember),
+        token,
+        nowMs,
+      );
+      const least = Math.max(nowMs, former.version + (isAlone ? OVERTAKE : 0));
+      await saveAuthority(this.#stateDir, signed(numbered(next, former, least), secrets));
+      const { pin } = activeRoot(next);
+      return joinTokenText({ id: token.id, secret, pin, addresses: [address] });
+    } finally {
+      unlock();
+    }
+  }
+
+  /** For a root that has expired, when no client can connect. The replica must be stopped; it shares the change when it starts. */
+  async rotate(rotation: Rotation): Promise<string[]> {
+    const former = this.#open();
+    const unlock = lockFolder(this.#stateDir);
+    try {
+      const nowMs = Date.now();
+      const nextKey = async () => publicKeyOf(await nextReplicaKey(this.#stateDir));
+      const { authority, secrets } = await afterRotation(former, rotation, {
+        sign,
+        nowMs,
+        nextKey,
+      });
+      const least = Math.max(nowMs, former.authority.version + OVERTAKE);
+      await saveAuthority(
+        this.#stateDir,
+        signed(numbered(authority, former.authority, least), secrets),
+      );
+      return notesOn(rotation.step, authority, nowMs);
+    } finally {
+      unlock();
+    }
+  }
+
+  #open(): OpenAuthority {
+    const open = this.read();
+    if (open !== undefined) return open;
+    const message = `${this.#stateDir} holds no CA; name the --state-dir of a replica of an initialised cluster`;
+    throw new MeshError("INVALID_ARGUMENT", message);
+  }
+}

@@ -1,0 +1,108 @@
+import { X509Certificate } from "node:crypto";
+import { expect, test, vi } from "vitest";
+import { quietLog } from "../../../../../../test/support/control-plane.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import { systemClock } from "../../../../../io/system-clock.ts";
+import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../../core/authority.ts";
+import type { AuthorityStore } from "../../ports/authority-store.ts";
+import { founded } from "../certificates/roots.ts";
+import { afterRotation } from "../certificates/rotation-steps.ts";
+import { signCertificate as sign } from "../certificates/x509-signer.ts";
+import { receiptOf, refusalsIn } from "../revocation/receipts.ts";
+import type { OpenAuthority } from "./sealed-secrets.ts";
+import { SharedAuthority } from "./shared-authority.ts";
+import { signed } from "./signed-authority.ts";
+
+const MONTHS_MS = 60 * DAY_MS;
+const [key, nowMs] = [newKey(), Date.now()];
+const FIRST = await founded({
+  ...{ trustDomain: "weir", mode: "strict", leafLifeMs: DAY_MS },
+  ...{ replicaKey: key, sign, nowMs },
+});
+const { secrets } = FIRST;
+const LOST = withRevoked(FIRST.authority, "thief", nowMs);
+
+function replicaWith(open: OpenAuthority, offsetMs = 0): SharedAuthority {
+  return new SharedAuthority({
+    files: { key, state: signed(open.authority, open.secrets) },
+    clock: { ...systemClock, wallMs: () => nowMs + offsetMs },
+    log: quietLog,
+    save: async () => undefined,
+    newKey: async () => "",
+  });
+}
+
+function storeWith(json: string): AuthorityStore {
+  const [write, signResources] = [async () => undefined, async () => undefined];
+  return { read: () => ({ json, etag: "" }), watch: () => () => undefined, write, signResources };
+}
+
+test("a restored replica whose clock is months ahead takes back a member's revocations", () => {
+  const restored = replicaWith(FIRST, MONTHS_MS);
+  restored.recall(receiptOf({ authority: LOST, secrets }));
+  expect(restored.current.authority.revoked).toEqual(LOST.revoked);
+});
+
+test("a receipt has what the replica took back from a member, before the store has that", () => {
+  const restored = replicaWith(FIRST);
+  expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual([]);
+  restored.recall(receiptOf({ authority: LOST, secrets }));
+  expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual(LOST.revoked);
+});
+
+test.each([
+  ["a later state in a store that it does not trust", 2, true],
+  ["a state with a lower version, which it is going to overwrite", 0, false],
+])("a replica refuses what is revoked in %s", (_, version, isUntrusted) => {
+  const json = JSON.stringify(signed({ ...LOST, version }, secrets).stored);
+  const replica = replicaWith(FIRST);
+  replica.follow({
+    ...storeWith(isUntrusted ? "" : json),
+    watchUntrusted: (listener) => void (isUntrusted && listener(json)),
+  });
+  expect([replica.current.authority.revoked, replica.isUnshared]).toEqual([LOST.revoked, true]);
+});
+
+test.each([
+  ["root", LOST.revoked],
+  ["compromised", []],
+])(
+  "after the rotation `%s`, a state of the former root adds its revocations unless that was withdrawn",
+  async (step, revoked) => {
+    const rotation = { step, own: undefined, leafLifeMs: undefined };
+    const next = await afterRotation(FIRST, rotation, {
+      sign,
+      nowMs,
+      nextKey: async () => publicKeyOf(key),
+    });
+    const replica = replicaWith(next);
+    replica.follow(storeWith(JSON.stringify(signed(LOST, secrets).stored)));
+    expect(replica.current.authority).toEqual({ ...next.authority, revoked });
+  },
+);
+
+test.each([MONTHS_MS, -MONTHS_MS])(
+  "after a rotation by a clock that is %d ms off, both roots are valid by the right time",
+  async (offsetMs) => {
+    const rotation = { step: "root", own: undefined, leafLifeMs: undefined };
+    const rotating = { sign, nowMs: nowMs + offsetMs, nextKey: async () => "" };
+    const { authority } = await afterRotation(FIRST, rotation, rotating);
+    expect(Date.parse(new X509Certificate(activeRoot(authority).cert).validFrom)).toBeLessThan(
+      nowMs,
+    );
+    expect(trustedRoots(authority)[0]?.untilMs).toBeGreaterThan(nowMs + DAY_MS);
+  },
+);
+
+test("changes that wait behind a failing write get its error without a second wait", async () => {
+  const replica = replicaWith(FIRST);
+  const failure = new MeshError("STORAGE_FAILED", "no quorum");
+  const write = vi.fn<AuthorityStore["write"]>().mockRejectedValueOnce(failure);
+  replica.follow({ ...storeWith(""), write });
+  const revoke = () => replica.update((open) => ({ ...open, authority: LOST }));
+  const rejected = { status: "rejected", reason: failure };
+  expect(await Promise.allSettled([revoke(), revoke()])).toEqual([rejected, rejected]);
+  expect(write).toHaveBeenCalledTimes(1);
+  expect((await revoke()).authority.revoked).toEqual(LOST.revoked);
+});

@@ -1,0 +1,353 @@
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { publicKeyOf } from "../../../../../io/identity/keys.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
+import type { Log } from "../../../../../ports/log.ts";
+import { pause } from "../../../../../timing/pause.ts";
+import { type Authority, activeRoot, numbered, type Replica } from "../../core/authority.ts";
+import { fitted } from "../../core/holders.ts";
+import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
+import { RunningTime } from "../../core/running-time.ts";
+import type { AuthorityStore } from "../../ports/authority-store.ts";
+import { receiptOf, refusalsIn } from "../revocation/receipts.ts";
+import type { OpenAuthority, Secrets } from "./sealed-secrets.ts";
+import {
+  type ReplicaFiles,
+  type SignedAuthority,
+  secretsFor,
+  signed,
+  verified,
+} from "./signed-authority.ts";
+
+/** All replicas write one resource when a fleet starts. */
+const MAX_ATTEMPTS = 30;
+
+/** A disk that hangs must not hold up a revocation. */
+const SAVE_PATIENCE_MS = 2_000;
+
+/** May be called again with a newer state; what it throws fails this change alone. */
+export type Change = (open: OpenAuthority) => OpenAuthority | Promise<OpenAuthority>;
+
+type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: Change };
+
+export interface SharedAuthorityOptions {
+  readonly files: ReplicaFiles;
+  readonly save: (state: SignedAuthority) => Promise<void>;
+  /** Stores a key that may replace the replica's own. */
+  readonly newKey: () => Promise<string>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * The authority as this replica knows it. It starts from the replica's own file, so that it needs no NATS, and
+ * takes from the resource store only what its root, or a successor of it, has signed. What an earlier state or a
+ * member's receipt refuses stays refused, also before the store has it.
+ */
+export class SharedAuthority {
+  readonly #options: SharedAuthorityOptions;
+  readonly #listeners = new Set<() => void>();
+  readonly #time = new RunningTime();
+  #keys: { readonly own: string; readonly next: string | undefined };
+  /** Set from the time that this process makes a key until the state is sealed for it. */
+  #nextKey: Promise<string> | undefined;
+  #state: SignedAuthority;
+  /** `#state` with all that is known to be refused. */
+  #open: OpenAuthority;
+  #store: AuthorityStore | undefined;
+  #queue: Waiting[] = [];
+  /** The highest version of trust that members are known to have. */
+  #knownTrust = 0;
+  #receipt: { readonly of: OpenAuthority; readonly text: string } | undefined;
+  #saved: Promise<void> = Promise.resolve();
+  #isWriting = false;
+  #isRemoved = false;
+  /** The store's content is this replica's state, an earlier or forged one, or that of another `weir init`. */
+  #stored: "same" | "stale" | "foreign" = "stale";
+
+  constructor(options: SharedAuthorityOptions) {
+    const { state, key, nextKey } = options.files;
+    const secrets = secretsFor(state.authority, key);
+    if (secrets === undefined) throw new MeshError("STORAGE_FAILED", REMOVED);
+    this.#options = options;
+    this.#keys = { own: key, next: nextKey };
+    this.#state = state;
+    this.#open = { authority: state.authority, secrets };
+  }
+
+  get current(): OpenAuthority {
+    return this.#open;
+  }
+
+  /** This replica's private key. */
+  get key(): string {
+    return this.#keys.own;
+  }
+
+  get signed(): SignedAuthority {
+    return this.#state;
+  }
+
+  /** Whether the store should be written although nothing changed. */
+  get isUnshared(): boolean {
+    return this.#stored === "stale" || this.#knowsMore;
+  }
+
+  /** A time that has surely come. */
+  get passedMs(): number {
+    const { clock } = this.#options;
+    return this.#time.passedMs(this.#state.authority, clock.nowMs(), clock.wallMs());
+  }
+
+  /** For members to keep; `""` at a replica that was revoked. */
+  get receipt(): string {
+    if (this.#isRemoved) return "";
+    // With what the store does not have yet: it replaces the receipt of a member that knew of that.
+    if (this.#receipt?.of !== this.#open)
+      this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
+    return this.#receipt.text;
+  }
+
+  /** Takes back what a member has kept. */
+  recall(receipt: string): void {
+    const { authority } = this.#open;
+    const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, authority);
+    if (refusals?.id === authority.id) this.#add(refusals);
+  }
+
+  /** A new key for this replica, which is its own once a state is sealed for it. @returns its public key */
+  async nextKey(): Promise<string> {
+    // A write whose outcome is unknown may have used the one before.
+    this.#nextKey ??= this.#options.newKey().catch((error: unknown) => {
+      this.#nextKey = undefined;
+      throw error;
+    });
+    const next = await this.#nextKey;
+    this.#keys = { ...this.#keys, next };
+    return publicKeyOf(next);
+  }
+
+  /** Why this replica may neither issue nor change anything; `""` when it may. */
+  get problem(): string {
+    return this.whyRevoked || (this.#stored === "foreign" ? FOREIGN : "");
+  }
+
+  /** Why this replica is out for good; `""` while it is not. */
+  get whyRevoked(): string {
+    return this.#isRemoved ? REMOVED : "";
+  }
+
+  /** Whether an entry of `replicas` is this replica's. */
+  isOwn({ publicKey }: Replica): boolean {
+    return publicKey === publicKeyOf(this.#keys.own);
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** @returns stops following */
+  follow(store: AuthorityStore): () => void {
+    this.#store = store;
+    this.#read();
+    const stop = store.watch(() => this.#read());
+    const stopUntrusted = store.watchUntrusted?.((json) => this.#readUntrusted(json));
+    return () => {
+      stop();
+      stopUntrusted?.();
+    };
+  }
+
+  async signResources(): Promise<void> {
+    await this.#store?.signResources();
+  }
+
+  /** Changes that arrive during a write share the next one. @throws MeshError */
+  update(change: Change): Promise<OpenAuthority> {
+    const waiting = { ...Promise.withResolvers<OpenAuthority>(), change };
+    this.#queue.push(waiting);
+    if (!this.#isWriting) void this.#writeAll();
+    return waiting.promise;
+  }
+
+  get #knowsMore(): boolean {
+    const { authority } = this.#state;
+    return this.#open.authority !== authority || this.#knownTrust > authority.trustVersion;
+  }
+
+  async #writeAll(): Promise<void> {
+    this.#isWriting = true;
+    let storeFailure: MeshError | undefined;
+    while (this.#queue.length > 0) {
+      const batch = this.#queue.splice(0);
+      const inherited = storeFailure;
+      storeFailure = undefined;
+      try {
+        const failures = await this.#writeWithRetries(batch, inherited);
+        for (const one of batch) {
+          if (failures.has(one)) one.reject(failures.get(one));
+          else one.resolve(this.#open);
+        }
+      } catch (error) {
+        if (error instanceof MeshError && error.code === "STORAGE_FAILED" && error !== inherited)
+          storeFailure = error;
+        for (const { reject } of batch) reject(error);
+      }
+    }
+    this.#isWriting = false;
+  }
+
+  async #writeWithRetries(
+    batch: readonly Waiting[],
+    storeFailure?: MeshError,
+  ): Promise<Map<Waiting, unknown>> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#write(batch, storeFailure);
+      } catch (error) {
+        if (!(error instanceof MeshError) || error.code !== "ETAG_MISMATCH") throw error;
+        if (attempt === MAX_ATTEMPTS)
+          throw new MeshError("NOT_SYNCED", "other changes of the CA came first; retry");
+        await pause(this.#options.clock, Math.random() * 10 * attempt);
+      }
+    }
+  }
+
+  /** @param storeFailure of the write that this batch waited for. The callers would time out during a second wait. */
+  async #write(
+    batch: readonly Waiting[],
+    storeFailure?: MeshError,
+  ): Promise<Map<Waiting, unknown>> {
+    const store = this.#store;
+    if (store === undefined) throw new MeshError("NOT_SYNCED", "this replica is starting");
+    const etag = this.#read();
+    if (this.problem !== "") throw new MeshError("STORAGE_FAILED", this.problem);
+    const [former, stored, knewMore] = [this.#open, this.#state, this.#knowsMore];
+    const failures = new Map<Waiting, unknown>();
+    let next = former;
+    for (const one of batch) {
+      try {
+        next = await one.change(next);
+      } catch (error) {
+        failures.set(one, error);
+      }
+    }
+    const isSame = next.authority === former.authority;
+    if (isSame && (!this.isUnshared || failures.size === batch.length)) return failures;
+    if (storeFailure !== undefined) throw storeFailure;
+    const state = isSame && !knewMore ? stored : this.#signed(next, stored);
+    if (stored.authority.mode !== "strict" && former.authority.mode === "strict")
+      await store.signResources();
+    await store.write(state.stored, etag);
+    this.#take(state);
+    // Commands on this machine read the file next.
+    await this.#saved;
+    return failures;
+  }
+
+  #signed({ authority, secrets }: OpenAuthority, former: SignedAuthority): SignedAuthority {
+    const passedMs = Math.max(authority.passedMs ?? 0, this.passedMs);
+    const next = fitted({ ...authority, passedMs });
+    const wallMs = this.#options.clock.wallMs();
+    return signed(numbered(next, former.authority, wallMs, this.#knownTrust), secrets);
+  }
+
+  /** @returns the etag of what was read */
+  #read(): string {
+    const { json = "", etag = "" } = this.#store?.read() ?? {};
+    const { authority } = this.#state;
+    if (json === JSON.stringify(this.#state.stored)) this.#stored = "same";
+    else {
+      const state = verified(json, activeRoot(authority).pin);
+      const isForeign = state === undefined && json !== "" && !json.includes(authority.id);
+      this.#stored = isForeign ? "foreign" : "stale";
+      if (state !== undefined) this.#take(state);
+      else this.#readFormerRoot(json);
+    }
+    return etag;
+  }
+
+  /** The state signs itself, so it counts although the resources beside it do not, as for a replica with a backup of another stream. */
+  #readUntrusted(json: string): void {
+    const state = verified(json, activeRoot(this.#state.authority).pin);
+    if (state === undefined) this.#readFormerRoot(json);
+    else this.#take(state);
+    this.#read();
+  }
+
+  /** A replica that was restored to before a rotation signs with the former root, which counts as it does for receipts. */
+  #readFormerRoot(json: string): void {
+    const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
+    const state = pin === undefined ? undefined : verified(json, pin);
+    if (state !== undefined) this.#add(refusalsOf(state.authority));
+  }
+
+  #add(refusals: Refusals): void {
+    this.#knownTrust = Math.max(this.#knownTrust, refusals.trustVersion);
+    const authority = withRefusals(this.#open.authority, refusals);
+    if (authority === this.#open.authority) return;
+    this.#options.log.warn({}, RECALLED);
+    this.#open = { ...this.#open, authority };
+    this.#notify();
+  }
+
+  #take(state: SignedAuthority): void {
+    const former = this.#state.authority;
+    if (!isLater(state.authority, former)) {
+      // It may be of the other side of a restore, and is about to be overwritten.
+      this.#add(refusalsOf(state.authority));
+      return;
+    }
+    this.#stored = "same";
+    if (state.stored.body === this.#state.stored.body) return;
+    const { save, log } = this.#options;
+    const secrets = this.#secretsIn(state);
+    const refusals = refusalsOf(this.#open.authority);
+    this.#isRemoved = secrets === undefined;
+    this.#knownTrust = Math.max(this.#knownTrust, former.trustVersion);
+    this.#state = state;
+    this.#open = {
+      authority: withRefusals(state.authority, refusals),
+      secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
+    };
+    const saving = save(state).catch((error: Error) => log.warn({}, error.message));
+    // Listeners end the calls of holders that are shut out, so they wait as long as the change's own response does.
+    if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
+    else this.#notify();
+  }
+
+  #atMostPatience(saving: Promise<void>): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#options.clock.after(SAVE_PATIENCE_MS, resolve);
+    return Promise.race([promise, saving]).finally(cancel);
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  #secretsIn({ authority }: SignedAuthority): Secrets | undefined {
+    const { own, next } = this.#keys;
+    const secrets = next === undefined ? undefined : secretsFor(authority, next);
+    if (next === undefined || secrets === undefined) return secretsFor(authority, own);
+    this.#keys = { own: next, next: undefined };
+    this.#nextKey = undefined;
+    return secrets;
+  }
+}
+
+/** A later root wins whatever its version, since a stopped replica may have made it. */
+function isLater(one: Authority, other: Authority): boolean {
+  const { pin } = activeRoot(one);
+  if (pin === activeRoot(other).pin) return one.version >= other.version;
+  return !other.roots.some((root) => root.pin === pin);
+}
+
+const RECALLED =
+  "a member or JetStream knows of revocations, deleted tokens or a strict mode that this replica lacked, as after a restore; they are in force again";
+
+const REMOVED =
+  "this replica was revoked; move the file `authority` out of its state directory, and start it with --join and a new token";
+
+const FOREIGN =
+  "the replicas on this NATS share the CA of another `weir init`; run that on one replica only: here, move the file `authority` out of the state directory, and start with --join and a token of `weir token create --role replica`";

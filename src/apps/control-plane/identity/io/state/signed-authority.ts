@@ -1,0 +1,178 @@
+import { existsSync, readFileSync } from "node:fs";
+import { mkdir, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { inheritAccess, replaceFile, syncFolder } from "../../../../../io/file/atomic-file.ts";
+import { checksummedBytes, readChecksummed } from "../../../../../io/file/checksummed.ts";
+import { AUTHORITY_FILE } from "../../../../../io/file/formats.ts";
+import { errorCode, storageFailed } from "../../../../../io/file/storage-error.ts";
+import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
+import { rootsSince } from "../../../../../io/identity/root-succession.ts";
+import { type Authority, activeRoot } from "../../core/authority.ts";
+import { type Secrets, unseal } from "./sealed-secrets.ts";
+
+/** The authority as it is stored and sent. The signature is the active root's, so a store that others can write cannot change it. */
+export interface SignedAuthority {
+  readonly authority: Authority;
+  /** `authority` as the text that was signed, since stores reorder the fields of JSON. */
+  readonly stored: { readonly body: string; readonly signature: string };
+}
+
+const PURPOSE = "authority";
+const KEY_FILE = "replica-key.pem";
+/** A key that is to replace the former, which it does once the saved authority is sealed for it. */
+const NEXT_KEY_FILE = "replica-key.next.pem";
+const FILE = "authority";
+
+export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthority {
+  const body = JSON.stringify(authority);
+  return { authority, stored: { body, signature: signText(rootKey, PURPOSE, body) } };
+}
+
+/**
+ * @param pin left out for a replica's own file, whose root signs itself
+ * @returns `undefined` unless the text is an authority that the pinned root, or a successor of it, has signed
+ */
+export function verified(json: string, pin?: string): SignedAuthority | undefined {
+  try {
+    const { body, signature } = JSON.parse(json) as SignedAuthority["stored"];
+    const authority = JSON.parse(body) as Authority;
+    const signer =
+      rootsSince(authority.roots, pin ?? activeRoot(authority).pin)?.at(-1)?.cert ?? "";
+    const isSigned = isSignedBy(signer, PURPOSE, body, signature);
+    return isSigned ? { authority, stored: { body, signature } } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** @returns `undefined` for a replica that was revoked, or never joined */
+export function secretsFor(authority: Authority, key: string): Secrets | undefined {
+  const publicKey = publicKeyOf(key);
+  const own = authority.replicas.find((one) => one.publicKey === publicKey);
+  return own && unseal(own.sealed, key);
+}
+
+/** What a replica keeps in its state directory. The key is in no backup. */
+export interface ReplicaFiles {
+  readonly key: string;
+  /** Of a replacement that was interrupted: the shared state may be sealed for it. */
+  readonly nextKey?: string | undefined;
+  readonly state: SignedAuthority;
+}
+
+export function isInitialised(stateDir: string): boolean {
+  return existsSync(join(stateDir, FILE));
+}
+
+/** Without its secrets, so without a key. @throws MeshError */
+export function readAuthority(stateDir: string): Authority {
+  const path = join(stateDir, FILE);
+  const file = readChecksummed(path, AUTHORITY_FILE);
+  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
+  if (state === undefined) throw unusable(`${path} is missing or damaged`);
+  return state.authority;
+}
+
+/**
+ * What a state directory says of a replica that runs a NATS server.
+ * @returns `undefined` for any other, and for files that `readReplicaFiles` refuses
+ */
+export function ownNatsMemberIn(
+  stateDir: string,
+): { readonly address: string; readonly cluster: string; readonly others: string[] } | undefined {
+  let authority: Authority;
+  try {
+    authority = readAuthority(stateDir);
+  } catch {
+    return undefined;
+  }
+  if (authority.nats === undefined) return undefined;
+  const publicKeys = [KEY_FILE, NEXT_KEY_FILE].flatMap((name) => {
+    const key = readKey(join(stateDir, name));
+    return key === undefined ? [] : [publicKeyOf(key)];
+  });
+  const own = authority.replicas.find((one) => publicKeys.includes(one.publicKey));
+  const others = authority.replicas.flatMap((one) => (one !== own && one.nats?.address) || []);
+  return { address: own?.nats?.address ?? "", cluster: authority.nats.cluster, others };
+}
+
+/** Never starts unprotected because of a damaged file. @returns `undefined` when it was never initialised. @throws MeshError */
+export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
+  const path = join(stateDir, FILE);
+  const file = readChecksummed(path, AUTHORITY_FILE);
+  if (file.kind === "missing") return undefined;
+  const rejoin = `or move ${path} away and start with --join and a token of \`weir token create --role replica\``;
+  const state = file.kind === "ok" ? verified(file.body.toString()) : undefined;
+  if (state === undefined) {
+    const why = file.kind === "corrupt" ? file.reason : "its signature is wrong";
+    throw unusable(
+      `${path} cannot be used: ${why}; copy that of another replica or a backup, ${rejoin}`,
+    );
+  }
+  const keyPath = join(stateDir, KEY_FILE);
+  const nextKey = readKey(join(stateDir, NEXT_KEY_FILE));
+  const key = nextKey && secretsFor(state.authority, nextKey) ? nextKey : readKey(keyPath);
+  if (key === undefined)
+    throw unusable(
+      `${keyPath} is missing or damaged, and no backup holds it; put your copy there, ${rejoin}`,
+    );
+  if (secretsFor(state.authority, key) === undefined)
+    throw unusable(
+      `${keyPath} is not the key of a replica of this cluster, or was revoked; put the right one there, ${rejoin}`,
+    );
+  return { key, nextKey, state };
+}
+
+function readKey(path: string): string | undefined {
+  try {
+    const key = readFileSync(path, "utf8");
+    return key.includes("PRIVATE KEY") && publicKeyOf(key) ? key : undefined;
+  } catch (error) {
+    if (errorCode(error) === "EACCES") throw storageFailed("read", path, error);
+    return undefined;
+  }
+}
+
+/** A key to replace this replica's. @throws MeshError STORAGE_FAILED */
+export async function nextReplicaKey(stateDir: string): Promise<string> {
+  const files = readReplicaFiles(stateDir);
+  if (files !== undefined) await adoptNextKey(stateDir, files.state);
+  const key = newKey();
+  await write(join(stateDir, NEXT_KEY_FILE), key, join(stateDir, KEY_FILE));
+  return key;
+}
+
+async function adoptNextKey(stateDir: string, { authority }: SignedAuthority): Promise<void> {
+  const [from, to] = [join(stateDir, NEXT_KEY_FILE), join(stateDir, KEY_FILE)];
+  const key = readKey(from);
+  if (key === undefined || secretsFor(authority, key) === undefined) return;
+  await rename(from, to)
+    .then(() => syncFolder(stateDir))
+    .catch((error: unknown) => Promise.reject(storageFailed("write", to, error)));
+}
+
+/** Written before the key is used, so that no token is spent on a key that cannot be kept. @throws MeshError STORAGE_FAILED */
+export async function newReplicaKey(stateDir: string): Promise<string> {
+  await mkdir(stateDir, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+    throw storageFailed("create", stateDir, error);
+  });
+  const key = newKey();
+  await write(join(stateDir, KEY_FILE), key);
+  return key;
+}
+
+/** @throws MeshError STORAGE_FAILED */
+export async function saveAuthority(stateDir: string, state: SignedAuthority): Promise<void> {
+  const body = Buffer.from(JSON.stringify(state.stored));
+  await write(join(stateDir, FILE), await checksummedBytes(AUTHORITY_FILE, [body]));
+  await adoptNextKey(stateDir, state);
+}
+
+function write(path: string, content: string | Buffer, like = path): Promise<void> {
+  return replaceFile(path, (file) => inheritAccess(file, like).then(() => file.writeFile(content)));
+}
+
+function unusable(message: string): MeshError {
+  return new MeshError("STORAGE_FAILED", message);
+}
