@@ -1,5 +1,5 @@
 /**
- * `npm run package -- [--arch x64,arm64] [--out FOLDER] [--node-mirror URL]` makes a tarball, a .deb and an .rpm for each
+ * `npm run package -- [--arch x64,arm64] [--format tar.gz,deb,rpm] [--out FOLDER] [--node-mirror URL]` makes the packages for each
  * architecture, with Node and nats-server in them, and their SHA256SUMS. Needs Go and GNU tar.
  */
 import {
@@ -22,6 +22,8 @@ import { sha256 } from "./release-archive.ts";
 /** The dashboard serves files of these; all others are in the bundle. */
 const SERVED_PACKAGES = ["preact", "uplot", "@dagrejs/dagre"];
 
+const FORMATS = ["tar.gz", "deb", "rpm"];
+
 const COMPLETIONS = {
   bash: "bash-completion/completions/weir",
   zsh: "zsh/site-functions/_weir",
@@ -41,8 +43,10 @@ function addWeir(home) {
       recursive: true,
       filter,
     });
-  cpSync(join(root, "packaging/linux/weir"), join(home, "bin/weir"));
-  chmodSync(join(home, "bin/weir"), 0o755);
+  for (const command of ["weir", "weir-restart-gateway"]) {
+    cpSync(join(root, "packaging/linux", command), join(home, "bin", command));
+    chmodSync(join(home, "bin", command), 0o755);
+  }
   cpSync(join(root, "packaging/systemd"), join(home, "share/systemd"), { recursive: true });
   cpSync(join(root, "LICENSE"), join(home, "licenses/weir.txt"));
   cpSync(join(home, "dist/apps/cli/LICENSES.txt"), join(home, "licenses/npm-packages.txt"));
@@ -63,6 +67,7 @@ function recipeOf(architecture) {
       { type: "tree", src: "weir", dst: "/opt/weir" },
       { type: "symlink", src: "../../opt/weir/bin/weir", dst: "/usr/bin/weir" },
       { type: "dir", dst: "/etc/weir" },
+      { type: "dir", dst: "/etc/weir/programs" },
       ...units.map((unit) => ({
         src: `weir/share/systemd/${unit}`,
         dst: `/usr/lib/systemd/system/${unit}`,
@@ -75,18 +80,22 @@ function recipeOf(architecture) {
     scripts: {
       postinstall: join(root, "packaging/linux/after-install"),
       preremove: join(root, "packaging/linux/before-removal"),
+      postremove: join(root, "packaging/linux/after-removal"),
     },
     overrides: {
-      deb: { depends: ["libc6 (>= 2.28)", "libstdc++6"] },
-      rpm: { depends: ["glibc >= 2.28", "libstdc++"] },
+      deb: { depends: ["libc6 (>= 2.28)", "libstdc++6", "passwd"] },
+      rpm: { depends: ["glibc >= 2.28", "libstdc++", "/usr/sbin/useradd"] },
     },
   };
 }
 
-async function build({ arch, out, "node-mirror": mirror }, scratch) {
+async function build({ arch, format, out, "node-mirror": mirror }, scratch) {
   const architectures = arch.split(",");
   const unknown = architectures.find((one) => !Object.hasOwn(ARCHITECTURES, one));
   if (unknown !== undefined) throw new Error(`--arch takes x64 and arm64, not "${unknown}"`);
+  const formats = format.split(",");
+  if (formats.some((one) => !FORMATS.includes(one)))
+    throw new Error(`--format takes ${FORMATS.join(", ")}, not "${format}"`);
   const [common, target, packager] = [join(scratch, "weir"), resolve(out), nfpm(scratch)];
   addWeir(common);
   mkdirSync(target, { recursive: true });
@@ -99,15 +108,14 @@ async function build({ arch, out, "node-mirror": mirror }, scratch) {
     addNats(home, architecture, cwd);
     run("chmod", ["-R", "u+w,go+rX,go-w", home]);
     const name = `weir-${manifest.version}-linux-${architecture}`;
-    run(
-      "tar",
-      ["--owner=0", "--group=0", "--sort=name", "-czf", join(target, `${name}.tar.gz`), "weir"],
-      { cwd },
-    );
     writeFileSync(join(cwd, "nfpm.yaml"), JSON.stringify(recipeOf(architecture)));
-    for (const kind of ["deb", "rpm"])
-      run(packager, ["package", "--target", join(target, `${name}.${kind}`)], { cwd });
-    files.push(...["tar.gz", "deb", "rpm"].map((kind) => `${name}.${kind}`));
+    for (const kind of formats) {
+      const path = join(target, `${name}.${kind}`);
+      if (kind === "tar.gz")
+        run("tar", ["--owner=0", "--group=0", "--sort=name", "-czf", path, "weir"], { cwd });
+      else run(packager, ["package", "--target", path], { cwd });
+      files.push(`${name}.${kind}`);
+    }
   }
   const sums = files.map((file) => `${sha256(readFileSync(join(target, file)))}  ${file}\n`);
   writeFileSync(join(target, "SHA256SUMS"), sums.join(""));
@@ -118,6 +126,7 @@ const scratch = mkdtempSync(join(tmpdir(), "weir-package-"));
 try {
   const options = {
     arch: { type: "string", default: Object.keys(ARCHITECTURES).join() },
+    format: { type: "string", default: FORMATS.join() },
     out: { type: "string", default: join(root, "dist.packages") },
     "node-mirror": { type: "string", default: "https://nodejs.org/dist" },
   };

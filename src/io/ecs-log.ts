@@ -13,13 +13,8 @@ const WAS_ANSWERED: ReadonlySet<string> = new Set(["", "RX"]);
 /**
  * JSON lines with the fields of the Elastic Common Schema, and Weir's own ones under `weir`.
  * @param name of the program.
- * @param target standard error by default.
  */
-export function ecsLog(
-  level: string,
-  name: string,
-  target: DestinationStream = pino.destination({ fd: 2, sync: true }),
-): Log {
+export function ecsLog(level: string, name: string, target: DestinationStream): Log {
   const format = ecsFormat({ serviceName: name, apmIntegration: false });
   const log = pino({ level, ...format }, target);
   const at =

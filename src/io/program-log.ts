@@ -2,8 +2,9 @@ import { isatty } from "node:tty";
 import { logLevelOf } from "../core/model/log-level.ts";
 import type { Log } from "../ports/log.ts";
 import { ecsLog } from "./ecs-log.ts";
-import { pinoLog } from "./pino-log.ts";
+import { pinoLog, standardError } from "./pino-log.ts";
 import { systemClock } from "./system-clock.ts";
+import { isJournal, journalLog } from "./systemd-journal.ts";
 import { isInForeground } from "./terminal.ts";
 import { TerminalLines } from "./terminal-lines.ts";
 import { textLog } from "./text-log.ts";
@@ -19,12 +20,22 @@ export interface ProgramLogOptions {
 }
 
 /** A program's log on standard error: by default short lines at a terminal, otherwise JSON lines. */
-export function programLog({ env, name, format }: ProgramLogOptions): Log {
+export function programLog(options: ProgramLogOptions): Log {
+  if (isJournal(options.env)) return journalLog((prefixed) => formattedLog(options, prefixed));
+  return formattedLog(options, (text) => text);
+}
+
+function formattedLog(
+  { env, name, format }: ProgramLogOptions,
+  prefixed: (text: string) => string,
+): Log {
+  const stream = standardError();
+  const target = { write: (text: string): void => stream.write(prefixed(text)) };
   const level = logLevelOf(env);
-  if (format === "ecs") return ecsLog(level, `weir-${name}`);
+  if (format === "ecs") return ecsLog(level, `weir-${name}`, target);
   const isTerminal = isatty(STDERR);
   if (format === "json" || (format === "auto" && !isTerminal))
-    return pinoLog(level, `weir-${name}`);
+    return pinoLog(level, `weir-${name}`, target);
   const lines = new TerminalLines({
     clock: systemClock,
     isInForeground: () => !isTerminal || isInForeground(),
@@ -39,6 +50,6 @@ export function programLog({ env, name, format }: ProgramLogOptions): Log {
     name,
     hasColours,
     now: () => new Date(),
-    write: (line) => lines.write(line),
+    write: (line) => lines.write(prefixed(line)),
   });
 }

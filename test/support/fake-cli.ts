@@ -24,6 +24,7 @@ await Promise.all(VERBS.map(({ load }) => load()));
 
 /** A terminal, a control plane and a keyboard for tests of the command line. */
 export class FakeCli {
+  systemd: CliContext["systemd"] = { notify: undefined, unitSettings: async () => undefined };
   kubernetes: KubernetesApi | undefined;
   readonly api = new FakeControlPlaneApi();
   /** Control planes at further addresses. */
@@ -101,6 +102,7 @@ export class FakeCli {
     });
     return {
       env: this.env,
+      systemd: this.systemd,
       clock: this.clock,
       commit: async () => "0123456789ab",
       version: "1.2.3",
@@ -173,6 +175,7 @@ export class FakeCli {
         return this.configured;
       };
     return {
+      withEnvironment: () => this.#programs(),
       server: configure("server"),
       agent: configure("agent"),
       dev: configure("dev"),

@@ -1,10 +1,18 @@
 import type { Command } from "commander";
+import { errorMessage } from "../../core/model/mesh-error.ts";
 import { withOutput } from "./connection.ts";
 import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 import { flagsOf } from "./programs/program-flags.ts";
-import { type Flags, type Programs, readSettings, type Setting } from "./programs/programs.ts";
-import { type Column, table } from "./table.ts";
+import {
+  type Configured,
+  type Flags,
+  type Programs,
+  readSettings,
+  type Setting,
+} from "./programs/programs.ts";
+import type { UnitSettings } from "./systemd/ports/systemd.ts";
+import { type Column, printable, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 
 const COLUMNS: readonly Column<Setting>[] = [
@@ -15,6 +23,30 @@ const COLUMNS: readonly Column<Setting>[] = [
 
 const NAMES = ["server", "agent", "gateway", "kubernetes"] as const;
 
+/** These variables are common in an operator's shell, where they configure commands. */
+const COMMAND_VARIABLES: readonly string[] = ["WEIR_IDENTITY", "WEIR_SERVER"];
+
+/** The program's systemd unit, unless the user asks about settings of their own. */
+async function unitToShow(
+  { env, systemd, terminal }: CliContext,
+  name: string,
+  flags: Flags,
+): Promise<UnitSettings | undefined> {
+  const hasVariables = Object.keys(env).some(
+    (one) => one.startsWith("WEIR_") && !COMMAND_VARIABLES.includes(one),
+  );
+  if (hasVariables || Object.keys(flags).length > 0) return undefined;
+  const unit = `weir-${name}.service`;
+  try {
+    const settings = await systemd.unitSettings(unit);
+    if (settings) terminal.say(`these are the settings of ${unit}`);
+    return settings;
+  } catch (error) {
+    terminal.say(`these are not the settings of ${unit}: ${printable(errorMessage(error))}`);
+    return undefined;
+  }
+}
+
 /** `weir config PROGRAM [flags]`: the effective settings, and where each comes from. */
 export async function defineConfig() {
   const all = await Promise.all(NAMES.map(async (name) => [name, await flagsOf(name)] as const));
@@ -23,8 +55,10 @@ export async function defineConfig() {
       const command = withFlags(
         config.command(name).description(`print the effective settings of \`weir ${name}\``),
       );
-      withOutput(command).action(async ({ output, ...flags }: Flags) => {
-        const configured = await readSettings(context, verdict, () => programs[name](flags, []));
+      withOutput(command).action(async ({ output }: Flags) => {
+        const configured = await readSettings(context, verdict, () =>
+          configure(context, programs, name, command),
+        );
         if (configured === undefined) return;
         const { settings } = configured;
         if (output === "json") printJson(context, { settings });
@@ -37,4 +71,20 @@ export async function defineConfig() {
       });
     }
   };
+}
+
+async function configure(
+  context: CliContext,
+  programs: Programs,
+  name: (typeof NAMES)[number],
+  command: Command,
+): Promise<Configured> {
+  const flags = (): Flags => {
+    const { output: _format, ...settings } = command.opts<Flags>();
+    return settings;
+  };
+  const unit = await unitToShow(context, name, flags());
+  if (unit === undefined) return programs[name](flags(), []);
+  command.parseOptions(unit.command.slice(unit.command.indexOf(name) + 1));
+  return programs.withEnvironment(unit.env)[name](flags(), []);
 }

@@ -11,6 +11,7 @@ import type { Revision } from "../control-plane/resources/core/revision.ts";
 import type { BackupFolder } from "./backup/ports/backup-folder.ts";
 import type { MethodCaller } from "./call/ports/method-caller.ts";
 import type { LocalIdentity } from "./identity/ports/local-identity.ts";
+import type { Systemd } from "./systemd/ports/systemd.ts";
 
 /**
  * Everything that a verb needs from outside. Only main.ts creates a real one; tests run every verb
@@ -21,6 +22,7 @@ export interface CliContext {
   readonly terminal: Terminal;
   readonly clock: Clock;
   readonly signals: Signals;
+  readonly systemd: Systemd;
   /** The version of this program. */
   readonly version: string;
   /** The commit that this program was built from, or `unknown`. */
@@ -80,8 +82,8 @@ export interface Terminal {
   /** In characters, as it is now; `undefined` when the output is no terminal that can move its cursor. */
   size(): { readonly rows: number; readonly columns: number } | undefined;
   out(text: string): void;
-  /** Prints one line for the user. */
-  say(line: string): void;
+  /** Prints one line for the user. @param level its priority in the systemd journal */
+  say(line: string, level?: "warn" | "error"): void;
 }
 
 /** Signals of the process. Until a verb calls `stop`, they end the process as usual. */

@@ -1,3 +1,5 @@
+import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
+import { LaterFormatError } from "../../core/model/later-format.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 
 /** Exit codes of `weir`. Its servers and agents end with `config` when their settings are wrong. Source: BSD sysexits. */
@@ -11,6 +13,8 @@ export const EXIT = {
   conflict: 6,
   timeout: 7,
   config: 64,
+  /** A restart cannot help, so the systemd units do not try one. */
+  permanent: 78,
   /** 128 + SIGINT, as shells report a program that was ended with Ctrl-C. */
   interrupted: 130,
 } as const;
@@ -44,4 +48,19 @@ export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return EXIT.usage;
   if (error instanceof MeshError) return CODES[error.code] ?? EXIT.failed;
   return EXIT.failed;
+}
+
+/**
+ * Whether a failed start needs an operator. Unknown errors count as temporary, because a busy port or a late network
+ * interface must not stop a service for good.
+ */
+export function isPermanent(error: unknown): boolean {
+  if (!(error instanceof MeshError)) return false;
+  return (
+    error.detail.isPermanent === true ||
+    exitCodeOf(error) === EXIT.denied ||
+    (error.cause as NodeJS.ErrnoException | undefined)?.code === "EACCES" ||
+    isForAnotherIdentity(error) ||
+    error instanceof LaterFormatError
+  );
 }

@@ -11,6 +11,7 @@ import { keepNextTickFast } from "../../io/fast-next-tick.ts";
 import { ensureReaper, originalEnvironment } from "../../io/first-process.ts";
 import { stopSignal } from "../../io/stop-signals.ts";
 import { systemClock } from "../../io/system-clock.ts";
+import { isJournal, journalText } from "../../io/systemd-journal.ts";
 import { hasTerminal, isInForeground, isTerminalGone } from "../../io/terminal.ts";
 import type { ControlPlaneAccessSettings } from "../../ports/control-plane-access.ts";
 import type { ControlPlaneApi } from "../../ports/control-plane-api.ts";
@@ -19,6 +20,7 @@ import type { CliContext } from "./context.ts";
 import { joinedServers } from "./identity/io/joined-servers.ts";
 import { loadablePrograms } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
+import { localSystemd } from "./systemd/io/local-systemd.ts";
 
 /** After this time, only a connection that does not close can still keep the process alive. */
 const LINGER_MS = 1_000;
@@ -160,8 +162,12 @@ const context: CliContext = {
     hasColours: hasColours(),
     size: terminalSize,
     out: (text) => void process.stdout.write(text),
-    say: (line) => void process.stderr.write(`${line}\n`),
+    say: (line, level) =>
+      void process.stderr.write(
+        `${level && isJournal(process.env) ? journalText(level, line) : line}\n`,
+      ),
   },
+  systemd: localSystemd(process.env),
   signals: {
     stop: (signals = STOP_SIGNALS) =>
       stopSignal(signals, process.env["npm_lifecycle_event"] === "npx"),
@@ -210,8 +216,9 @@ if (isDaemon) process.on("SIGHUP", () => undefined);
 // Bugs end the process, including unhandled rejections: a supervisor restarts it, and clients and
 // agents tolerate that. 70 is EX_SOFTWARE. Source: sysexits.h.
 process.on("uncaughtException", (error) => {
-  process.stderr.write(
-    `weir: internal error, please report this bug: ${error.stack ?? error.message}\n`,
+  context.terminal.say(
+    `weir: internal error, please report this bug: ${error.stack ?? error.message}`,
+    "error",
   );
   process.exit(70);
 });

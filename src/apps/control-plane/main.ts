@@ -70,6 +70,8 @@ export interface RunningServer {
   readonly isInitialised: boolean;
   /** Resolves with the exit code when it had to end: another process took its id, it was revoked, or it has not joined its strict cluster. */
   readonly ended: Promise<number>;
+  /** Why `/readyz` fails; empty when the replica is ready. */
+  whyNotReady(): string[];
   /** Reads certificates, tokens and the alarms file again. @throws MeshError when one cannot be used; the last good ones stay. */
   reload(wanted?: ServerConfig): Reloaded;
   /** Sends clients away, ends streams, writes the last snapshot. */
@@ -270,12 +272,14 @@ function readAlarms({ alarms: path }: ServerConfig): {
   return { text, watch: { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) } };
 }
 
+function whyNotReady(pages: PlainRoutes): string[] {
+  const readiness = pages["/readyz"]?.({ path: "/readyz", query: new Map() });
+  return readiness?.status === 200 ? [] : [String(readiness?.body).trim()];
+}
+
 /** gRPC's health follows `/readyz`. @returns stops that */
 function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
-  const recheck = (): void => {
-    const readiness = pages["/readyz"]?.({ path: "/readyz", query: new Map() });
-    health.set(readiness?.status === 200);
-  };
+  const recheck = (): void => health.set(whyNotReady(pages).length === 0);
   recheck();
   return repeat(systemClock, READINESS_CHECK_MS, recheck);
 }
@@ -364,6 +368,7 @@ async function startServer(
     isTls,
     isInitialised: security.ca !== undefined,
     ended: fence.promise.then(() => 1),
+    whyNotReady: () => whyNotReady(probes),
     reload,
     stop: cleanup.close,
   };

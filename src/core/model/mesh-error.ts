@@ -59,6 +59,8 @@ export interface MeshErrorDetail {
   readonly retryAfterMs?: number;
   /** For programs: becomes `ErrorInfo.metadata`. */
   readonly info?: Readonly<Record<string, string>>;
+  /** A program that fails to start with this error fails again until an operator acts. Not sent to clients. */
+  readonly isPermanent?: boolean;
   readonly cause?: unknown;
 }
 

@@ -1,5 +1,6 @@
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { inheritOwner } from "./inherit-owner.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /**
@@ -26,22 +27,22 @@ export async function replaceFile(
 }
 
 /**
- * Gives a new file the owner and mode of the one that it replaces, or else the owner of its folder: a command that root runs
+ * Gives a new file the owner and mode of the one that it replaces: a command that root runs
  * must not lock out the program whose files it writes.
  */
 export async function inheritAccess(file: FileHandle, path: string): Promise<void> {
   const former = await stat(path).catch(() => undefined);
-  if (former === undefined && process.getuid?.() !== 0) return;
-  const { uid, gid } = former ?? (await stat(dirname(path)));
+  if (former === undefined) return;
+  const { uid, gid } = former;
   const own = await file.stat();
   try {
     if (own.uid !== uid || own.gid !== gid) await file.chown(uid, gid);
   } catch {
     // Under another group, the former mode would open the file to others.
-    if (own.uid === uid || former === undefined) return;
+    if (own.uid === uid) return;
     throw new Error(`it belongs to the user ${uid}; run this as that user`);
   }
-  if (former !== undefined) await file.chmod(former.mode & 0o777);
+  await file.chmod(former.mode & 0o777);
 }
 
 async function writeSynced(
@@ -52,6 +53,7 @@ async function writeSynced(
   await rm(path, { force: true });
   const file = await open(path, "wx", 0o600);
   try {
+    inheritOwner(path, file.fd);
     await write(file);
     await file.sync();
   } finally {

@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { inheritOwner } from "./inherit-owner.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
 /** The process that holds a folder, as JSON in the lock file. */
@@ -57,6 +58,7 @@ export function isHeldByAnother(error: unknown): boolean {
 function create(path: string, own: Holder): boolean {
   try {
     writeFileSync(path, JSON.stringify(own), { flag: "wx", mode: 0o600 });
+    inheritOwner(path);
     return true;
   } catch (error) {
     if (errorCode(error) === "EEXIST") return false;

@@ -5,6 +5,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import type { JournalEntry } from "../../ports/registry-store.ts";
 import { syncFolder } from "./atomic-file.ts";
 import { setAside } from "./checksummed.ts";
+import { inheritOwner } from "./inherit-owner.ts";
 import { entryLine, readSegment, SEGMENT_HEAD } from "./journal-segment.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
@@ -114,6 +115,7 @@ export class Journal {
   async #openSegment(): Promise<FileHandle> {
     const file = await this.#newFile();
     try {
+      inheritOwner(this.#path(this.#number), file.fd);
       await file.writeFile(SEGMENT_HEAD);
       await syncFolder(this.#folder);
       return file;

@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
+import { inheritOwner } from "./inherit-owner.ts";
 
 /**
  * Makes a folder and its parents, for the owner only. Node's own `recursive` never returns for a relative path
@@ -11,6 +12,7 @@ export function makeFolder(path: string): void {
   if (parent !== path && !existsSync(parent)) makeFolder(parent);
   try {
     mkdirSync(path, { mode: 0o700 });
+    inheritOwner(path);
   } catch (error) {
     if (!existsSync(`${path}/.`)) throw error;
   }

@@ -62,7 +62,7 @@ export function readIdentity(folder: string): SavedIdentity | undefined {
   if (saved !== undefined) return saved;
   const why = file.kind === "corrupt" ? file.reason : "it holds no identity";
   const message = `${path} cannot be used: ${why}; remove it, and join again with a token of \`weir token create\``;
-  throw new MeshError("STORAGE_FAILED", message);
+  throw new MeshError("STORAGE_FAILED", message, { isPermanent: true });
 }
 
 function parsed(json: string): SavedIdentity | undefined {

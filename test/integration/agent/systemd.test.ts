@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { EXIT } from "../../../src/apps/cli/exit-code.ts";
 
 /** Of 100: services of a distribution that are called hardened have 20 and more. */
 const MAX_EXPOSURE = 15;
@@ -40,7 +41,14 @@ test.each([
   expect(text).toContain(`StateDirectory=${unit}\n`);
   expect(text).toContain(`Environment=WEIR_STATE_DIR=/var/lib/${unit}\n`);
   expect(text).toContain("ExecReload=/bin/kill -HUP $MAINPID\n");
-  for (const line of ["DynamicUser=yes", "ProtectSystem=strict", "NoNewPrivileges=yes"]) {
+  for (const line of [
+    unit === "weir-server" ? "User=weir-replica" : "DynamicUser=yes",
+    "Type=notify",
+    "TimeoutStartSec=infinity",
+    `RestartPreventExitStatus=${EXIT.config} ${EXIT.permanent}`,
+    "ProtectSystem=strict",
+    "NoNewPrivileges=yes",
+  ]) {
     expect(text.split("\n")).toContain(line);
   }
   const verified = systemdAnalyze("verify", path);

@@ -169,7 +169,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       );
       await apply("b", "orders", "3s");
       await ask("a", "token", "revoke", "replica/renamed");
-      expect(await c.exited).toBe(1);
+      expect(await c.exited).toBe(78);
       await waitUntil(
         "c is shut out",
         LIMIT_MS,

@@ -24,6 +24,8 @@ export interface RunningAgent {
   readonly upstreams: Upstreams | undefined;
   /** What the agent still needs before it can handle requests; empty when it is ready. */
   whyNotReady(): string[];
+  /** Why the local instances do not serve callers yet. During a control plane outage, only their health counts. */
+  whyNotStarted(): string[];
   /**
    * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.
    * @throws MeshError if the settings cannot be applied; the previous ones then stay in effect
@@ -67,6 +69,13 @@ export async function startApplication(
     log,
     upstreams: application.upstreams,
     whyNotReady: () => proxy.whyNotReady(),
+    whyNotStarted() {
+      const { isConnected, problem } = proxy.plane.connection;
+      if (isConnected || !problem) return proxy.whyNotServing();
+      return proxy.plane
+        .instances()
+        .flatMap(({ key, health }) => (health === "healthy" ? [] : `${key} is ${health}`));
+    },
     reload: (wanted) =>
       changes.apply((change) => {
         refuseOtherRole(role, wanted.role);

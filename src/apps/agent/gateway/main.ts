@@ -28,6 +28,8 @@ export interface RunningGateway {
   readonly adminAddress: string;
   /** Whether the admin port uses TLS. */
   readonly isTls: boolean;
+  /** Why `/ready` fails; empty when the gateway is ready. */
+  whyNotReady(): string[];
   /** Applies new settings and certificates. @throws MeshError if it cannot; the previous ones then stay in effect */
   reload(wanted: GatewayConfig): Promise<Reloaded>;
   /** Closes the public ports, and completes requests in flight. */
@@ -121,6 +123,7 @@ async function startGateway(
       return proxy.adminAddress;
     },
     isTls: security.certificates !== undefined,
+    whyNotReady: () => proxy.whyNotReady(),
     reload: (wanted) =>
       changes.apply(async (change) => {
         security.reload();

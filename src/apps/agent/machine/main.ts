@@ -42,6 +42,8 @@ export interface RunningMachine {
   readonly adminAddress: string;
   readonly isTls: boolean;
   programs(): ProgramView[];
+  /** What the running entries wait for. An entry that failed to start needs a reload, so waiting would not help. */
+  whyNotReady(): string[];
   /**
    * Resolves when removed instances have drained.
    * @param read reads the settings, so that the metrics also report an invalid file
@@ -128,6 +130,8 @@ async function startMachine(
     },
     isTls: security.certificates !== undefined,
     programs: () => programs.all.map(programView),
+    whyNotReady: () =>
+      programs.all.flatMap(({ running }) => running?.application.proxy.whyNotReady() ?? []),
     async reload(read) {
       const { applied, needRestart } = await changes
         .apply((change) => prepare(read(), change))

@@ -92,6 +92,15 @@ async function restoreFiles(
     terminal.out(`${printable(done)}\n`);
     if (hasCa) terminal.say([REVIVES, ...accepted.map(printable)].join("\n  "));
   }
+  if (hasCa) terminal.say(printable(`next, copy this replica's replica-key.pem into ${stateDir}`));
+  if (hasCa && (await context.localIdentity()).ownNatsMemberIn(stateDir) !== undefined) {
+    terminal.say(
+      "if the machines have new addresses, restore only this replica and rebuild the cluster from it before you start it:",
+    );
+    terminal.say(
+      printable(`  weir init --cluster --alone --state-dir ${stateDir} --advertise ADDRESS`),
+    );
+  }
   if (!restored.files.includes("policies-last-good")) {
     if (hasCa && output !== "json") terminal.say(EARLIER_RULES);
     return;

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { isIdSegment, isTrustDomain } from "../../../core/identity/spiffe-id.ts";
 import { readJoinToken } from "../../../core/identity/token-text.ts";
@@ -9,6 +10,7 @@ import { type AccessOptions, parseServers, serversOf, withOutput } from "../conn
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../exit-code.ts";
 import { printJson } from "../output.ts";
+import { SERVER_UNIT_STATE } from "../systemd/core/unit-text.ts";
 import { printable } from "../table.ts";
 import { type CaOptions, caFilesOf, withCaOptions } from "./ca-options.ts";
 import type {
@@ -105,6 +107,22 @@ export function defineInit(command: Command, context: CliContext): void {
           .map((line) => `${printable(asInstalled(line, context))}\n`)
           .join(""),
       );
+    if (
+      keepsOperator &&
+      made.cluster &&
+      !(await local.followReplica(stateDir, folder, made.cluster.address))
+    )
+      context.terminal.say(
+        printable(
+          `the identity in ${folder} belongs to another CA; for a new one, run: weir init --state-dir ${stateDir} --replace`,
+        ),
+      );
+    if (operator && context.env["SUDO_USER"])
+      context.terminal.say(
+        printable(
+          `the operator identity belongs to the owner of the directory that contains it. Run commands as that user, with WEIR_IDENTITY=${resolve(folder)}`,
+        ),
+      );
     if (options.alone)
       context.terminal.say(
         "all other replicas are revoked; they join with empty state directories",
@@ -164,6 +182,8 @@ function initLines(made: Initialised, stateDir: string, folder: string): string[
     "",
     `No backup holds ${stateDir}/replica-key.pem, and none opens without it: keep a copy.`,
   ];
+  const isUnit = resolve(stateDir) === SERVER_UNIT_STATE;
+  if (cluster !== undefined && isUnit) return [...head, ...unitLines(cluster.token)];
   if (cluster !== undefined) {
     return [
       ...head,
@@ -177,9 +197,21 @@ function initLines(made: Initialised, stateDir: string, folder: string): string[
   return [
     ...head,
     "Next, start or restart the replica, and let a service join:",
-    `  npx weir server --state-dir ${stateDir}`,
+    isUnit ? "  sudo systemctl restart weir-server" : `  npx weir server --state-dir ${stateDir}`,
     `  npx weir token create --service orders${flag}`,
     "  npx weir agent --join TOKEN --service orders --port 8080",
+  ];
+}
+
+function unitLines(token: string): string[] {
+  const start = "  sudo systemctl enable --now weir-server";
+  return [
+    "Next, start this replica:",
+    "  echo WEIR_REQUIRE_CA=true | sudo tee -a /etc/weir/server.env",
+    start,
+    "and within an hour, on two more machines:",
+    `  echo WEIR_JOIN=${token} | sudo install -m 600 /dev/stdin /etc/weir/server.env`,
+    start,
   ];
 }
 

@@ -34,7 +34,9 @@ export function commandEnvironment(
     .replace(/^0\.0\.0\.0:/, "127.0.0.1:")
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
-  const { WEIR_JOIN: _secret, ...inherited } = env;
+  const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
+  // The agent reports readiness. A command could make itself the unit's main process, and would then stop without a drain.
+  const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
   // Some clients match exceptions by their end alone.

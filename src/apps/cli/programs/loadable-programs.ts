@@ -58,6 +58,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     return { flags, env, file: { path, text } };
   };
   return {
+    withEnvironment: (env) => loadablePrograms({ ...options, context: { ...context, env } }),
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
       // Not WEIR_CONFIG, which often names the agent's file for a whole machine.
@@ -70,8 +71,9 @@ export function loadablePrograms(options: ProgramOptions): Programs {
         const server = await runServer(settings, context.version, signal);
         return {
           lines: serverLines(server),
+          whyNotReady: () => server.whyNotReady(),
           stop: () => server.stop(),
-          ended: server.ended,
+          ended: server.ended.then(() => EXIT.permanent),
           reload: async () => server.reload(read().settings),
         };
       });
@@ -145,6 +147,7 @@ function loadableAgent(
     });
     const running = {
       lines: agentLines(agent, hasCommand || config.role === "sidecar"),
+      whyNotReady: () => agent.whyNotReady(),
       stop: () => agent.stop(),
       reload: async () => agent.reload(read()),
     };
@@ -172,6 +175,7 @@ function loadableMachine(
     const machine = await runMachine(config, version, { movesDefaultPorts: true, signal });
     return {
       lines: machineLines(machine),
+      whyNotReady: () => machine.whyNotReady(),
       stop: () => machine.stop(),
       reload: async () => machine.reload(read),
     };
@@ -190,6 +194,7 @@ async function loadableGateway(inputOf: () => Input, context: CliContext): Promi
     const gateway = await runGateway(config, context.version, { movesDefaultPorts: true, signal });
     return {
       lines: gatewayLines(gateway),
+      whyNotReady: () => gateway.whyNotReady(),
       stop: () => gateway.stop(),
       reload: async () => gateway.reload(read()),
     };

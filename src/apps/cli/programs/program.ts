@@ -4,7 +4,7 @@ import { textWithoutSecrets } from "../../../config/without-secrets.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
 import type { CliContext } from "../context.ts";
-import { EXIT, exitCodeOf } from "../exit-code.ts";
+import { EXIT, exitCodeOf, isPermanent } from "../exit-code.ts";
 import { printable } from "../table.ts";
 import { VERB_GROUPS, verbsFor } from "../verbs.ts";
 import type { Verdict } from "../verdict.ts";
@@ -39,10 +39,20 @@ export async function runCli(
     return verdict.exitCode;
   } catch (error) {
     if (error instanceof CommanderError) return commanderExit(context, error);
-    context.terminal.say(`weir: ${inWords(error)}`);
+    context.terminal.say(`weir: ${inWords(error)}`, "error");
     if (running !== undefined) await adviseServer(context, running, error);
-    return exitCodeOf(error);
+    return failureCode(context, args, error);
   }
+}
+
+/** A unit cannot list the usual codes in RestartPreventExitStatus, because a wrapped command may use them too. */
+function failureCode(
+  { systemd }: CliContext,
+  [verb = ""]: readonly string[],
+  error: unknown,
+): number {
+  const isService = systemd.notify !== undefined && ["server", "agent", "gateway"].includes(verb);
+  return isService && isPermanent(error) ? EXIT.permanent : exitCodeOf(error);
 }
 
 /** The parser prints help on request, and when a subcommand is missing. Other runs need not load the examples. */

@@ -83,6 +83,47 @@ describe("programs", () => {
     expect(cli.said).toContain("port 7400 is in use");
   });
 
+  test("systemd learns what a program waits for, and that it is ready only afterwards", async () => {
+    const sent: string[] = [];
+    let reasons = ["no peers\nREADY=1"];
+    cli.systemd = { ...cli.systemd, notify: async (lines) => void sent.push(...lines) };
+    const running = { lines: [], stop: async () => undefined, whyNotReady: () => reasons };
+    cli.configured = { settings, start: async () => running };
+    const ended = cli.run("server");
+    await expect.poll(() => sent).toHaveLength(1);
+    cli.clock.advance(3_600_000);
+    await settled();
+    expect(sent).toEqual([expect.stringMatching(/^STATUS=Not ready: no peers.*$/)]);
+    reasons = [];
+    cli.clock.advance(1_000);
+    await settled();
+    expect(sent.slice(1)).toEqual(["READY=1", "STATUS="]);
+    cli.press("SIGTERM");
+    expect(await ended).toBe(0);
+  });
+
+  test.each([
+    [new MeshError("UNAUTHENTICATED", "a used token"), 5, 78],
+    [new MeshError("STORAGE_FAILED", "a missing key", { isPermanent: true }), 1, 78],
+    [new MeshError("STORAGE_FAILED", "a foreign file", { cause: { code: "EACCES" } }), 1, 78],
+    [new MeshError("STORAGE_FAILED", "a full disk", { cause: { code: "ENOSPC" } }), 1, 1],
+    [new MeshError("INVALID_ARGUMENT", "no route yet"), 2, 2],
+    [new MeshError("UNREACHABLE", "no replica yet"), 4, 4],
+  ])("%s ends a start with %i, and with %i in a unit", async (error, usual, inUnit) => {
+    cli.configured = { settings, start: () => Promise.reject(error) };
+    expect(await cli.run("agent")).toBe(usual);
+    cli.systemd = { ...cli.systemd, notify: async () => undefined };
+    expect(await cli.run("agent")).toBe(inUnit);
+  });
+
+  test("config shows the unit's settings, unless the user gives others", async () => {
+    const command = ["/usr/bin/env", "weir", "agent", "--config", "/etc/weir/agent.yaml"];
+    cli.systemd = { ...cli.systemd, unitSettings: async () => ({ env: {}, command }) };
+    await cli.run("config agent");
+    await cli.run("config agent --id own");
+    expect(cli.started.map(({ flags }) => flags)).toEqual([{ config: command[4] }, { id: "own" }]);
+  });
+
   test("SIGHUP reloads where there is something to reload", async () => {
     let reloads = 0;
     const reload = async () => {

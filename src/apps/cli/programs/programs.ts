@@ -9,6 +9,7 @@ import type { MigrationPlan } from "../../mirror/main.ts";
 import { asInstalled } from "../as-installed.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT, UsageError } from "../exit-code.ts";
+import { reportReadiness } from "../systemd/report-readiness.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import { flagsOf, type ProgramName } from "./program-flags.ts";
@@ -42,6 +43,8 @@ export interface Configured {
 export interface RunningProgram {
   /** Its addresses, and what to try next. */
   readonly lines: readonly string[];
+  /** What the program waits for; empty when it is ready. Default: it is ready once it has started. */
+  readonly whyNotReady?: () => readonly string[];
   /** Drains the program and stops it. @param signal that asked for it. @returns the exit code, if the stop decides it. */
   stop(signal?: StopSignal): Promise<void> | Promise<number>;
   /** Reads its files again, on SIGHUP; left out when the program has nothing to reload. */
@@ -52,6 +55,8 @@ export interface RunningProgram {
 
 /** The programs that `weir` can run. Each method rejects when the settings are wrong. */
 export interface Programs {
+  /** The same programs with their settings taken from other environment variables. */
+  withEnvironment(env: CliContext["env"]): Programs;
   server(flags: Flags): Promise<Configured>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
   agent(flags: Flags, command: readonly string[]): Promise<Configured>;
@@ -161,7 +166,10 @@ export async function runProgram(
   if (configured.hasCommand) context.terminal.say(banner);
   else context.terminal.out(`${banner}\n`);
   started.resolve(running);
+  const ending = new AbortController();
+  void reportReadiness(context, running.whyNotReady ?? (() => []), ending.signal);
   const end = await Promise.race([stopped, running.ended ?? stopped]);
+  ending.abort();
   const [signal, exitCode] = typeof end === "number" ? [undefined, end] : [end, EXIT.ok];
   verdict.exitCode = (await running.stop(signal)) ?? exitCode;
 }
@@ -174,10 +182,11 @@ export async function readSettings(
 ): Promise<Configured | undefined> {
   try {
     const configured = await configure();
-    for (const warning of configured.warnings ?? []) terminal.say(`weir: ${printable(warning)}`);
+    for (const warning of configured.warnings ?? [])
+      terminal.say(`weir: ${printable(warning)}`, "warn");
     return configured;
   } catch (error) {
-    terminal.say(`weir: ${problemsOf(error)}`);
+    terminal.say(`weir: ${problemsOf(error)}`, "error");
     verdict.exitCode = EXIT.config;
     return undefined;
   }
@@ -194,9 +203,13 @@ async function reload({ terminal }: CliContext, running: RunningProgram): Promis
     const rest =
       needRestart.length === 0 ? "" : `; not applied until a restart: ${needRestart.join(", ")}`;
     terminal.say(`SIGHUP: reloaded${changes}${rest}`);
-    for (const problem of failed) terminal.say(`SIGHUP: not applied: ${problemsOf(problem)}`);
+    for (const problem of failed)
+      terminal.say(`SIGHUP: not applied: ${problemsOf(problem)}`, "warn");
   } catch (error) {
-    terminal.say(`SIGHUP: not reloaded, the previous files stay in use: ${problemsOf(error)}`);
+    terminal.say(
+      `SIGHUP: not reloaded, the previous files stay in use: ${problemsOf(error)}`,
+      "error",
+    );
   }
 }
 

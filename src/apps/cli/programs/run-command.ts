@@ -60,6 +60,7 @@ export function withCommand(options: RunCommandOptions): Omit<Configured, "setti
     return {
       lines: running.lines,
       ended: started.ended,
+      whyNotReady: () => agent.whyNotStarted(),
       async reload() {
         if (config.forwardSighup) started.signal("SIGHUP");
         return running.reload();

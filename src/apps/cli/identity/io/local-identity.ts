@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { joinHostPort, parseHostPort, withoutBrackets } from "../../../../core/model/host-port.ts";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { mainAddress } from "../../../../io/main-address.ts";
-import { hasIdentity, prepareFolder } from "../../../../io/member/identity-folder.ts";
+import {
+  hasIdentity,
+  prepareFolder,
+  readIdentity,
+  saveIdentity,
+} from "../../../../io/member/identity-folder.ts";
 import { joinInto } from "../../../../io/member/open-identity.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
@@ -68,6 +73,14 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       const { trustDomain, mode, pin } = trustOf(readAuthority(stateDir));
       const names = { holder: made?.holder ?? "", operator: made?.ids[0] ?? "" };
       return { isNew, trustDomain, mode, pin, ...names, ...(cluster && { cluster }) };
+    },
+    async followReplica(stateDir, folder, address) {
+      const saved = readIdentity(folder);
+      const { roots } = readAuthority(stateDir);
+      if (saved === undefined || !roots.some(({ pin }) => pin === saved.trust.pin)) return false;
+      const replicas = [address];
+      await saveIdentity(folder, { ...saved, replicas, joinedAt: saved.joinedAt && replicas });
+      return true;
     },
     rotate: async (stateDir, rotation) => (await authorityIn(stateDir)).rotate(rotation),
     accepted: async (stateDir) => acceptedBy(readAuthority(stateDir), clock.wallMs()),

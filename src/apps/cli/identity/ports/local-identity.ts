@@ -55,6 +55,8 @@ export interface LocalIdentity {
     operator: { readonly name: string; readonly folder: string } | undefined,
     cluster?: NewClusterOptions,
   ): Promise<Initialised>;
+  /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
+  followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
   /** @returns what the operator must know of it */
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
   /** What the CA in a state directory accepts, a line each; needs no key. */

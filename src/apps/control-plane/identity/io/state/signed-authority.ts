@@ -1,10 +1,11 @@
 import { existsSync, readFileSync } from "node:fs";
-import { mkdir, rename } from "node:fs/promises";
+import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { inheritAccess, replaceFile, syncFolder } from "../../../../../io/file/atomic-file.ts";
 import { checksummedBytes, readChecksummed } from "../../../../../io/file/checksummed.ts";
 import { AUTHORITY_FILE } from "../../../../../io/file/formats.ts";
+import { makeFolder } from "../../../../../io/file/make-folder.ts";
 import { errorCode, storageFailed } from "../../../../../io/file/storage-error.ts";
 import { isSignedBy, newKey, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
 import { rootsSince } from "../../../../../io/identity/root-succession.ts";
@@ -154,9 +155,11 @@ async function adoptNextKey(stateDir: string, { authority }: SignedAuthority): P
 
 /** Written before the key is used, so that no token is spent on a key that cannot be kept. @throws MeshError STORAGE_FAILED */
 export async function newReplicaKey(stateDir: string): Promise<string> {
-  await mkdir(stateDir, { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+  try {
+    makeFolder(stateDir);
+  } catch (error) {
     throw storageFailed("create", stateDir, error);
-  });
+  }
   const key = newKey();
   await write(join(stateDir, KEY_FILE), key);
   return key;
@@ -174,5 +177,5 @@ function write(path: string, content: string | Buffer, like = path): Promise<voi
 }
 
 function unusable(message: string): MeshError {
-  return new MeshError("STORAGE_FAILED", message);
+  return new MeshError("STORAGE_FAILED", message, { isPermanent: true });
 }

@@ -1,0 +1,24 @@
+import { dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
+import { findNatsServer } from "../../support/nats-server.ts";
+import { scratchFolder } from "../../support/scratch-folder.ts";
+import { WeirProcess } from "../../support/weir-process.ts";
+
+test.skipIf(!findNatsServer())(
+  "the operator's identity follows its own cluster to a new address, and no other cluster",
+  async () => {
+    const cwd = scratchFolder();
+    const env = { PATH: dirname(findNatsServer() ?? "") };
+    const init = async (...args: string[]): Promise<string> => {
+      const command = new WeirProcess(["init", "--cluster", ...args], { cwd, env });
+      expect(await command.exited, command.stderr).toBe(0);
+      return command.stderr;
+    };
+    await init("--advertise=127.0.0.1:7410");
+    await init("--advertise=127.0.0.1:7420", "--alone");
+    await init("--advertise=127.0.0.1:7430", "--state-dir=other", "--identity=other-operator");
+    expect(await init("--state-dir=other", "--alone")).toContain("belongs to another CA");
+    expect(joinedServers({ identity: join(cwd, ".weir/identity") })).toEqual(["127.0.0.1:7420"]);
+  },
+);
