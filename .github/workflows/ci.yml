@@ -69,6 +69,27 @@ jobs:
       - name: Verify that the tests had a NATS server
         run: node_modules/.cache/weir-tools/nats-server-*/nats-server -v
 
+  systemd:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+        # The run builds the package of an earlier release from the history.
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 24
+      - uses: actions/setup-go@v7
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: sudo apt-get -qq update && sudo apt-get -qq install -y debootstrap debian-archive-keyring systemd-container
+      - name: Allow traffic between the containers, which Docker's default policy drops
+        run: sudo iptables -P FORWARD ACCEPT
+      - run: npm ci
+      - run: sudo env "PATH=$PATH" npm run e2e -- systemd --json
+
   compose:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

@@ -39,6 +39,7 @@ import { reload } from "./reload/reload.ts";
 import { canary } from "./routes/canary.ts";
 import { rollout } from "./routes/rollout.ts";
 import { soak } from "./soak/soak.ts";
+import { systemd } from "./systemd/systemd.ts";
 import { tcp } from "./tcp/tcp.ts";
 import { transparent } from "./transparent/transparent.ts";
 import { upgrade } from "./upgrade/upgrade.ts";
@@ -65,6 +66,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     partition,
     nemesis,
     "three-machines": (_, say) => threeMachines(say),
+    systemd: (_, say) => systemd(say),
     tutorial: (_, say) => tutorial(say),
     tcp,
     transparent,

@@ -74,15 +74,21 @@ export class PackagedMachine {
 }
 
 /** Unpacks the .deb of `npm run package`, or the one that WEIR_DEB names. */
+function unpackDeb(root: string): void {
+  execFileSync("dpkg-deb", ["--extract", process.env["WEIR_DEB"] ?? builtDeb(), root]);
+}
+
+/** @param install creates a directory that contains `usr/bin/weir` */
 export function packagedMachines<const Name extends string>(
   stage: Stage,
   names: readonly Name[],
+  install: (root: string) => void = unpackDeb,
 ): Record<Name, PackagedMachine> {
   const whyNot = Network.whyNot();
   if (whyNot !== undefined) throw new Error(whyNot);
   const [root, tools] = [join(stage.directory, "root"), join(stage.directory, "tools")];
   chmodSync(stage.directory, 0o755);
-  execFileSync("dpkg-deb", ["--extract", process.env["WEIR_DEB"] ?? builtDeb(), root]);
+  install(root);
   mkdirSync(tools);
   for (const tool of TOOLS) symlinkSync(`/usr/bin/${tool}`, join(tools, tool));
   const network = Network.create(stage, names.length);

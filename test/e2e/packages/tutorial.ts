@@ -16,9 +16,13 @@ const NAMES = ["a", "b", "c"] as const;
 const STEP =
   /^<!-- (?:lose: (\w)|on: ([\w ]+)(?:, until: (.+))?) -->\n(?:```sh\n([\s\S]*?)^```$)?/gm;
 
-export function tutorial(say: (line: string) => void): Promise<Run> {
+/** @param install see `packagedMachines` */
+export function tutorial(
+  say: (line: string) => void,
+  install?: (root: string) => void,
+): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const machines = packagedMachines(stage, NAMES);
+    const machines = packagedMachines(stage, NAMES, install);
     const shells = new Map(
       NAMES.map((name) => [name as string, machines[name].start(name, "bash")]),
     );

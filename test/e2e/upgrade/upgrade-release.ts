@@ -52,11 +52,7 @@ export function earlierRelease(
     const sources = mkdtempSync(join(tmpdir(), "weir-release-"));
     const fresh = `${cached}.${process.pid}`;
     try {
-      execFileSync("tar", ["-x", "-C", sources], { input: archive(commit) });
-      execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
-        cwd: sources,
-        stdio: ["ignore", 2, 2],
-      });
+      checkOut(commit, sources);
       build(sources, fresh);
       renameSync(fresh, cached);
     } finally {
@@ -64,6 +60,15 @@ export function earlierRelease(
     }
   }
   return releaseAt(join(cached, PROGRAM));
+}
+
+/** Unpacks a commit into an empty directory, and installs its dependencies. */
+export function checkOut(commit: string, directory: string): void {
+  execFileSync("tar", ["-x", "-C", directory], { input: archive(commit) });
+  execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"], {
+    cwd: directory,
+    stdio: ["ignore", 2, 2],
+  });
 }
 
 /** False in a shallow clone. */

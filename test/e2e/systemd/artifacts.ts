@@ -1,0 +1,88 @@
+/** Builds the Debian image and the two packages of the run. */
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { sha256 } from "../../../scripts/release-archive.ts";
+import { repositoryFile } from "../../support/text-fences.ts";
+import type { Stage } from "../harness/stage.ts";
+import { checkOut } from "../upgrade/upgrade-release.ts";
+
+const OLD_COMMIT = "05138394";
+const CACHE = repositoryFile("node_modules/.cache/weir-systemd");
+const INCLUDED = "systemd,systemd-sysv,dbus,sudo,curl,iproute2,procps,busybox";
+
+const run = promisify(execFile);
+
+/** The directories that a container is made from. */
+export interface Artifacts {
+  readonly image: string;
+  readonly oldPackages: string;
+  readonly newPackages: string;
+}
+
+/** Builds whatever is not cached. */
+export async function buildArtifacts(stage: Stage): Promise<Artifacts> {
+  const image = await cached(stage, "bookworm", (target) =>
+    run("debootstrap", ["--variant=minbase", `--include=${INCLUDED}`, "bookworm", target]),
+  );
+  const oldPackages = await cached(stage, OLD_COMMIT, (target) => {
+    const checkout = mkdtempSync(join(stage.directory, "checkout-"));
+    checkOut(OLD_COMMIT, checkout);
+    return buildPackages(stage, checkout, [`--out=${target}`]);
+  });
+  const newPackages = join(stage.directory, "packages");
+  const given = process.env["WEIR_DEB"];
+  if (given) cpSync(given, join(newPackages, "weir-given-x64.deb"));
+  else await buildPackages(stage, repositoryFile(""), [`--out=${newPackages}`, "--format=deb"]);
+  return { image, oldPackages, newPackages };
+}
+
+async function cached(
+  stage: Stage,
+  name: string,
+  build: (target: string) => Promise<unknown>,
+): Promise<string> {
+  const path = join(CACHE, name);
+  if (existsSync(path)) return path;
+  stage.note(`building ${name}, once`);
+  const fresh = `${path}.${process.pid}`;
+  mkdirSync(fresh, { recursive: true });
+  await build(fresh);
+  renameSync(fresh, path);
+  return path;
+}
+
+/** The packages get the Node that runs this test, from a mirror on loopback, so that the run needs no download. */
+async function buildPackages(
+  stage: Stage,
+  checkout: string,
+  flags: readonly string[],
+): Promise<void> {
+  const { node } = JSON.parse(readFileSync(join(checkout, "packaging/versions.json"), "utf8"));
+  const [cwd, name] = [mkdtempSync(join(stage.directory, "node-")), `node-${node}-linux-x64`];
+  cpSync(process.execPath, join(cwd, name, "bin/node"));
+  writeFileSync(join(cwd, name, "LICENSE"), "This package is for tests only.\n");
+  await run("tar", ["-I", "gzip -1", "-cf", "archive", name], { cwd });
+  const archive = readFileSync(join(cwd, "archive"));
+  rmSync(cwd, { recursive: true });
+  const mirror = createServer(({ url }, response) =>
+    response.end(url?.endsWith(".txt") ? `${sha256(archive)}  ${name}.tar.gz\n` : archive),
+  );
+  await once(mirror.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(mirror.address() as AddressInfo).port}`;
+  const args = ["scripts/package.mjs", "--arch=x64", `--node-mirror=${url}`, ...flags];
+  await run(process.execPath, args, { cwd: checkout }).finally(() => mirror.close());
+}

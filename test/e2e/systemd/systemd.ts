@@ -1,0 +1,223 @@
+/** `npm run e2e -- systemd`: the life of a packaged cluster under a real systemd. See README.md. */
+import { type Machine, Network } from "../cluster/network.ts";
+import { type Run, runOf } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { buildArtifacts } from "./artifacts.ts";
+import { Container } from "./container.ts";
+import { Load } from "./load.ts";
+import { Operator } from "./operator.ts";
+
+type Three = readonly [Container, Container, Container];
+
+/** The first two machines also run a gateway, and the last two run the application. */
+interface Site {
+  readonly machines: Three;
+  readonly spares: Three;
+  readonly operator: Operator;
+  readonly load: Load;
+}
+
+const STATE = "/var/lib/weir-server";
+const LOSE_DISK = `sudo systemctl stop weir-server; sudo find ${STATE} -mindepth 1 -delete`;
+const SHOW_EXIT = "systemctl show weir-server -p ExecMainStatus -p ActiveState";
+const ALL_ACTIVE = "! systemctl list-units 'weir-*' --state=failed,activating | grep weir-";
+
+const PHASES = [
+  install,
+  upgrade,
+  reboot,
+  cutPower,
+  replaceMachine,
+  rebuild,
+  restore,
+  restoreOntoNewMachines,
+  uninstall,
+];
+
+/** Runs the phases in order, up to the first wrong step. */
+export function systemd(say: (line: string) => void): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const whyNot = Network.whyNot();
+    if (whyNot !== undefined) throw new Error(whyNot);
+    const artifacts = await buildArtifacts(stage);
+    const network = Network.create(stage, 6);
+    const at = (n: number): Container =>
+      new Container(stage, artifacts, `cp-${n}`, network.machines[n - 1] as Machine);
+    const [operator, load] = [new Operator(stage), new Load((line) => stage.note(line))];
+    const site: Site = {
+      machines: [at(1), at(2), at(3)],
+      spares: [at(4), at(5), at(6)],
+      operator,
+      load,
+    };
+    const wrong: string[] = [];
+    try {
+      for (const phase of PHASES) {
+        stage.note(`phase ${phase.name}`);
+        await phase(site);
+      }
+      for (const name of operator.unusedRunbooks) wrong.push(`the runbook ${name} did not run`);
+    } catch (error) {
+      wrong.push(String(error));
+    }
+    await load.stop();
+    const [{ steps, lost }, { requests, failed }] = [operator, load];
+    return runOf("systemd", { steps, wrong: wrong.length, requests, failed, lost: lost.size }, [
+      ...wrong,
+      ...(failed > 0 ? [`${failed} requests failed`] : []),
+      ...(lost.size > 0 ? [`the Routes ${[...lost]} were lost`] : []),
+    ]);
+  });
+}
+
+async function provision(
+  operator: Operator,
+  machines: Three,
+  release: "old" | "new",
+): Promise<void> {
+  await Promise.all(
+    machines.map(async (machine) => {
+      await machine.boot();
+      await operator.run(machine, `sudo apt-get install -y /packages/${release}/*.deb`);
+    }),
+  );
+}
+
+async function install({ machines, operator, load }: Site): Promise<void> {
+  const [a, b, c] = machines;
+  await provision(operator, machines, "old");
+  await operator.follow("first-replica", [a]);
+  await operator.follow("join", [b, c]);
+  // The old release leaves the identity to root, lacks a directory, and does not report readiness.
+  await operator.run(a, 'sudo chown -R "$USER" .weir');
+  for (const machine of [b, c]) await operator.run(machine, "sudo mkdir /etc/weir/programs");
+  await operator.verify(machines);
+  await operator.change(a, "edge");
+  await operator.run(a, "weir token create --service orders --uses 2");
+  await operator.follow("program", [b, c]);
+  await operator.run(a, "weir token create --service edge --uses 2");
+  await operator.follow("gateway", [a, b]);
+  for (const gateway of [a, b]) {
+    await operator.until(gateway, "curl -fsS http://127.0.0.1/", /orders/);
+    load.start(gateway);
+  }
+}
+
+async function upgrade({ machines, operator }: Site): Promise<void> {
+  for (const machine of machines) {
+    await operator.follow("upgrade", [machine]);
+    await operator.run(machine, `curl -fsS http://127.0.0.1:7401/readyz; ${ALL_ACTIVE}`);
+    await operator.run(machine, `stat -c '%F %U' ${STATE}`, /^directory weir-replica/);
+    // No process runs the files of the old package any more.
+    await operator.run(machine, "! sudo sh -c 'ls -l /proc/*/exe' | grep 'weir.*deleted'");
+    await operator.verify(machines);
+  }
+  const [a] = machines;
+  await operator.run(a, operator.runbook("inspect"), /requireCa +true +WEIR_REQUIRE_CA/);
+  await operator.run(a, "sudo weir config gateway", /0\.0\.0\.0:80/);
+  await operator.run(a, "sudo systemctl reload weir-server weir-gateway");
+  await operator.run(a, "echo 'typo: 1' | sudo tee -a /etc/weir/gateway.yaml");
+  await operator.run(
+    a,
+    "! sudo /opt/weir/bin/weir-restart-gateway",
+    /previous process keeps running/,
+  );
+  await operator.run(a, "sudo sed -i /typo/d /etc/weir/gateway.yaml");
+  // This upgrade starts from the current units.
+  await operator.run(a, `sudo apt-get reinstall -y /packages/new/*.deb; ${ALL_ACTIVE}`);
+  await operator.verify(machines);
+  await operator.follow("health", [a]);
+  await operator.follow("diagnose", [a]);
+}
+
+async function reboot({ machines, operator, load }: Site): Promise<void> {
+  for (const machine of machines) {
+    await load.without([machine], () => machine.reboot());
+    await operator.run(machine, ALL_ACTIVE);
+    await operator.verify(machines);
+  }
+}
+
+/** The first machine that returns has no quorum, and must serve without a restart loop. */
+async function cutPower({ machines, operator, load }: Site): Promise<void> {
+  const [a, b, c] = machines;
+  await load.without(machines, async () => {
+    await Promise.all(machines.map((machine) => machine.cutPower()));
+    await a.boot();
+    await operator.run(a, `systemctl show weir-server -p NRestarts; ${ALL_ACTIVE}`, /=0/);
+    await Promise.all([b.boot(), c.boot()]);
+  });
+  await operator.verify(machines);
+}
+
+async function replaceMachine({ machines, operator }: Site): Promise<void> {
+  const [a, b] = machines;
+  await operator.follow("revoke", [a]);
+  await operator.until(b, SHOW_EXIT, /=78\n.*=failed/);
+  await operator.run(b, "sudo journalctl -t weir-server -p warning -o cat", /^\{.*revoked/m);
+  await operator.follow("rejoin", [b]);
+  await operator.verify(machines);
+}
+
+async function rebuild({ machines, operator }: Site): Promise<void> {
+  const [a, b, c] = machines;
+  await Promise.all([b, c].map((machine) => operator.run(machine, LOSE_DISK)));
+  await operator.follow("rebuild", [a], { ADDRESS: a.ip });
+  await operator.run(c, `! sudo systemctl start weir-server && ${SHOW_EXIT}`, /=78\n.*=failed/);
+  await operator.follow("rejoin", [b, c]);
+  await operator.verify(machines);
+}
+
+async function backUp({ machines, operator }: Site): Promise<void> {
+  await operator.run(machines[0], "rm -rf /backup/*");
+  await operator.follow("backup", [machines[0]]);
+  for (const machine of machines)
+    await operator.follow("save-key", [machine], { "cp-1": machine.name });
+}
+
+async function restore(site: Site): Promise<void> {
+  const { machines, operator } = site;
+  const [a] = machines;
+  await backUp(site);
+  await Promise.all(machines.map((machine) => operator.run(machine, LOSE_DISK)));
+  await operator.run(a, `! sudo systemctl start weir-server && ${SHOW_EXIT}`, /=64\n.*=failed/);
+  for (const machine of machines)
+    await operator.follow("restore", [machine], { "cp-1": machine.name });
+  await operator.follow("start-restored", machines);
+  await operator.until(a, operator.runbook("to-nats", { ADDRESS: a.ip }));
+  await operator.verify(machines);
+}
+
+/** The gateways and the application stay on the old machines, so the load continues. */
+async function restoreOntoNewMachines(site: Site): Promise<void> {
+  const { machines, spares, operator } = site;
+  const [[a, b, c], [d, e, f]] = [machines, spares];
+  await provision(operator, spares, "new");
+  await backUp(site);
+  await Promise.all(machines.map((machine) => operator.run(machine, LOSE_DISK)));
+  await operator.run(d, operator.runbook("restore"), /--alone/);
+  const values = { ADDRESS: d.ip };
+  await operator.run(d, operator.runbook("rebuild", values), /systemctl enable/);
+  await operator.follow("rejoin", [e, f]);
+  await operator.verify(spares);
+  await operator.follow("move-gateway", [a, b], values);
+  for (const machine of [b, c]) await operator.follow("move-program", [machine], values);
+  await operator.run(d, "weir agents --all-replicas", /^(?=.*cp-1:)(?=.*cp-2:)(?=.*cp-3:)/s);
+}
+
+/** Also covers the units that the cluster does not use: a standalone server, and an agent without a control plane. */
+async function uninstall({ machines: [, b], operator, load }: Site): Promise<void> {
+  await load.stop();
+  await operator.follow("uninstall", [b]);
+  await operator.run(
+    b,
+    "! sudo find /etc/weir /var/lib /var/lib/private -maxdepth 1 -name 'weir*' | grep weir",
+  );
+  await operator.follow("upgrade", [b]);
+  await operator.run(b, "test -d /etc/weir/programs; sudo touch /etc/weir/agent.yaml");
+  await operator.run(b, "sudo systemctl start weir-agent; curl -fsS http://127.0.0.1:15000/ready");
+  await operator.follow("restart", [b]);
+  await operator.change(b, "standalone");
+  await operator.follow("convert", [b]);
+  await operator.until(b, "weir get", /standalone/);
+}
