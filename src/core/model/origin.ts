@@ -5,10 +5,13 @@ export interface Origin {
   readonly epoch: number;
 }
 
-/** A clock that is a day ahead is wrong, and what it dates is not believed. */
-const MAX_AHEAD_MS = 86_400_000;
+/** A thousand years. No clock error is this large, so only a corrupt epoch exceeds the limit. */
+const MAX_AHEAD_MS = 1_000 * 365 * 86_400_000;
 
-/** Whether a replica can have started then. An epoch that cannot be would win over all later ones. */
+/**
+ * Whether later runs have room for higher epochs. An epoch only orders the runs of one replica, so an epoch from a
+ * wrong clock is valid: the next run continues above it.
+ */
 export function isPlausibleEpoch(epoch: number, wallMs: number): boolean {
   return epoch <= wallMs + MAX_AHEAD_MS;
 }
