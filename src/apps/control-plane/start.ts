@@ -73,7 +73,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const { cluster, resources, traffic, weights, rights, limits, storeHealth } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
-  const snapshots = keepSnapshots(options, parts, loaded, epoch);
+  const snapshots = keepSnapshots(options, parts, loaded);
   const preservation = new SelfPreservation();
   const reaper = new LeaseReaper({ clock, log, preservation, ...parts });
   const rebalancer = newRebalancer(parts, clock, log);
@@ -145,19 +145,17 @@ function restoreLastRun(
 }
 
 function keepSnapshots(
-  { log, store, replicaId }: ControlPlaneOptions,
+  { log, store }: ControlPlaneOptions,
   // The cluster's clock dates the ends, so a restart must measure their age by it.
   { registry, cluster, discovery, sharedClock: clock }: ReplicaParts,
   { header }: LoadedState,
-  epoch: number,
 ): SnapshotScheduler {
   const peers = () => {
     const known = cluster?.missing.peers();
     // That there are no others is known only once this replica has settled.
     return known?.length === 0 && !discovery.isSettled ? header?.peers : known;
   };
-  const identity = { epoch, replicaId };
-  return new SnapshotScheduler({ clock, log, store, registry: registry.records, identity, peers });
+  return new SnapshotScheduler({ clock, log, store, registry: registry.records, peers });
 }
 
 function newRebalancer(

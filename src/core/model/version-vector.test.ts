@@ -34,3 +34,10 @@ test("the number of positions is bounded, and the newest stay", () => {
   expect(seen).toHaveLength(MAX_POSITIONS);
   expect(seen.at(-1)).toEqual(at("r99", 1, 1));
 });
+
+test("an epoch from the future gives way to a current epoch only", () => {
+  const seen = new VersionVector();
+  seen.merge([at("r1", 9e9, 1), at("r2", 9e9, 1)], 1_000);
+  seen.merge([at("r1", 900, 4), at("r2", 8e9, 4)], 1_000);
+  expect(seen.list()).toEqual([at("r1", 900, 4), at("r2", 9e9, 1)]);
+});

@@ -9,6 +9,9 @@ export interface OriginPosition {
 /** More than any cluster has replicas; the oldest entry is dropped first. */
 export const MAX_POSITIONS = 64;
 
+/** A smaller clock error corrects itself within this time. */
+const MAX_SKEW_MS = 3_600_000;
+
 /**
  * A version vector: the newest position of each origin that any replica sent to this agent. The agent
  * presents it to the next replica, which thus knows whether its own answers are older. Origins that an
@@ -21,12 +24,20 @@ export class VersionVector {
     return [...this.#positions.values()];
   }
 
-  /** Merges the positions that came with an answer. */
-  merge(positions: readonly OriginPosition[]): void {
+  /**
+   * Merges the positions that came with an answer. An epoch from a clock that was ahead gives way to a current one:
+   * the cluster may have forgotten that run, and every replica would then seem to lag until that date.
+   */
+  merge(positions: readonly OriginPosition[], wallMs = Number.POSITIVE_INFINITY): void {
+    const isFuture = ({ epoch }: OriginPosition): boolean => epoch > wallMs + MAX_SKEW_MS;
     for (const position of positions.slice(0, MAX_POSITIONS)) {
       const known = this.#positions.get(position.replicaId);
       if (known === undefined && this.#positions.size >= MAX_POSITIONS) this.#forgetOldest();
-      if (known === undefined || isBefore(known, position)) {
+      if (
+        known === undefined ||
+        isBefore(known, position) ||
+        (isFuture(known) && !isFuture(position))
+      ) {
         this.#positions.set(position.replicaId, position);
       }
     }

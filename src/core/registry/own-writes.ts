@@ -15,7 +15,7 @@ export function attachmentOf(
   // Its client moved here from another replica without a new generation: this replica takes the lease over.
   const isTakeover =
     former?.instance.generation === instance.generation &&
-    former.owner.replicaId !== self.replicaId;
+    (former.owner.replicaId !== self.replicaId || hasHigherEpoch(former, self));
   // Without a spread, which would cost each of them some 40 bytes more.
   const attachment = {
     instance,
@@ -26,6 +26,14 @@ export function attachmentOf(
     isSuspect: false,
   };
   return isProvisional === true ? { ...attachment, isProvisional } : attachment;
+}
+
+/**
+ * Whether an earlier run of this replica wrote the attachment under a higher epoch, because its clock was ahead.
+ * This run must then take the lease over, or its writes would lose every merge.
+ */
+export function hasHigherEpoch({ owner }: Attachment, self: Origin): boolean {
+  return owner.replicaId === self.replicaId && owner.epoch > self.epoch;
 }
 
 /** Of the next state of an attachment that this run of this replica owns. */

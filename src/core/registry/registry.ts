@@ -33,7 +33,7 @@ import {
 } from "./instance-state.ts";
 import { InstanceTable } from "./instance-table.ts";
 import { DEFAULT_LEASE_MS, LeaseGroup, LeaseWheel } from "./lease.ts";
-import { attachmentOf, endedAs, revisionAfter } from "./own-writes.ts";
+import { attachmentOf, endedAs, hasHigherEpoch, revisionAfter } from "./own-writes.ts";
 import { identityOf } from "./process-order.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 import { RegistrationDates } from "./registration-dates.ts";
@@ -319,6 +319,7 @@ export class Registry {
   /** This run continues under a higher epoch: others know a later one. */
   raise(epoch: number): void {
     this.#self = { ...this.#self, epoch };
+    this.#table.changeCount++;
   }
 
   /** Moves a record to another lease group of this replica. */
@@ -370,7 +371,8 @@ export class Registry {
   #amend(record: InstanceRecord, change: Partial<Attachment>, group = record.group): void {
     const { process, former, service, id } = record;
     const revision = revisionAfter(process.attachment, this.#self);
-    const attachment = { ...process.attachment, ...change, owner: this.#self, revision };
+    const adoption = record.adoption + Number(hasHigherEpoch(process.attachment, this.#self));
+    const attachment = { ...process.attachment, adoption, ...change, owner: this.#self, revision };
     this.#write(service.key, id, [{ ...process, attachment }, ...former], group);
   }
 

@@ -54,3 +54,12 @@ test("the oldest ones make room", () => {
   expect(tombstones.get(service, idOf(0))).toBeUndefined();
   expect(tombstones.get(service, idOf(MAX_TOMBSTONES / 2))).toBeDefined();
 });
+
+test("tombstones expire again after the clock was months behind for a moment", () => {
+  const tombstones = new Tombstones(new TableDigest());
+  tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS - 75 * 86_400_000 });
+  tombstones.set(service, idOf("a"), ended(WALL_MS));
+  for (let nowMs = 0; nowMs <= 2 * DEFAULT_RETENTION_MS; nowMs += 60_000)
+    tombstones.forgetOld({ nowMs, wallMs: WALL_MS + nowMs });
+  expect(tombstones.size).toBe(0);
+});

@@ -29,9 +29,10 @@ export class Tombstones {
   /** Oldest first: a Map keeps the order of insertion. */
   readonly #ended = new Map<string, Tombstone>();
   readonly #unseen = new Map<string, Tombstone>();
-  /** When `forgetOld` was called last, by both clocks. */
-  #lookedAtMs = 0;
-  #wallMs = Number.POSITIVE_INFINITY;
+  /** The lowest offsets of the wall clock from the monotonic clock, in this retention period and the one before. */
+  #offsetMs = Number.POSITIVE_INFINITY;
+  #previousOffsetMs = Number.POSITIVE_INFINITY;
+  #periodEndsAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(digest: TableDigest, retentionMs = DEFAULT_RETENTION_MS) {
     this.#retentionMs = retentionMs;
@@ -75,15 +76,19 @@ export class Tombstones {
   }
 
   /**
-   * By the time at which they ended, so that all replicas forget them together. A step of the wall clock makes none of
-   * them older. To be called from the start on.
+   * By the time at which they ended, so that all replicas forget them together. A forward step of the wall clock counts
+   * only after it has lasted for the retention time. To be called from the start on.
    */
   forgetOld({ nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number }): void {
-    const passedWallMs = this.#wallMs + (nowMs - this.#lookedAtMs);
-    this.#wallMs = Math.min(wallMs, passedWallMs);
-    this.#lookedAtMs = nowMs;
+    if (nowMs >= this.#periodEndsAtMs) {
+      this.#previousOffsetMs = this.#offsetMs;
+      this.#offsetMs = Number.POSITIVE_INFINITY;
+      this.#periodEndsAtMs = nowMs + this.#retentionMs;
+    }
+    this.#offsetMs = Math.min(this.#offsetMs, wallMs - nowMs);
+    const passedMs = nowMs + Math.min(this.#offsetMs, this.#previousOffsetMs);
     const isOld = ({ end, firstHlc }: ProcessState) =>
-      isPast(end?.hlc ?? firstHlc, this.#wallMs, this.#retentionMs);
+      isPast(end?.hlc ?? firstHlc, passedMs, this.#retentionMs);
     for (const { service, id, state } of this.values())
       if (state.every(isOld)) this.delete(service, id);
   }

@@ -1,6 +1,7 @@
 import { ErrorCode, type NatsConnection, NatsError } from "nats";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { natsDefectsOf, RECOMMENDED_NATS } from "../../core/model/nats-versions.ts";
+import { RepeatedMessages } from "../../core/model/repeated-messages.ts";
 import { BusRequestError } from "../../core/replication/bus-request-error.ts";
 import { isSubjectPattern, matchesSubject } from "../../core/replication/subjects.ts";
 import type {
@@ -19,7 +20,6 @@ import { NatsOutbox } from "./nats-outbox.ts";
 import { forbiddenAction, permissionFix } from "./nats-problem.ts";
 import { type NatsServer, serversToDial } from "./nats-settings.ts";
 import { NatsSubscriptions } from "./nats-subscriptions.ts";
-import { RepeatedMessages } from "./repeated-messages.ts";
 import { withinTime } from "./within-time.ts";
 
 /** Only tries whether it may be sent: receivers ignore it. */

@@ -11,6 +11,7 @@ import { ROLLOUTS } from "./rollouts.ts";
 import { SECURITY } from "./security.ts";
 import { STORE } from "./store.ts";
 import { WEIGHTS } from "./weights.ts";
+import { WRONG_CLOCKS } from "./wrong-clocks.ts";
 
 /** A feature joins the simulation by one line here. */
 export const FEATURES: readonly Feature[] = [
@@ -24,6 +25,7 @@ export const FEATURES: readonly Feature[] = [
   RESTORES,
   ROLLOUTS,
   LIMITS,
+  WRONG_CLOCKS,
 ];
 
 export const ALL_FAULTS: readonly string[] = [

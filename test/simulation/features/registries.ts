@@ -124,7 +124,8 @@ function whyWrong(world: World, program: RegistryProgram): string | undefined {
   const mayBeLost = protocol.report === undefined && (mayHaveLostDisk(world) || !life?.isSteady);
   // A replica may have dated a process before the one whose id it took, or forgotten it. Reports name only the id.
   const isTwin = lives.some((one) => one.id === life?.id && one !== life);
-  if (isTwin && (world.fired.has("clock_step") || mayHaveLostDisk(world))) return undefined;
+  const hadWrongClock = world.fired.has("clock_step") || world.fired.has("wrong_clock_boot");
+  if (isTwin && (hadWrongClock || mayHaveLostDisk(world))) return undefined;
   for (const { name, plane } of world.replicas) {
     const records = plane?.registry.records.services.get(key)?.records.values() ?? [];
     const healthy = records.filter(({ endpoint }) => endpoint.state === "healthy");

@@ -11,7 +11,7 @@ export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void 
   text.gauge("weir_cluster_members", "Replicas by state, including this replica.", states(cluster));
   text.gauge(
     "weir_cluster_synced",
-    "1 while this replica has received all known changes from its reachable peers.",
+    "1 while this replica is not isolated and has received all known changes from its reachable peers.",
     one(cluster.isSynced ? 1 : 0),
   );
   const isIsolated = cluster.members.some((member) => member.isSelf && member.isIsolated);

@@ -9,6 +9,7 @@ import type {
   ServerResources,
   ServerStatus,
 } from "../../../ports/registry-service.ts";
+import { WAIT_FOR_BUS_MS } from "../replication/cluster.ts";
 import { diskProblems } from "./disk-problems.ts";
 
 /**
@@ -41,8 +42,9 @@ export class Readiness {
   /** The checks that decide. They are cheap, because probes come every second. */
   gates(facts: ReadinessFacts): ReadinessCheck[] {
     const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
-    const isSynced = (cluster?.isSynced ?? true) && (!awaitsPeers || isIsolated(cluster));
-    this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= READY_AT_LATEST_MS;
+    const isSynced = (cluster?.isSynced ?? true) && !awaitsPeers;
+    const waitMs = isIsolated(cluster) ? WAIT_FOR_BUS_MS : READY_AT_LATEST_MS;
+    this.#wasSynced ||= isSynced || status.isSettled || status.uptimeMs >= waitMs;
     return [
       readinessCheck(
         "serving",
@@ -52,7 +54,7 @@ export class Readiness {
       readinessCheck(
         "synced",
         isSynced ? "ok" : this.#unsynced(),
-        isSynced ? "" : "records of its peers are missing",
+        isSynced ? "" : `records of its peers ${isIsolated(cluster) ? "may be" : "are"} missing`,
       ),
       ...(whyUnsure === undefined ? [] : [readinessCheck("trust", "failing", whyUnsure)]),
       ...(whyLacking === undefined ? [] : [readinessCheck("resources", "failing", whyLacking)]),

@@ -26,7 +26,6 @@ export class SnapshotScheduler {
   readonly #log: Log;
   readonly #store: RegistryStore;
   readonly #registry: Registry;
-  readonly #identity: { readonly epoch: number; readonly replicaId: string };
   readonly #peers: () => SnapshotHeader["peers"];
   #writtenPeers: string | undefined;
   #cancel: () => void;
@@ -38,7 +37,6 @@ export class SnapshotScheduler {
     readonly log: Log;
     readonly store: RegistryStore;
     readonly registry: Registry;
-    readonly identity: { readonly epoch: number; readonly replicaId: string };
     readonly peers?: () => SnapshotHeader["peers"];
   }) {
     this.#peers = options.peers ?? (() => undefined);
@@ -46,7 +44,6 @@ export class SnapshotScheduler {
     this.#log = options.log;
     this.#store = options.store;
     this.#registry = options.registry;
-    this.#identity = options.identity;
     this.#cancel = this.#schedule(SNAPSHOT_INTERVAL_MS);
   }
 
@@ -62,7 +59,7 @@ export class SnapshotScheduler {
     const peers = this.#peers();
     try {
       await this.#store.writeSnapshot(snapshotRecords(this.#registry), {
-        ...this.#identity,
+        ...this.#registry.self,
         hlc: this.#registry.hlc.last,
         savedAtWallMs: this.#clock.wallMs(),
         tombstones: savedEnds(this.#registry),

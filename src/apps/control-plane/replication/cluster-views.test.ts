@@ -40,6 +40,8 @@ test("a silent replica is suspected, and one that lost the bus is isolated", asy
   expect(states).toEqual(["one alive", "three suspect", "two alive"]);
   expect(three.admin.cluster()?.members[0]?.isIsolated).toBe(true);
   expect(two.admin.cluster()?.members[0]?.isIsolated).toBe(false);
+  expect([two, three].map(({ admin }) => admin.cluster()?.isSynced)).toEqual([true, false]);
+  expect(serverMetrics(three, three.admin.status())).toContain("weir_cluster_synced 0");
 });
 
 test("each replica reports the leader that it knows", async () => {

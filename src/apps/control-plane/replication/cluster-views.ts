@@ -50,8 +50,9 @@ export class ClusterViews implements ClusterView {
     return this.#parts.bus.state;
   }
 
+  /** An isolated replica cannot know which changes it has missed. */
   get isSynced(): boolean {
-    return this.#parts.isSynced();
+    return this.#parts.isSynced() && !this.#parts.flags().isIsolated;
   }
 
   get garbageCount(): number {

@@ -37,7 +37,7 @@ import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
 const HEARD_WITHIN_MS = 2 * HEARTBEAT_MS;
 
 /** How long a start waits for a silent bus: then this replica serves what it has, but does not settle. */
-const WAIT_FOR_BUS_MS = 10_000;
+export const WAIT_FOR_BUS_MS = 10_000;
 
 /** All replicas may be cut off: then a list that may be short is better than none. */
 const WAIT_FOR_PEERS_MS = 30_000;

@@ -2,6 +2,7 @@ import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
 import { isPlausibleEpoch, type Origin } from "../../../core/model/origin.ts";
 import type { Random } from "../../../core/model/random.ts";
+import { RepeatedMessages } from "../../../core/model/repeated-messages.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { DEFAULT_BATCH_LIMITS } from "../../../core/replication/change-log.ts";
@@ -37,6 +38,9 @@ export const HEARTBEAT_MS = 1_000;
 
 /** As many as members are kept: more names are noise on the bus. */
 const MAX_PEERS = 1_000;
+
+const EARLIER_EPOCH =
+  "a higher epoch of its sender is known. If the sender's clock was set back, the sender raises its epoch within seconds";
 
 export interface ReplicatorOptions {
   readonly bus: Bus;
@@ -74,6 +78,7 @@ export class Replicator {
   garbageCount = 0;
   readonly #options: ReplicatorOptions;
   readonly #server: PullServer;
+  readonly #warnings = new RepeatedMessages();
   readonly #slots = new PullSlots();
   readonly #absence: LongAbsence;
   readonly #ends: (() => void)[] = [];
@@ -191,25 +196,40 @@ export class Replicator {
     for (const peer of this.peers.values()) peer.want("differences", nowMs);
   }
 
-  #hear({ payload }: BusMessage): void {
+  #hear({ subject, payload }: BusMessage): void {
     const message = this.#options.codec.decode(payload);
     if (message === undefined || message.type.startsWith("pull")) {
       this.garbageCount++;
       const stray = this.#options.codec.strayOf(payload);
       if (stray !== undefined) this.#options.heardStray(stray);
+      else if (payload.length > 0) this.#discarded(subject, "it cannot be decoded");
       return;
     }
-    if (!isPlausibleEpoch(message.origin.epoch, this.#options.clusterClock.wallMs())) return;
+    if (!isPlausibleEpoch(message.origin.epoch, this.#options.clusterClock.wallMs())) {
+      this.garbageCount++;
+      this.#discarded(subject, "its epoch is out of range");
+      return;
+    }
     if (message.type === "heartbeat" || message.type === "control") this.#options.heard(message);
-    if (message.type === "heartbeat" || message.type === "changes") this.#take(message);
+    if (message.type === "heartbeat" || message.type === "changes") this.#take(message, subject);
   }
 
-  #take(message: ChangeBatch | Heartbeat): void {
+  /** Logs each reason at most once a minute, because any NATS client can cause these warnings. */
+  #discarded(subject: string, reason: string): void {
+    const { log, clock } = this.#options;
+    if (this.#warnings.isDue(reason, clock.nowMs()))
+      log.warn({ subject }, `a replication message was discarded: ${reason}`);
+  }
+
+  #take(message: ChangeBatch | Heartbeat, subject: string): void {
     const { replicaId, epoch } = message.origin;
+    // ClusterMembers reports another process that uses this replica's id.
+    if (replicaId === this.#options.origin.replicaId) return;
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
-    if (peer?.spoke(epoch, message.seq, nowMs) !== true) return;
-    if (message.type === "heartbeat") peer.beat(nowMs, message.sentMs);
+    if (peer === undefined) this.#discarded(subject, `${MAX_PEERS} replica ids are already known`);
+    else if (!peer.spoke(epoch, message.seq, nowMs)) this.#discarded(subject, EARLIER_EPOCH);
+    else if (message.type === "heartbeat") peer.beat(nowMs, message.sentMs);
     else this.#apply(peer.batch(message, nowMs));
   }
 
@@ -259,6 +279,7 @@ export class Replicator {
     const request = codec.decode(message.payload);
     if (request?.type !== "pull-request") {
       this.garbageCount++;
+      if (message.payload.length > 0) this.#discarded(message.subject, "it cannot be decoded");
       return;
     }
     const nowMs = clock.nowMs();

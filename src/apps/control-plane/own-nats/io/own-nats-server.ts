@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Redundancy } from "../../../../api/cluster.ts";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
+import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
 import { bucketsOf } from "../../../../io/cluster-bus.ts";
 import type { LiveServers } from "../../../../io/nats/nats-settings.ts";
-import { RepeatedMessages } from "../../../../io/nats/repeated-messages.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import type { Authority, OwnNats, Replica } from "../../identity/core/authority.ts";
