@@ -27,8 +27,8 @@ function saving() {
     log,
     saver,
     writes,
-    breakDisk() {
-      isBroken = true;
+    breakDisk(isFull = true) {
+      isBroken = isFull;
     },
   };
 }
@@ -81,4 +81,15 @@ test("a disk that stays full is logged once, and the agent continues", async () 
     await settled();
   }
   expect(log.saying("warn:")).toHaveLength(1);
+});
+
+test("a failed write is repeated without a further change", async () => {
+  const { clock, saver, writes, breakDisk } = saving();
+  breakDisk();
+  saver.changed();
+  clock.advance(SAVE_DELAY_MS);
+  await settled();
+  breakDisk(false);
+  clock.advance(SAVE_DELAY_MS);
+  expect(writes).toHaveLength(1);
 });

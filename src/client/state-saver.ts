@@ -63,6 +63,7 @@ export class StateSaver {
         "cannot save the known endpoints; if this agent restarts while no control plane is reachable, its requests fail";
       if (!this.#hasFailed) this.#log.warn({ error: String(error) }, message);
       this.#hasFailed = true;
+      this.#isDirty = true;
     }
   }
 }

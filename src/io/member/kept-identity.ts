@@ -100,6 +100,7 @@ export class KeptIdentity implements MeshIdentity {
   keepFresh(): () => Promise<void> {
     const { clock } = this.#options;
     const check = (): void => {
+      if (this.#unsaved !== "") this.#replace(this.#saved);
       if (this.isDue && clock.nowMs() >= this.#notBeforeMs) this.renew().catch(() => undefined);
     };
     check();
@@ -220,8 +221,8 @@ export class KeptIdentity implements MeshIdentity {
           this.#unsaved = "";
         },
         (error: Error) => {
+          if (this.#unsaved === "") log.warn({}, error.message);
           this.#unsaved = error.message;
-          log.warn({}, error.message);
         },
       );
     if (isNews) for (const listener of this.#listeners) listener();

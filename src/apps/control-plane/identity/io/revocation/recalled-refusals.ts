@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../../../../../io/file/atomic-file.ts";
+import { systemClock } from "../../../../../io/system-clock.ts";
 import type { Log } from "../../../../../ports/log.ts";
+import { RetriedSave } from "../../../../../timing/retried-save.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import { receiptOf } from "./receipts.ts";
 
@@ -16,13 +18,22 @@ export function keepRecalled(shared: SharedAuthority, stateDir: string, log: Log
   const path = join(stateDir, FILE);
   shared.recall(textOf(path));
   let saving: Promise<void> = Promise.resolve();
-  return shared.onChange(() => {
+  let receipt = "";
+  const replace = (): Promise<void> => replaceFile(path, (file) => file.writeFile(receipt));
+  const write = (): Promise<void> => {
+    saving = saving.then(replace, replace);
+    return saving;
+  };
+  const saved = new RetriedSave(systemClock, write, (error) => log.warn({}, error.message));
+  const stop = shared.onChange(() => {
     if (shared.current.authority === shared.signed.authority || shared.whyRevoked !== "") return;
-    const receipt = receiptOf(shared.current);
-    saving = saving
-      .then(() => replaceFile(path, (file) => file.writeFile(receipt)))
-      .catch((error: Error) => log.warn({}, error.message));
+    receipt = receiptOf(shared.current);
+    void saved.save();
   });
+  return () => {
+    stop();
+    void saved.stop();
+  };
 }
 
 function textOf(path: string): string {

@@ -1,9 +1,12 @@
 import { X509Certificate } from "node:crypto";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { quietLog } from "../../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../../test/support/fake-clock.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { systemClock } from "../../../../../io/system-clock.ts";
+import { SAVE_RETRY_MS } from "../../../../../timing/retried-save.ts";
 import { activeRoot, DAY_MS, trustedRoots, withRevoked } from "../../core/authority.ts";
 import type { AuthorityStore } from "../../ports/authority-store.ts";
 import { founded } from "../certificates/roots.ts";
@@ -105,4 +108,21 @@ test("changes that wait behind a failing write get its error without a second wa
   expect(await Promise.allSettled([revoke(), revoke()])).toEqual([rejected, rejected]);
   expect(write).toHaveBeenCalledTimes(1);
   expect((await revoke()).authority.revoked).toEqual(LOST.revoked);
+});
+
+test("a revocation that arrives while the disk is full is saved afterwards", async () => {
+  const clock = new FakeClock();
+  const save = vi.fn().mockRejectedValueOnce(new Error("full")).mockResolvedValue(undefined);
+  const files = { key, state: signed(FIRST.authority, secrets) };
+  const replica = new SharedAuthority({
+    files,
+    clock,
+    save,
+    log: quietLog,
+    newKey: async () => "",
+  });
+  replica.follow(storeWith(JSON.stringify(signed({ ...LOST, version: 2 }, secrets).stored)));
+  await nextTurn();
+  clock.advance(SAVE_RETRY_MS);
+  expect(save.mock.calls[1]?.[0].authority.revoked).toEqual(LOST.revoked);
 });

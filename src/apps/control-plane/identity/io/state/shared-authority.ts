@@ -3,6 +3,7 @@ import { publicKeyOf } from "../../../../../io/identity/keys.ts";
 import type { Clock } from "../../../../../ports/clock.ts";
 import type { Log } from "../../../../../ports/log.ts";
 import { pause } from "../../../../../timing/pause.ts";
+import { RetriedSave } from "../../../../../timing/retried-save.ts";
 import { type Authority, activeRoot, numbered, type Replica } from "../../core/authority.ts";
 import { fitted } from "../../core/holders.ts";
 import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
@@ -46,6 +47,7 @@ export interface SharedAuthorityOptions {
 export class SharedAuthority {
   readonly #options: SharedAuthorityOptions;
   readonly #listeners = new Set<() => void>();
+  readonly #file: RetriedSave;
   readonly #time = new RunningTime();
   #keys: { readonly own: string; readonly next: string | undefined };
   /** Set from the time that this process makes a key until the state is sealed for it. */
@@ -69,6 +71,11 @@ export class SharedAuthority {
     const secrets = secretsFor(state.authority, key);
     if (secrets === undefined) throw new MeshError("STORAGE_FAILED", REMOVED);
     this.#options = options;
+    this.#file = new RetriedSave(
+      options.clock,
+      () => options.save(this.#state),
+      (error) => options.log.warn({}, error.message),
+    );
     this.#keys = { own: key, next: nextKey };
     this.#state = state;
     this.#open = { authority: state.authority, secrets };
@@ -155,6 +162,7 @@ export class SharedAuthority {
     return () => {
       stop();
       stopUntrusted?.();
+      void this.#file.stop();
     };
   }
 
@@ -300,7 +308,6 @@ export class SharedAuthority {
     }
     this.#stored = "same";
     if (state.stored.body === this.#state.stored.body) return;
-    const { save, log } = this.#options;
     const secrets = this.#secretsIn(state);
     const refusals = refusalsOf(this.#open.authority);
     this.#isRemoved = secrets === undefined;
@@ -310,7 +317,7 @@ export class SharedAuthority {
       authority: withRefusals(state.authority, refusals),
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
-    const saving = save(state).catch((error: Error) => log.warn({}, error.message));
+    const saving = this.#file.save();
     // Listeners end the calls of holders that are shut out, so they wait as long as the change's own response does.
     if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
     else this.#notify();
