@@ -79,13 +79,20 @@ export function withFailover(replicas: readonly ControlPlaneApi[]): ControlPlane
   if (first === undefined) throw new MeshError("INVALID_ARGUMENT", "no control plane is named");
   if (replicas.length === 1) return first;
   const failover = new Failover(replicas);
-  const services = mapValues<Record<string, boolean>>(IS_REPEATABLE, (methods, service) =>
+  const services = interceptCalls((call, isRepeatable) => failover.call(call, isRepeatable));
+  return { ...services, close: () => void replicas.map((api) => api.close()) };
+}
+
+/** Builds an API that hands every call to `intercept`, which decides where and how often to send it. */
+export function interceptCalls(
+  intercept: (call: Call, isRepeatable: boolean, request: unknown) => Promise<unknown>,
+): ServiceApis {
+  return mapValues<Record<string, boolean>>(IS_REPEATABLE, (methods, service) =>
     mapValues(methods, (isRepeatable, name) => (...args: unknown[]) => {
       const call: Call = (api) => Reflect.get(Reflect.get(api, service), name)(...args);
-      return failover.call(call, isRepeatable);
+      return intercept(call, isRepeatable, args[0]);
     }),
-  );
-  return { ...(services as ServiceApis), close: () => void replicas.map((api) => api.close()) };
+  ) as ServiceApis;
 }
 
 function mapValues<Value>(

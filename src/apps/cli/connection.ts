@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { withElectionRetries } from "../../client/election-retries.ts";
 import { withFailover } from "../../client/failover.ts";
 import { NO_IDENTITY } from "../../core/identity/trust.ts";
 import { parseHostPort as readHostPort } from "../../core/model/host-port.ts";
@@ -101,7 +102,8 @@ export async function connectAny(
 ): Promise<ControlPlaneApi> {
   const addresses = serversOf(context, options);
   const access = await context.withIdentity(addresses, accessOf(context, options));
-  return withFailover(await Promise.all(addresses.map((one) => context.connect(one, access))));
+  const replicas = await Promise.all(addresses.map((one) => context.connect(one, access)));
+  return withElectionRetries(withFailover(replicas), context.clock);
 }
 
 /** Connects, runs `use`, and closes the connection also after a failure. */

@@ -33,7 +33,7 @@ test.each([
     /peer offline.*all three/,
   ],
   ["no answer in time", new NatsError("t", ErrorCode.Timeout), "no-quorum", /majority/],
-  ["no answer at all", new TimedOutError("slow"), "no-quorum", /majority/],
+  ["no answer at all", new TimedOutError("slow"), "no-quorum", /majority.*all three/],
   ["the server has no storage left", apiError(10023), "storage-full", /max_file_store/],
   ["the account has none left", apiError(10002, 400), "storage-full", /limit of their account/],
   [
@@ -57,3 +57,10 @@ test.each([
   expect(trouble.kind).toBe(kind);
   expect(trouble.message).toMatch(says);
 });
+
+test.each([10002, 10005, 10008, 10009, 10023, 10039, 10047, 10074, 10076, 10077, 10118])(
+  "the explanation of error %d includes the reason that NATS gave",
+  (code) => {
+    expect(policyTrouble(apiError(code, 500, "the reason")).message).toContain("the reason");
+  },
+);

@@ -33,7 +33,7 @@ const NO_JETSTREAM: PolicyTrouble = {
 const NO_QUORUM: PolicyTrouble = {
   kind: "no-quorum",
   message:
-    "JetStream does not answer: a majority of its servers must be up and connected, with room on their disks and below max_file_store (`nats server report jetstream`)",
+    "JetStream does not answer: a majority of its servers must be up and connected, with room on their disks and below max_file_store (`nats server report jetstream`). A new cluster needs all three servers",
 };
 
 const ONE_COPY =
@@ -74,14 +74,18 @@ export function streamTrouble(error: unknown): PolicyTrouble {
 }
 
 function refusedBecause({ err_code: number = 0, description }: ApiError): PolicyTrouble {
-  if (number === NOT_ENABLED || number === NOT_ENABLED_FOR_ACCOUNT) return NO_JETSTREAM;
-  if (number === NOT_CLUSTERED) return { kind: "other", message: ONE_COPY };
+  const quoting = ({ kind, message }: PolicyTrouble): PolicyTrouble => ({
+    kind,
+    message: `${message}. NATS reports error ${number}: ${description}`,
+  });
+  if (number === NOT_ENABLED || number === NOT_ENABLED_FOR_ACCOUNT) return quoting(NO_JETSTREAM);
+  if (number === NOT_CLUSTERED) return quoting({ kind: "other", message: ONE_COPY });
   if (WITHOUT_STORAGE.has(number) || SAYS_FULL.test(description)) return storageFull(description);
   if (number === NO_SUITABLE_PEERS) {
     const message = `JetStream cannot create a stream (${description}): all three NATS servers that are to store it must be up and connected (\`nats server report jetstream\`)`;
     return { kind: "no-quorum", message };
   }
-  return WITHOUT_QUORUM.has(number) ? NO_QUORUM : { kind: "other", message: description };
+  return WITHOUT_QUORUM.has(number) ? quoting(NO_QUORUM) : { kind: "other", message: description };
 }
 
 export function isStorageFull(error: unknown): boolean {

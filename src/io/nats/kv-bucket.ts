@@ -67,13 +67,18 @@ export async function ensureBucket(
 }
 
 /** The latest value of a key, with its headers, which the key-value API of `nats` does not return. */
-export async function lastMessage(
+export function lastMessage(
   { streams }: JetStreamManager,
   bucket: string,
   key: string,
 ): Promise<StoredMsg | undefined> {
+  return ifFound(streams.getMessage(streamOf(bucket), { last_by_subj: `$KV.${bucket}.${key}` }));
+}
+
+/** Resolves with `undefined` when the stream exists but has no such message. */
+export async function ifFound(read: Promise<StoredMsg>): Promise<StoredMsg | undefined> {
   try {
-    return await streams.getMessage(streamOf(bucket), { last_by_subj: `$KV.${bucket}.${key}` });
+    return await read;
   } catch (error) {
     const isAbsent = error instanceof NatsError && error.code === ErrorCode.JetStream404NoMessages;
     if (isAbsent && !isMissingStream(error)) return undefined;

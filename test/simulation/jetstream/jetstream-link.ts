@@ -163,6 +163,8 @@ export class JetStreamLink {
           jetStream.stream ??= emptyStream(description);
           return factsOf(jetStream.stream, jetStream.allowsRemoval);
         }, session),
+      peek: () => use((stream) => factsOf(stream, jetStream.allowsRemoval)),
+      after: (revision) => use(({ messages }) => messages.find((one) => one.revision > revision)),
       // NATS takes only a whole configuration, so the client reads it first.
       update: async (wanted) => {
         const config = await use(({ description, depth, maxBytes }) => ({

@@ -60,9 +60,10 @@ function lastGoodOn(disk: ReplicaDisk, { clock }: SimProcess): LastGoodCopy {
   return {
     load: () => copyOn(disk),
     save: (content) =>
-      new Promise((resolve) => {
+      new Promise((resolve, reject) => {
         clock.after(disk.latencyMs[1], () => {
-          if (!disk.isFull) keepCopyOn(disk, content());
+          if (disk.isFull) return reject(new Error("the disk is full"));
+          keepCopyOn(disk, content());
           resolve();
         });
       }),

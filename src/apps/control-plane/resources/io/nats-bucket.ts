@@ -25,6 +25,7 @@ import type {
 } from "../ports/bucket-stream.ts";
 import type { ValueSigner } from "../ports/resource-store.ts";
 import { type ReadValue, revisionFromJson, revisionToJson } from "./stored-json.ts";
+import { StreamFeed } from "./stream-feed.ts";
 
 /** Keys of resources have two parts or three. Earlier releases write this one too. */
 export const RESERVE_KEY = "rehearsal";
@@ -83,7 +84,7 @@ export class NatsBucket {
   readonly #unreadable = new Map<string, string>();
   /** As of the last `state`. */
   #identity = 0;
-  #watchCount = 0;
+  #feed: StreamFeed | undefined;
 
   constructor(stream: BucketStream, options: BucketOptions) {
     this.stream = stream;
@@ -93,11 +94,10 @@ export class NatsBucket {
   /** Creates the bucket when it does not exist. */
   async state(): Promise<BucketState> {
     const facts = await this.stream.facts(descriptionOf(this.#newIdentity()));
-    const [, identity, repaired] = DESCRIPTION.exec(facts.description) ?? [];
-    // A stream that was created by hand has no identity in its description, so its creation time has to do.
-    this.#identity = identity === undefined ? facts.createdMs : Number(identity);
+    const state = { ...facts, ...identityOf(facts) };
+    this.#identity = state.identity;
     this.limits = facts;
-    return { ...facts, identity: this.#identity, isRepaired: repaired !== undefined };
+    return state;
   }
 
   /** Gives the stream an identity above `former`, which replicas take without a comparison. */
@@ -154,9 +154,8 @@ export class NatsBucket {
     this.#unreadable.clear();
     this.usage = new StreamUsage(this.limits.depth);
     this.watchedRevision = 0;
-    const watchCount = ++this.#watchCount;
-    return this.stream.follow((message, isLast) => {
-      if (watchCount !== this.#watchCount) return;
+    const take = (message: StreamMessage, isLast: boolean): void => {
+      if (feed !== this.#feed) return;
       const { key, revision, value } = message;
       this.watchedRevision = revision;
       const decoded = this.#decode(message, admits);
@@ -166,7 +165,21 @@ export class NatsBucket {
       const isAlone = key === RESERVE_KEY || content?.clearedInTerm !== undefined;
       this.usage.add(key, { revision, bytes: bytesOf(key, value) }, isAlone);
       listener({ revision, isLast, content });
+    };
+    const identity = this.#identity;
+    const feed: StreamFeed = new StreamFeed({
+      stream: this.stream,
+      clock: this.#options.clock,
+      isSameStream: (facts) => identityOf(facts).identity === identity,
+      listener: take,
     });
+    this.#feed = feed;
+    return feed.start();
+  }
+
+  /** The latest revision that the current watch has reported without being polled. */
+  get pushedRevision(): number {
+    return this.#feed?.pushedRevision ?? 0;
   }
 
   #newIdentity(): number {
@@ -211,6 +224,12 @@ export class NatsBucket {
       `${where} holds a value that Weir did not write; apply the resource again, or remove the key with \`nats kv del\``,
     );
   }
+}
+
+function identityOf(facts: StreamFacts): Pick<BucketState, "identity" | "isRepaired"> {
+  const [, identity, repaired] = DESCRIPTION.exec(facts.description) ?? [];
+  // A stream that was created by hand has no identity in its description, so its creation time has to do.
+  return { identity: Number(identity ?? facts.createdMs), isRepaired: repaired !== undefined };
 }
 
 function bytesOf(key: string, value = ""): number {

@@ -2,6 +2,7 @@ import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { RetriedSave } from "../../../../timing/retried-save.ts";
 import { type Found, type Known, whyForked, whyUnguarded } from "../core/forks.ts";
 import { isGenuine, isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
@@ -43,11 +44,13 @@ export class NatsFollower {
   isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
-  /** Never rejects. */
-  saving: Promise<void> = Promise.resolve();
+  /** The last attempt to read the whole stream failed, so no changes arrive. */
+  isInterrupted = false;
+  /** Writes the copy on disk. */
+  readonly lastGood: RetriedSave;
   readonly #options: FollowerOptions;
-  /** The latest revision that the watch reported. */
-  #seenRevision = 0;
+  /** The stream's latest revision when the watch started. */
+  #startRevision = 0;
   /** Not above 0: the messages that the stream counted, less those that its watch reported. */
   #surplus = 0;
   #stopWatch: () => void = () => undefined;
@@ -60,6 +63,11 @@ export class NatsFollower {
     const saved = options.lastGood.load();
     this.history = new ResourceHistory(saved?.revisions);
     this.identity = saved?.identity ?? 0;
+    this.lastGood = new RetriedSave(
+      options.clock,
+      () => options.lastGood.save(() => this.content()),
+      (err) => options.log.error({ err }, "cannot write the last good copy of policies"),
+    );
   }
 
   /** Compares this copy with the stream, and reads all of it again when anything is unexpected. */
@@ -83,15 +91,18 @@ export class NatsFollower {
     }
     const connection = this.#connection;
     this.#reading ??= this.#readAll(bucket).finally(() => {
-      if (connection === this.#connection) this.#reading = undefined;
+      if (connection !== this.#connection) return;
+      this.#reading = undefined;
+      this.isInterrupted = this.isSuspect && this.alarm === "";
     });
     return this.#reading;
   }
 
   /** Watches can break silently. @param dueRevision was the stream's latest one a whole interval ago */
-  expectRevision(dueRevision: number): void {
-    if (this.alarm !== "" || this.#seenRevision >= dueRevision) return;
-    const fields = { lastRevision: dueRevision, seen: this.#seenRevision };
+  expectRevision(dueRevision: number, { pushedRevision }: NatsBucket): void {
+    const seen = Math.max(this.#startRevision, pushedRevision);
+    if (this.alarm !== "" || seen >= dueRevision) return;
+    const fields = { lastRevision: dueRevision, seen };
     this.#options.log.warn(fields, "the watch of policies was interrupted and starts again");
     this.isSuspect = true;
   }
@@ -185,14 +196,13 @@ export class NatsFollower {
     const take = ({ revision, content, isLast }: BucketEntry): void => {
       if (isStopped) return;
       progressAtMs = clock.nowMs();
-      this.#seenRevision = Math.max(this.#seenRevision, revision);
       if (content !== undefined && this.history === read) this.learn(content);
       else if (content !== undefined) read.record(content);
       if (isLast || revision >= found.lastRevision) resolve();
     };
     const watch = bucket.follow(take, this.admission(read, ...own));
     watch.then(() => found.messageCount === 0 && resolve(), reject);
-    this.#seenRevision = found.lastRevision;
+    this.#startRevision = found.lastRevision;
     this.#stopWatch = () => {
       isStopped = true;
       reject(new Error("the connection to NATS ended"));
@@ -222,10 +232,6 @@ export class NatsFollower {
   }
 
   #save(): void {
-    const { lastGood, log } = this.#options;
-    if (this.history.lastRevision === 0) return;
-    this.saving = lastGood
-      .save(() => this.content())
-      .catch((err: unknown) => log.error({ err }, "cannot write the last good copy of policies"));
+    if (this.history.lastRevision > 0) void this.lastGood.save();
   }
 }

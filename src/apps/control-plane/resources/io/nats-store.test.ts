@@ -1,22 +1,32 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ErrorCode, NatsError } from "nats";
 import { expect, test, vi } from "vitest";
-import { emptyStream, factsOf } from "../../../../../test/simulation/jetstream/sim-stream.ts";
+import {
+  emptyStream,
+  factsOf,
+  published,
+} from "../../../../../test/simulation/jetstream/sim-stream.ts";
 import { quietLog } from "../../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/fake-clock.ts";
 import { policyChange } from "../../../../../test/support/policy-changes.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { BucketStream } from "../ports/bucket-stream.ts";
+import { entryKey } from "./nats-bucket.ts";
 import { NatsStore } from "./nats-store.ts";
+import { revisionToJson } from "./stored-json.ts";
 
 const NO_QUORUM = /did not confirm.*(majority|quorum)/;
 
 /** A store on an empty stream whose requests a test can delay or fail. */
 async function openStore() {
   const clock = new FakeClock();
+  let content = emptyStream("Weir policies 1");
+  const save = vi.fn(async () => undefined);
   const stream = {
     miscountsTrimming: false,
-    facts: vi.fn(async () => factsOf(emptyStream("Weir policies 1"), true)),
+    facts: vi.fn(async () => factsOf(content, true)),
+    peek: vi.fn(async () => factsOf(content, true)),
+    after: async (revision) => content.messages.find((one) => one.revision > revision),
     last: vi.fn(async () => undefined),
     publish: vi.fn(async () => 1),
     follow: vi.fn(async () => () => undefined),
@@ -33,7 +43,7 @@ async function openStore() {
     clock,
     random: Math.random,
     log: quietLog,
-    lastGood: { load: () => undefined, save: async () => undefined },
+    lastGood: { load: () => undefined, save },
     link(events) {
       queueMicrotask(() => void events.ready(stream));
       return { close: async () => undefined };
@@ -45,6 +55,14 @@ async function openStore() {
   return {
     stream,
     outcomes,
+    store,
+    save,
+    /** Stores a change of another replica, which the watch does not report. */
+    changeElsewhere(name: string) {
+      const change = { ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 };
+      const message = { key: entryKey(change.key), value: revisionToJson(change) };
+      content = published(content, message, { isAlone: false }) ?? content;
+    },
     timeOut: () => delay(1_500).then(() => Promise.reject(new NatsError("", ErrorCode.Timeout))),
     write(name = "orders") {
       store.write(policyChange(serviceKey("default", name), "random")).then(
@@ -110,4 +128,57 @@ test("a stream without a leader is not reported as disabled JetStream", async ()
   write();
   await advance(0);
   expect(outcomes).toEqual([expect.stringMatching(NO_QUORUM)]);
+});
+
+test("changes that the watch misses arrive within a second, and the watch is replaced later", async () => {
+  const { store, stream, changeElsewhere, advance } = await openStore();
+  for (const name of ["a", "b", "c"]) changeElsewhere(name);
+  await advance(1_000);
+  expect(store.history.list()).toHaveLength(3);
+  await advance(30_000);
+  expect(stream.follow).toHaveBeenCalledTimes(2);
+});
+
+test("nothing is fetched from a stream that was recreated", async () => {
+  const { store, stream, changeElsewhere, advance } = await openStore();
+  changeElsewhere("a");
+  stream.peek.mockResolvedValue({ ...(await stream.facts()), description: "Weir policies 2" });
+  await advance(2_000);
+  expect(store.history.list()).toEqual([]);
+});
+
+test("a read that an election interrupts resumes, even if no watch can be created", async () => {
+  const { store, stream, timeOut, changeElsewhere, write, advance } = await openStore();
+  const noLeader = new NatsError("503", ErrorCode.NoResponders);
+  for (let attempt = 0; attempt < 3; attempt++) stream.facts.mockRejectedValueOnce(noLeader);
+  stream.follow.mockImplementation(timeOut);
+  store.markSuspect();
+  write();
+  for (const [index, name] of ["a", "b"].entries()) {
+    changeElsewhere(name);
+    await advance(2_000);
+    expect(store.history.list()).toHaveLength(index + 1);
+  }
+});
+
+test.each([
+  ["last", "unsent"],
+  ["publish", "unconfirmed"],
+] as const)("a write whose `%s` finds no leader is reported as %s", async (request, noQuorum) => {
+  const { store, stream } = await openStore();
+  stream[request].mockRejectedValue(new NatsError("503", ErrorCode.NoResponders));
+  const written = store.write(policyChange(serviceKey("default", "orders"), "random"));
+  await expect(written).rejects.toMatchObject({ detail: { info: { noQuorum } } });
+});
+
+test("the last good copy is written once the disk has room again", async () => {
+  const { save, write, advance } = await openStore();
+  save.mockRejectedValueOnce(new Error("full")).mockRejectedValueOnce(new Error("full"));
+  write();
+  await advance(14_000);
+  expect(save.mock.settledResults.map(({ type }) => type)).toEqual([
+    "rejected",
+    "rejected",
+    "fulfilled",
+  ]);
 });

@@ -1,4 +1,5 @@
 import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { outageInfo } from "../../../../core/resources/quorum-outage.ts";
 import type { ResourceKey } from "../../../../core/resources/resource.ts";
 import type { SharedBucket } from "../../../../io/cluster-bus.ts";
 import {
@@ -8,6 +9,7 @@ import {
   withoutConnection,
 } from "../../../../io/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
+import { repeat } from "../../../../timing/repeat.ts";
 import { repairs } from "../core/forks.ts";
 import { counted } from "../core/guards.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
@@ -22,6 +24,7 @@ import type {
 } from "../ports/resource-store.ts";
 import { NatsBucket } from "./nats-bucket.ts";
 import { type FollowerOptions, NatsFollower } from "./nats-follower.ts";
+import { POLL_INTERVAL_MS } from "./stream-feed.ts";
 import { natsStreamLink, type StreamLink } from "./stream-link.ts";
 import { type RoomOptions, StreamRoom } from "./stream-room.ts";
 import { WriteDeadline } from "./write-deadline.ts";
@@ -51,6 +54,8 @@ interface Opened {
 /** Set after an attempt that may have been stored: the revision that it was to follow. */
 interface Doubt {
   previous?: number;
+  /** Set as soon as an attempt sends the change. */
+  wasSent?: boolean;
 }
 
 /** Resources of a cluster in JetStream. Reads come from memory. Writes need NATS' quorum and fail without it. */
@@ -63,6 +68,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   readonly #lanes: Promise<unknown>[] = [];
   #writeCount = 0;
   #opened: Opened | undefined;
+  #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
   /** Why resources cannot be changed now, apart from the alarm. */
   #trouble: PolicyTrouble | undefined = withoutConnection({ message: "NATS has not answered yet" });
@@ -186,29 +192,35 @@ export class NatsStore implements ResourceStore, SharedStore {
   async close(): Promise<void> {
     this.#lose(withoutConnection({ message: "this server is shutting down" }));
     await this.#link.close();
-    await this.#copy.saving;
+    await this.#copy.lastGood.stop();
   }
 
   async #write(change: ResourceChange): Promise<Revision> {
     const deadline = new WriteDeadline(this.#options.clock, async () =>
       this.#opened?.bucket.head(change.key),
     );
-    const stored = await deadline.limit(this.#attemptRepeatedly(change, deadline));
+    const doubt: Doubt = {};
+    const stored = await deadline.limit(this.#attemptRepeatedly(change, doubt, deadline));
     if (stored !== undefined) return stored;
     const { cause } = deadline;
-    const why =
-      cause === undefined ? "each time, another change came first" : streamTrouble(cause).message;
+    const trouble = cause === undefined ? undefined : streamTrouble(cause);
+    const why = trouble?.message ?? "each time, another change came first";
+    const outage = trouble?.kind === "no-quorum" && outageInfo(doubt.wasSent === true);
     const message = `NATS did not confirm the change: ${why}. Read the resource before you try again`;
-    const failure = new MeshError("STORAGE_FAILED", message, { cause, retryAfterMs: 1_000 });
+    const failure = new MeshError("STORAGE_FAILED", message, {
+      cause,
+      retryAfterMs: 1_000,
+      ...outage,
+    });
     if (cause !== undefined) this.#failure = failure;
     throw failure;
   }
 
   async #attemptRepeatedly(
     change: ResourceChange,
+    doubt: Doubt,
     deadline: WriteDeadline,
   ): Promise<Revision | undefined> {
-    const doubt: Doubt = {};
     for (let attempt = 1; attempt <= MAX_ATTEMPTS && !deadline.isExpired; attempt++) {
       try {
         const stored = await this.#attempt(change, doubt, deadline);
@@ -241,6 +253,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (!isExpected(expected, present)) throw etagMismatch(key, expected, present);
     const changeId = this.#counted(decided.changeId, key);
     const change = { ...decided, changeId, changedAtMs: this.#options.clock.wallMs() };
+    doubt.wasSent = true;
     try {
       const stored = await opened.room.put(change, previous);
       this.#refused = undefined;
@@ -278,7 +291,10 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   #unwritable(): MeshError {
-    return new MeshError("STORAGE_FAILED", this.state.problem, { retryAfterMs: 2_000 });
+    const { problem, problemKind } = this.state;
+    // An earlier attempt of the same write may have been sent.
+    const outage = problemKind === "no-quorum" && this.wasRead && outageInfo(true);
+    return new MeshError("STORAGE_FAILED", problem, { retryAfterMs: 2_000, ...outage });
   }
 
   async #verify(opened: Opened): Promise<void> {
@@ -294,6 +310,16 @@ export class NatsStore implements ResourceStore, SharedStore {
     this.#opened = { bucket, room: new StreamRoom(bucket, this.#options) };
     this.#trouble = undefined;
     this.#verifyLater(this.#opened);
+    this.#recoverAfterElections(this.#opened);
+  }
+
+  /** The regular verification would resume an interrupted read only many seconds after an election. */
+  #recoverAfterElections(opened: Opened): void {
+    this.#cancelRecovery();
+    this.#cancelRecovery = repeat(this.#options.clock, POLL_INTERVAL_MS, () => {
+      if (this.#copy.isInterrupted || this.#trouble?.kind === "no-quorum")
+        this.#verify(opened).catch(() => undefined);
+    });
   }
 
   #verifyLater(opened: Opened): void {
@@ -301,7 +327,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     const dueRevision = this.#copy.found?.lastRevision ?? 0;
     this.#cancelVerify();
     this.#cancelVerify = clock.after(verifyIntervalMs, () => {
-      this.#copy.expectRevision(dueRevision);
+      this.#copy.expectRevision(dueRevision, opened.bucket);
       this.#verify(opened)
         .then(() => this.#tend(opened.room))
         .catch((error: unknown) => {
@@ -319,6 +345,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     this.#refused = undefined;
     this.#copy.stop();
     this.#cancelVerify();
+    this.#cancelRecovery();
     this.#trouble = trouble;
   }
 }

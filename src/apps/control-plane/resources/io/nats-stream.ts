@@ -5,6 +5,7 @@ import {
   type KvEntry,
   KvWatchInclude,
   type NatsConnection,
+  type StoredMsg,
   type StreamInfo,
 } from "nats";
 import { MAX_TOTAL_BYTES } from "../../../../core/resources/resource.ts";
@@ -12,8 +13,10 @@ import { accountRoom } from "../../../../io/nats/account-room.ts";
 import {
   afterPendingWrite,
   ensureBucket,
+  ifFound,
   ifFresh,
   ifPresent,
+  nextMessage,
   streamOf,
 } from "../../../../io/nats/kv-bucket.ts";
 import { TimedOutError } from "../../../../io/nats/within-time.ts";
@@ -64,6 +67,11 @@ export async function openNatsStream(
     async facts(description) {
       return factsOf(await ensureResourceBucket(manager, { bucket, replicas }, description));
     },
+    peek: async () => factsOf(await streams.info(name)),
+    async after(revision) {
+      const stored = await ifFound(nextMessage(manager, bucket, revision + 1));
+      return stored && fetchedMessageOf(stored, bucket);
+    },
     async update({ description, depth, maxBytes }) {
       await streams.update(name, {
         ...(description !== undefined && { description }),
@@ -92,7 +100,7 @@ export async function openNatsStream(
       const read = async (): Promise<void> => {
         for await (const entry of entries) listener(messageOf(entry), entry.delta === 0);
       };
-      // NatsStore notices a broken watch by comparing the last revision with `facts`.
+      // StreamFeed fetches what a broken watch misses, and NatsStore replaces the watch.
       read().catch(() => undefined);
       return () => entries.stop();
     },
@@ -127,4 +135,14 @@ function messageOf(entry: KvEntry): StreamMessage {
   const { key, revision, operation, created } = entry;
   const value = operation === "PUT" ? entry.string() : undefined;
   return { key, revision, value, createdMs: created.getTime() };
+}
+
+function fetchedMessageOf(stored: StoredMsg, bucket: string): StreamMessage {
+  const isPut = (stored.header.get("KV-Operation") || "PUT") === "PUT";
+  return {
+    key: stored.subject.slice(`$KV.${bucket}.`.length),
+    revision: stored.seq,
+    value: isPut ? stored.string() : undefined,
+    createdMs: stored.time.getTime(),
+  };
 }

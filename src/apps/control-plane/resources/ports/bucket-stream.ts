@@ -37,6 +37,10 @@ export interface BucketStream {
   readonly miscountsTrimming: boolean;
   /** Creates the stream when it does not exist, with this description. */
   facts(description: string): Promise<StreamFacts>;
+  /** Like `facts`, but rejects when the stream does not exist. */
+  peek(): Promise<StreamFacts>;
+  /** Reads the first message above a revision from the stream's leader. */
+  after(revision: number): Promise<StreamMessage | undefined>;
   /** Rejects a `maxBytes` for which NATS has no room. */
   update(change: Partial<Pick<StreamFacts, "description" | "depth" | "maxBytes">>): Promise<void>;
   last(key: string): Promise<StreamMessage | undefined>;

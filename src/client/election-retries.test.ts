@@ -1,0 +1,28 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { FakeClock } from "../../test/support/fake-clock.ts";
+import { FakeControlPlaneApi } from "../../test/support/fake-control-plane-api.ts";
+import { MeshError } from "../core/model/mesh-error.ts";
+import { outageInfo } from "../core/resources/quorum-outage.ts";
+import { withElectionRetries } from "./election-retries.ts";
+
+test.each([
+  ["an unconfirmed change with a request id", outageInfo(true), "id", 9_000, "stored"],
+  ["an unsent change without a request id", outageInfo(false), "", 9_000, "stored"],
+  ["an unconfirmed change without a request id", outageInfo(true), "", 100, "failed"],
+  ["a change that fails for another reason", {}, "id", 100, "failed"],
+  ["a change during a lasting outage", outageInfo(false), "id", 11_000, "failed"],
+])("%s", async (_, detail, requestId, outageMs, expected) => {
+  const [clock, replica] = [new FakeClock(), new FakeControlPlaneApi()];
+  const electedAtMs = clock.nowMs() + outageMs;
+  const applyResources = async (): Promise<string> => {
+    if (clock.nowMs() < electedAtMs) throw new MeshError("STORAGE_FAILED", "failed", detail);
+    return "stored";
+  };
+  Object.assign(replica.resources, { applyResources });
+  const outcome = withElectionRetries(replica, clock)
+    .resources.applyResources({ requestId } as never)
+    .catch((error: Error) => error.message);
+  for (let step = 0; step < 30; step++) await nextTurn().then(() => clock.advance(500));
+  expect(await outcome).toBe(expected);
+});
