@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../../test/support/scratch-folder.ts";
 import { lockFolder } from "./folder-lock.ts";
 
@@ -21,6 +21,17 @@ test("another live process keeps its folder", () => {
   writeHolder(folder, { pid: process.ppid, started: "", token: "other" });
   expect(() => lockFolder(folder)).toThrow(`in use by process ${process.ppid}`);
   expect(readdirSync(folder)).toEqual(["lock"]);
+});
+
+test("a lock is taken over when a hidden process of another user has reused its pid", () => {
+  const folder = scratchFolder();
+  writeHolder(folder, { pid: deadPid(), started: "1", token: "other" });
+  const kill = vi.spyOn(process, "kill").mockImplementation(() => {
+    throw Object.assign(new Error("not permitted"), { code: "EPERM" });
+  });
+  onTestFinished(() => kill.mockRestore());
+  lockFolder(folder)();
+  expect(readdirSync(folder)).toEqual([]);
 });
 
 test.each<{ what: string; content: () => string }>([

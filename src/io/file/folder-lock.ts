@@ -99,6 +99,8 @@ function isAlive({ pid, started, token }: Holder): boolean {
     process.kill(pid, 0);
   } catch (error) {
     if (errorCode(error) === "ESRCH") return false;
+    // Another user's process has the pid, as is likely after a power failure. ProtectProc in a unit hides that process.
+    if (started !== "") return startOf(pid) === started;
   }
   const now = startOf(pid);
   return now === "" || started === "" || now === started;
