@@ -43,7 +43,7 @@ const BUS = message<wire.BusStatus>()({
   denied: list(message<wire.DeniedSubject>()({})),
 });
 
-const REDUNDANCY = message<wire.Redundancy>()({});
+const REDUNDANCY = message<wire.Redundancy>()({ faults: list(message<wire.ReplicaFault>()({})) });
 
 export const CLUSTER = message<wire.ListMembersResponse>()({
   cluster: named("name", same<string>()),

@@ -14,12 +14,14 @@ export function runsOwnNats({ cluster }: Pick<MeshFacts, "cluster">): boolean {
 }
 
 function ownFix(id: string, facts: MeshFacts): string | undefined {
+  const [fault] = facts.cluster?.redundancy?.faults ?? [];
+  if (fault !== undefined && (ABOUT_NATS.has(id) || id === "cluster-alone")) return fault.fix;
   if (id === "cluster-alone")
     return `${weir(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
   if (id === "jetstream-storage-full")
     return "df -h STATE_DIR    # on each replica's machine. NATS needs up to 512 MB in the state directory";
   if (!ABOUT_NATS.has(id)) return undefined;
-  return `${weir(facts, "members")}    # also look for NATS errors in each replica's log. Replicas must reach each other on the second and third port after the --listen port. A replica that was revoked while stopped must join again`;
+  return `${weir(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
 }
 
 /** The same rule, with advice that fits where replicas run NATS themselves. */
@@ -36,6 +38,20 @@ export function withOwnNatsAdvice(rule: Rule): Rule {
 
 export const OWN_NATS_RULES: readonly Rule[] = [
   {
+    id: "replica-check-failed",
+    severity: "warning",
+    title:
+      "A direct check between replicas found an unreachable port, a missing address or a failed NATS server",
+    why: "The affected replica does not count towards the number of failures that the cluster tolerates.",
+    find: ({ cluster }) =>
+      cluster &&
+      (cluster.redundancy?.faults ?? []).map(({ replicaId, description, fix }) => ({
+        subject: `replica ${replicaId}`,
+        what: sentence(description),
+        fix,
+      })),
+  },
+  {
     id: "cluster-not-redundant",
     severity: "warning",
     title: "A cluster that runs its own NATS would not survive the loss of a machine",
@@ -43,11 +59,14 @@ export const OWN_NATS_RULES: readonly Rule[] = [
     find: (facts) => {
       if (facts.cluster === undefined) return undefined;
       const { name, members, redundancy } = facts.cluster;
+      const [fault] = redundancy?.faults ?? [];
       // `cluster-alone` reports a single replica.
       return onlyIf(members.length > 1 && redundancy?.survivesLoss === false, () => ({
         subject: `cluster ${name}`,
-        what: sentence(redundancy?.reason ?? ""),
-        fix: `${weir(facts, "members")}    # reports whether the cluster would survive the loss of a machine`,
+        what: sentence(fault?.description ?? redundancy?.reason ?? ""),
+        fix:
+          fault?.fix ??
+          `${weir(facts, "members")}    # reports whether the cluster would survive the loss of a machine`,
       }));
     },
   },

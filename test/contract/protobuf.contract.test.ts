@@ -9,6 +9,7 @@ import * as backup from "../../src/gen/weir/v1/backup.ts";
 import * as discovery from "../../src/gen/weir/v1/discovery.ts";
 import * as gateway from "../../src/gen/weir/v1/gateway.ts";
 import * as identity from "../../src/gen/weir/v1/identity.ts";
+import * as peer from "../../src/gen/weir/v1/peer.ts";
 import * as policy from "../../src/gen/weir/v1/policy.ts";
 import * as registry from "../../src/gen/weir/v1/registry.ts";
 import * as resource from "../../src/gen/weir/v1/resource.ts";
@@ -40,6 +41,7 @@ const OURS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
     ...admin,
     ...discovery,
     ...gateway,
+    ...peer,
     ...policy,
     ...registry,
     ...traffic,
@@ -65,6 +67,7 @@ const THEIRS = loadSync(
     "weir/v1/rights.proto",
     "weir/v1/route.proto",
     "weir/v1/gateway.proto",
+    "weir/v1/peer.proto",
     "weir/v1/tap.proto",
     "weir/v1/weight.proto",
     "weir/replication/v1/replication.proto",

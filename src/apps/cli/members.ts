@@ -94,8 +94,16 @@ function linesOf(cluster: ClusterSummary): string[] {
 
 function redundancyLines({ redundancy }: ClusterSummary): string[] {
   if (redundancy === undefined) return [];
-  const answer = redundancy.survivesLoss ? "yes" : `no: ${redundancy.reason}`;
-  return [`would survive the loss of any one machine: ${answer}`];
+  const { survivesLoss, reason, toleratedFailures, faults } = redundancy;
+  return [
+    `would survive the loss of any one machine: ${survivesLoss ? "yes" : `no: ${reason}`}`,
+    // An earlier release reports no number.
+    ...(survivesLoss && toleratedFailures === 0
+      ? []
+      : [`machine failures tolerated: ${toleratedFailures}`]),
+    // The reason already contains the first fault.
+    ...faults.slice(survivesLoss ? 0 : 1).map(({ description, fix }) => `${description}; ${fix}`),
+  ];
 }
 
 function orphanLines({ orphanCount, unownedCount }: ClusterSummary): string[] {

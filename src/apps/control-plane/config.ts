@@ -32,6 +32,7 @@ import { kubernetesShape, kubernetesViolations } from "./identity/settings.ts";
 
 const DEFAULT_PORT = 7400;
 const LISTEN = "<host:port> listen address for the gRPC API";
+const REPLICA_ID = "<id> unique ID of this control plane replica";
 const STATE_DIR = "<dir> directory in which registrations and other state persist across restarts";
 
 export const schema = z.object({
@@ -59,8 +60,8 @@ export const schema = z.object({
   ),
   replicaId: setting(
     idField.default(() => hostPartOfId(hostname(), "replica")),
-    "<id> unique ID of this control plane replica",
-    { default: "the host name" },
+    REPLICA_ID,
+    { default: "the ID stored in a self-managed cluster, or the host name" },
   ),
   advertise: setting(
     address.optional(),
@@ -112,7 +113,9 @@ const NO_CA =
 export type ServerConfig = z.infer<typeof schema>;
 
 /** What a state directory says of a replica that runs a NATS server. */
-type NatsMemberReader = (stateDir: string) => { address: string; cluster: string } | undefined;
+type NatsMemberReader = (
+  stateDir: string,
+) => { replicaId: string; address: string; cluster: string } | undefined;
 
 /** A replica that runs a NATS server has other defaults: it keeps state, and the other machines reach it. */
 function withOwnNats(
@@ -132,6 +135,10 @@ function withOwnNats(
   const own = schema.extend({
     listen: setting(address.default(defaultListen(advertise ?? natsMember?.address, join)), LISTEN),
     stateDir: setting(z.string().min(1).default(stateDir), STATE_DIR),
+    replicaId: setting(
+      idField.default(natsMember?.replicaId || plain.settings.replicaId),
+      REPLICA_ID,
+    ),
   });
   const parsed = parseSettings<ServerConfig>(own, raw);
   return { ...parsed, violations: ownNatsViolations(parsed, natsMember?.cluster) };

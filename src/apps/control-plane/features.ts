@@ -1,9 +1,13 @@
 import type { GrpcService } from "../../io/grpc/server/server.ts";
+import type { CleanupStack } from "../../lifecycle/cleanup-stack.ts";
 import type { AdminRoutes } from "../../ports/admin-http.ts";
+import type { Log } from "../../ports/log.ts";
 import { backups } from "./backup/feature.ts";
+import type { ServerConfig } from "./config.ts";
 import { gateways } from "./gateways/feature.ts";
 import { identity } from "./identity/feature.ts";
 import { limits } from "./limits/feature.ts";
+import { ownNats } from "./own-nats/feature.ts";
 import { policies } from "./policies/feature.ts";
 import type { ResourceKind } from "./resources/kind.ts";
 import { rights } from "./rights/feature.ts";
@@ -17,7 +21,19 @@ import { xds } from "./xds/feature.ts";
 /** The `feature.ts` of a folder. It imports nothing from here, and names the parts of a replica that it needs. */
 interface Feature {
   readonly kinds?: readonly ResourceKind[];
+  /** Validates and completes the settings, before any feature changes anything. The result is added to the context. */
+  configure?(context: StartContext): Promise<object>;
+  /** Starts what must run before the replica, and registers its stop with `cleanup`. The result is added to the context and the parts. */
+  start?(context: StartContext): Promise<object>;
   open?(parts: never): OpenFeature;
+}
+
+/** What every start-up step receives, in addition to the results of the earlier steps. */
+export interface StartContext {
+  readonly config: ServerConfig;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly log: Log;
+  readonly cleanup: CleanupStack;
 }
 
 interface OpenFeature {
@@ -28,9 +44,10 @@ interface OpenFeature {
   stop?(): void;
 }
 
-/** The one list of features. Agents receive resources in this order. */
+/** The one list of features. Features start, and agents receive resources, in this order. */
 const FEATURES = {
   identity,
+  ownNats,
   policies,
   limits,
   weights,
@@ -66,6 +83,26 @@ export interface Features {
   readonly pages: AdminRoutes;
   grpc(): GrpcService[];
   stop(): void;
+}
+
+type StartResults = {
+  [Name in keyof Listed]: Listed[Name] extends { start(context: never): Promise<infer Result> }
+    ? (result: Result) => void
+    : never;
+}[keyof Listed];
+
+/** The context with the results of all `start` functions. */
+export type StartedFeatures = StartContext &
+  ([StartResults] extends [(result: infer All) => void] ? All : never);
+
+/** Runs the start-up steps of all features. Simulations skip these steps, which use the real file system and network. @throws MeshError */
+export async function startFeatures(given: StartContext): Promise<StartedFeatures> {
+  const context = { ...given };
+  for (const step of ["configure", "start"] as const) {
+    for (const feature of Object.values<Feature>(FEATURES))
+      Object.assign(context, await feature[step]?.(context));
+  }
+  return context as StartedFeatures;
 }
 
 export function openFeatures(parts: Parts): Features {

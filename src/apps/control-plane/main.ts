@@ -38,15 +38,8 @@ import type { ControlPlaneOptions } from "./assemble.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
 import { openCompatListeners } from "./compat/main.ts";
 import { type ServerConfig, schema } from "./config.ts";
-import { authorityStore, lackingIn } from "./identity/authority-store.ts";
-import { controllerNames } from "./identity/core/accounts.ts";
-import { type IdentityServerOptions, identityService } from "./identity/io/api/identity-server.ts";
-import type { ClusterCa } from "./identity/io/cluster-ca.ts";
-import { authenticated, openClusterCa } from "./identity/main.ts";
-import { Unjoined } from "./identity/unjoined.ts";
+import { type StartedFeatures, startFeatures } from "./features.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
-import type { OwnNatsServer } from "./own-nats/io/own-nats-server.ts";
-import { openOwnNats, planOwnNats } from "./own-nats/main.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
@@ -54,11 +47,6 @@ import { xdsEncoder } from "./xds/io/encoder.ts";
 
 /** How late gRPC's health may be; probes ask once a second at most. */
 const READINESS_CHECK_MS = 500;
-
-type ServerSecurity = OpenListenerSecurity & {
-  readonly ca: ClusterCa | undefined;
-  readonly nats: OwnNatsServer | undefined;
-};
 
 export interface RunningServer {
   /** `host:port` as bound. */
@@ -90,53 +78,37 @@ export function runServer(
   return startWithCleanup(signal, async (cleanup) => {
     const log = programLog({ env: process.env, name: "server", format: given.logFormat });
     reserveOpenFiles(log);
-    const plan = await planOwnNats(given, process.env);
-    const config = { ...given, ...plan?.settings };
     const security = await cleanup.open(
-      () => openListenerSecurity({ ...config, token: process.env["WEIR_TOKEN"] }, systemClock, log),
+      () => openListenerSecurity({ ...given, token: process.env["WEIR_TOKEN"] }, systemClock, log),
       (open) => open.stop(),
     );
-    const ca = await cleanup.open(
-      () => openClusterCa(config, process.env, log, signal),
-      (open) => open?.stop(),
-    );
-    const nats = ca && plan && (await openOwnNats(config, plan, ca, log, cleanup));
-    const secured = { ...security, mesh: ca?.callers, ca, nats };
-    const found = nats && { ...plan?.settings, cluster: nats.cluster };
-    const server = await startServer(
-      { ...config, ...found },
-      softwareVersion,
-      log,
-      secured,
-      cleanup,
-    );
-    return {
-      ...server,
-      reload: (wanted) =>
-        server.reload(
-          wanted && {
-            ...wanted,
-            ...found,
-            ...(wanted.advertise && { advertise: wanted.advertise }),
-          },
-        ),
-    };
+    const started = await startFeatures({ config: given, env: process.env, log, cleanup });
+    const server = await startServer(started, softwareVersion, {
+      ...security,
+      mesh: started.ca?.callers,
+    });
+    // A reload must not mistake the settings that features have completed for changes.
+    const { cluster, advertise } = started.config;
+    const completed = (wanted: ServerConfig): ServerConfig =>
+      started.ownNats ? { ...wanted, cluster, advertise: wanted.advertise ?? advertise } : wanted;
+    return { ...server, reload: (wanted) => server.reload(wanted && completed(wanted)) };
   });
 }
 
 /** The connection to the peers; nothing for a replica that runs alone. */
-function clusterOf(
-  config: ServerConfig,
-  log: Log,
-  { ca, nats: own }: ServerSecurity,
-  unjoined: Unjoined | undefined,
-): ClusterBus | undefined {
+function clusterOf({
+  config,
+  log,
+  ownNats: own,
+  valueSigner,
+  secureBus,
+}: StartedFeatures): ClusterBus | undefined {
   const { nats = own && [], replicaId } = config;
   if (nats === undefined) return undefined;
   const baseDeps = { clock: systemClock, random: Math.random, log };
   const opened = openClusterBus({ ...config, nats, own: own?.access }, replicaId, baseDeps);
-  const policies = { ...opened.policies, signer: ca?.valueSigner ?? unjoined };
-  return { ...opened, policies, bus: authenticated(opened.bus, ca, log) };
+  const policies = { ...opened.policies, signer: valueSigner };
+  return { ...opened, policies, bus: secureBus(opened.bus) };
 }
 
 /** Logs each kind of refused message once: any client of the bus can publish any number of them. */
@@ -173,67 +145,55 @@ function storageOf(
 
 /** The replica with its storage and the connection to its peers. @throws MeshError */
 function startPlane(
-  config: ServerConfig,
+  started: StartedFeatures,
   softwareVersion: string,
-  log: Log,
-  security: ServerSecurity,
+  { certificates }: OpenListenerSecurity,
   { fenced, stateFiles }: { fenced: (reason: string) => void; stateFiles: StateFiles | undefined },
   cleanup: CleanupStack,
 ) {
+  const { config, log, ca, ownNats } = started;
   const { stateDir, replicaId, settleAfter, advertise: address = "" } = config;
-  const { certificates, ca, nats } = security;
   const store = stateDir === undefined ? noRegistryStore : openRegistryStore(stateDir);
   const calls = new FinishedCalls();
   const dnsAnswers = new Tally<DnsCode>([]);
   const finishedCalls = () => calls.list();
   const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
-  const host = new NodeServerHost(stateDir, { ...facts, redundancy: nats?.redundancy });
+  const host = new NodeServerHost(stateDir, { ...facts, redundancy: ownNats?.redundancy });
   cleanup.defer(() => host.stop());
-  const unjoined = ca === undefined ? new Unjoined() : undefined;
-  const cluster = clusterOf(config, log, security, unjoined);
+  const cluster = clusterOf(started);
   cleanup.defer(() => cluster?.bus.close());
   const baseDeps = { replicaId, clock: systemClock, log };
   const lead = cluster && {
     leadership: new LeaderLease({ ...baseDeps, cell: cluster.leaseCell }),
   };
   const plane = startControlPlane({
+    ...started,
     ...{ ...baseDeps, softwareVersion, store, host },
     ...storageOf(config, cluster, stateFiles, log),
     encoder: updateEncoder,
     xds: { encoder: xdsEncoder, resolver: systemNameResolver },
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
-    ...{ fenced, authorizer: ca?.staleStateGate ?? (unjoined as Unjoined) },
-    trust: () => ca?.members.trust,
-    controllers: controllerNames(config.kubernetesRoles ?? []),
+    fenced,
     peers: () => (address === "" ? [] : [{ replicaId, address }]),
     ...(cluster && {
       cluster: {
         ...cluster,
         codec: codecOf(config, log),
         trafficCodec,
-        address,
+        get address() {
+          return ownNats?.address() ?? address;
+        },
         random: Math.random,
         prober: tcpProber,
-        isRevoked: nats?.isRevoked,
+        isRevoked: ownNats?.isRevoked,
         ...lead,
       },
     }),
   });
   cleanup.defer(() => plane.stop());
-  unjoined?.follow(plane.resources.store, log, fenced);
-  ca?.whenRevoked(fenced);
-  ca?.start(authorityStore(plane.resources, lackingIn(plane)), () => replicasOf(plane));
   const peers = cluster && { bus: cluster.bus, subjects: cluster.subjects, ...lead };
   return { plane, host, calls, dnsAnswers, peers };
-}
-
-function replicasOf({ admin, watches }: ControlPlane) {
-  const alive = admin
-    .cluster()
-    ?.members.filter(({ state, isSelf }) => !isSelf && state !== "dead" && state !== "left");
-  const addresses = watches.peers().map(({ address }) => address);
-  return { ids: (alive ?? []).map(({ id }) => id), addresses };
 }
 
 /**
@@ -288,13 +248,8 @@ function grpcServices(
   { access, features }: ControlPlane,
   health: HealthRegistry,
   alarms: Alarms,
-  identity: Omit<IdentityServerOptions, "guard">,
 ): GrpcService[] {
-  const others = [
-    ...features.grpc(),
-    resourceService(access.resources),
-    identityService({ ...identity, guard: access.guard }),
-  ];
+  const others = [...features.grpc(), resourceService(access.resources)];
   return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
 }
 
@@ -303,12 +258,11 @@ function registryOf({ access, registry, watches, contact }: ControlPlane) {
 }
 
 async function startServer(
-  config: ServerConfig,
+  started: StartedFeatures,
   softwareVersion: string,
-  log: Log,
-  security: ServerSecurity,
-  cleanup: CleanupStack,
+  security: OpenListenerSecurity,
 ): Promise<RunningServer> {
+  const { config, log, cleanup, ca } = started;
   const fence = Promise.withResolvers<string>();
   const stateFiles =
     config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
@@ -318,9 +272,8 @@ async function startServer(
   cleanup.defer(replica.close);
   const state = { fenced: fence.resolve, stateFiles };
   const { plane, host, calls, dnsAnswers, peers } = startPlane(
-    config,
+    started,
     softwareVersion,
-    log,
     security,
     state,
     replica,
@@ -334,7 +287,7 @@ async function startServer(
   replica.defer(background.close);
   background.defer(alarms.start());
   background.defer(sayHealth(probes, health));
-  const services = grpcServices(plane, health, alarms, { ca: security.ca, log });
+  const services = grpcServices(plane, health, alarms);
   const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
   const admin = await cleanup.open(
     () => startAdmin(config.admin, pages, { security, changes, files }),
@@ -355,7 +308,7 @@ async function startServer(
     await background.close();
     health.set(false);
   });
-  const isTls = (security.certificates ?? security.ca) !== undefined;
+  const isTls = (security.certificates ?? ca) !== undefined;
   const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners.addresses };
   for (const [name, address] of Object.entries(addresses)) {
     host.listens({ name, address, isTls: isTls && name !== "dns" });
@@ -366,7 +319,7 @@ async function startServer(
     adminAddress: admin.address,
     compatListeners: compatListeners.addresses,
     isTls,
-    isInitialised: security.ca !== undefined,
+    isInitialised: ca !== undefined,
     ended: fence.promise.then(() => 1),
     whyNotReady: () => whyNotReady(probes),
     reload,

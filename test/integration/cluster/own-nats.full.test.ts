@@ -1,4 +1,5 @@
 import {
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -8,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { connect } from "nats";
+import { connect, type StreamInfo } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import {
   findProgram,
@@ -25,11 +26,19 @@ import { WeirProcess } from "../../support/weir-process.ts";
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 90_000;
 
+const natsFlag = `--nats-program=${findNatsServer()}`;
+
 /** Replicas on loopback, each in a folder of its name, and their operator's commands. */
 async function aSite() {
   const cwd = scratchFolder();
   const env = { PATH: dirname(await installProgram(NATS_SERVER)) };
-  const ports = { a: await freePorts(4), b: await freePorts(4), c: await freePorts(4) };
+  const ports = {
+    a: await freePorts(4),
+    b: await freePorts(4),
+    c: await freePorts(4),
+    d: await freePorts(4),
+    e: await freePorts(4),
+  };
   type Id = keyof typeof ports;
   const at = (id: Id, offset = 0) => `127.0.0.1:${ports[id] + offset}`;
   const weir = async (...args: string[]): Promise<string> => {
@@ -70,15 +79,19 @@ function natsMemberOf(
   return { folder, password: /password: "(\w+)"/.exec(settings)?.[1] ?? "" };
 }
 
-/** Whether the NATS server at `address` lets a client in with that replica's secrets. */
-function admits(address: string, { folder, password }: ReturnType<typeof natsMemberOf>) {
+function connectAs(address: string, { folder, password }: ReturnType<typeof natsMemberOf>) {
   const [certFile, keyFile, caFile] = [
     `${folder}/cert.pem`,
     `${folder}/key.pem`,
     `${folder}/ca.pem`,
   ];
   const tls = { certFile, keyFile, caFile, host: "127.0.0.1" };
-  return connect({ servers: address, user: "replica", pass: password, tls, reconnect: false }).then(
+  return connect({ servers: address, user: "replica", pass: password, tls, reconnect: false });
+}
+
+/** Whether the NATS server at `address` lets a client in with that replica's secrets. */
+function admits(address: string, member: ReturnType<typeof natsMemberOf>) {
+  return connectAs(address, member).then(
     (connection) => connection.close().then(() => true),
     () => false,
   );
@@ -90,6 +103,8 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
     async () => {
       const { cwd, weir, start, found, apply, resources } = await aSite();
       const oldNats = `--nats-program=${findProgram(OLD_NATS_SERVER)}`;
+      await expect(found(oldNats)).rejects.toThrow("known defects");
+      expect(existsSync(join(cwd, "a"))).toBe(false);
       await found();
       await expect(weir("server", "--state-dir=a", oldNats)).rejects.toThrow(
         /a new cluster needs .* is 2\.10\.27, which has known defects/,
@@ -183,15 +198,72 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await Promise.all([b.end("SIGKILL"), again.end()]);
       await expect(found()).rejects.toThrow("add --alone");
       await found("--alone");
-      start("a");
+      const rebuilt = start("a");
       expect(await resources("a")).toEqual(latest);
       await apply("a", "orders", "4s");
       expect(JSON.parse(await ask("a", "members", "-o", "json")).members).toHaveLength(1);
-      await start(
-        "b",
-        "--join",
-        await ask("a", "token", "create", "--role=replica").then((text) => text.trim()),
-      ).line(/the token of --join is not used/, LIMIT_MS);
+      await expect(weir("server", "--state-dir=b", natsFlag)).rejects.toThrow(
+        "revoked when the cluster was rebuilt",
+      );
+      await rebuilt.end();
+      await expect(weir("server", "--state-dir=b", natsFlag)).rejects.toThrow(
+        "this replica was revoked; to join again",
+      );
+    },
+    6 * LIMIT_MS,
+  );
+
+  test(
+    "keeps five copies with five replicas, tells a stopped replica of its revocation, and moves a replica",
+    async () => {
+      const { cwd, at, weir, start, found, ask, apply } = await aSite();
+      await found();
+      const a = start("a");
+      const token = (await ask("a", "token", "create", "--role=replica", "--uses=4")).trim();
+      const [b, c] = [start("b", "--join", token), start("c", "--join", token)];
+      await a.line(/data is at three NATS servers/, LIMIT_MS);
+      start("d", "--join", token);
+      const e = start("e", "--join", token);
+      const hasCopies = (count: number) =>
+        waitUntil(`${count} current copies`, LIMIT_MS, async () => {
+          const connection = await connectAs(at("a", 2), natsMemberOf(cwd, "a"));
+          const streams = await connection
+            .jetstreamManager()
+            .then(({ streams }) => streams.list().next())
+            .finally(() => connection.close());
+          const isComplete = ({ config, cluster }: StreamInfo) =>
+            config.num_replicas === count &&
+            !("desired" in (cluster ?? {})) &&
+            cluster?.replicas?.filter(({ current }) => current).length === count - 1;
+          return streams.filter(isComplete).length === 2;
+        });
+      const shows = (text: RegExp) =>
+        expect
+          .poll(() => ask("a", "members"), { timeout: LIMIT_MS, interval: 1_000 })
+          .toMatch(text);
+      await hasCopies(5);
+      await Promise.all([b.end("SIGKILL"), c.end("SIGKILL")]);
+      await apply("a", "orders", "1s");
+      await shows(
+        new RegExp(`replica b is unreachable at ${at("b")} from a.*weir token revoke replica/b`),
+      );
+      for (const id of ["b", "c"]) await ask("a", "token", "revoke", `replica/${id}`);
+      await hasCopies(3);
+      await expect(weir("server", "--state-dir=b", natsFlag)).rejects.toThrow(
+        "this replica was revoked, as the replica at",
+      );
+
+      // Without --replica-id, the stored ID takes precedence over the host name.
+      const elsewhere = ["server", "--listen", at("b"), "--admin", at("b", 1), natsFlag];
+      for (const file of ["authority", "replica-key.pem"])
+        cpSync(join(cwd, "e", file), join(cwd, "copy", file));
+      await expect(weir(...elsewhere, "--state-dir=copy")).rejects.toThrow(
+        "is a copy of the replica e",
+      );
+      await e.end();
+      const moved = new WeirProcess([...elsewhere, "--state-dir=e"], { cwd });
+      onTestFinished(async () => void (await moved.end("SIGKILL")));
+      await shows(new RegExp(`\\ne +ALIVE.* ${at("b")} [^]*share a machine`));
     },
     6 * LIMIT_MS,
   );

@@ -78,6 +78,7 @@ export const IDENTITY_CALLS: Record<string, Need> = {
   "weir.v1.RightsService/GetCaller": "public",
   "weir.v1.RightsService/GetVerdict": "public",
   "weir.v1.RightsService/ListUnidentifiedCalls": "inspect",
+  "weir.v1.PeerService/CheckPeer": "open",
   "weir.v1.IdentityService/GetRoots": "open",
   "weir.v1.IdentityService/Join": "open",
   "weir.v1.IdentityService/RenewCertificates": "open",

@@ -56,14 +56,45 @@ export const CLUSTER_FAULTS: readonly Fault[] = [
     id: "cluster-alone",
     change: cluster({
       members: aCluster().members.slice(0, 1),
-      redundancy: { survivesLoss: false, reason: "it has 1 of 3 replicas" },
+      redundancy: {
+        survivesLoss: false,
+        reason: "it has 1 of 3 replicas",
+        toleratedFailures: 0,
+        faults: [],
+      },
     }),
     says: /No other replica/,
     mends: /^weir token create --role replica.* weir server --join TOKEN$/,
   },
   {
+    id: "replica-check-failed",
+    change: cluster({
+      redundancy: {
+        survivesLoss: true,
+        reason: "",
+        toleratedFailures: 1,
+        faults: [
+          {
+            replicaId: "e",
+            description: "replica e is unreachable at 10.0.0.5:7403 from a",
+            fix: "allow TCP port 7403",
+          },
+        ],
+      },
+    }),
+    says: /Replica e is unreachable at 10\.0\.0\.5:7403 from a/,
+    mends: /allow TCP port 7403/,
+  },
+  {
     id: "cluster-not-redundant",
-    change: cluster({ redundancy: { survivesLoss: false, reason: "it has 2 of 3 replicas" } }),
+    change: cluster({
+      redundancy: {
+        survivesLoss: false,
+        reason: "it has 2 of 3 replicas",
+        toleratedFailures: 0,
+        faults: [],
+      },
+    }),
     says: /It has 2 of 3 replicas/,
     mends: /weir members/,
   },

@@ -29,6 +29,7 @@ interface InitOptions extends CaOptions, FolderOptions {
   readonly stateDir: string;
   readonly cluster?: string | true;
   readonly advertise?: string;
+  readonly natsProgram?: string;
   readonly alone?: boolean;
   readonly trustDomain?: string;
   readonly permissive?: boolean;
@@ -68,6 +69,10 @@ export function defineInit(command: Command, context: CliContext): void {
       "address at which other replicas reach this replica; requires --cluster",
     )
     .option(
+      "--nats-program <file>",
+      "verify this nats-server executable, which you will also pass to `weir server`; requires --cluster (env: WEIR_NATS_PROGRAM)",
+    )
+    .option(
       "--permissive",
       "keep accepting unauthenticated callers, so that a running mesh can be secured gradually",
     )
@@ -90,6 +95,7 @@ export function defineInit(command: Command, context: CliContext): void {
     const cluster = clusterOf(options);
     const isInitialised = local.isInitialised(stateDir);
     checkInit(options, isInitialised);
+    await checkNats(context, local, options);
     const folder = folderOf(context, options);
     // A server that has run secured has its operator already.
     const keepsOperator =
@@ -127,6 +133,22 @@ export function defineInit(command: Command, context: CliContext): void {
       context.terminal.say(
         "all other replicas are revoked; they join with empty state directories",
       );
+  });
+}
+
+/** An unusable nats-server on PATH causes only a warning, because `weir server` may run with another PATH or with --nats-program. */
+async function checkNats(
+  { env, terminal }: CliContext,
+  local: LocalIdentity,
+  { cluster, natsProgram, stateDir }: InitOptions,
+): Promise<void> {
+  if (cluster === undefined && natsProgram !== undefined)
+    throw new UsageError("--nats-program has no effect without --cluster");
+  if (cluster === undefined) return;
+  const program = natsProgram ?? (env["WEIR_NATS_PROGRAM"] || undefined);
+  await local.checkNats(stateDir, program, env["PATH"]).catch((error: Error) => {
+    if (program !== undefined) throw error;
+    terminal.say(printable(`warning: \`weir server\` will refuse to start: ${error.message}`));
   });
 }
 

@@ -1,4 +1,40 @@
-import { AUTHORITY } from "./authority-store.ts";
+import type { Log } from "../../../ports/log.ts";
+import type { AdminViews } from "../admin/admin-views.ts";
+import type { Resources } from "../resources/resources.ts";
+import type { WatchSessions } from "../watch/watch-sessions.ts";
+import { AUTHORITY, authorityStore, lackingIn } from "./authority-store.ts";
+import { identityService } from "./io/api/identity-server.ts";
+import type { IdentityContext, StartedIdentity } from "./main.ts";
+import type { IdentityGuard } from "./ports/identity-guard.ts";
 
-/** The CA itself starts before the replica, whose ports need it: see `main.ts`. */
-export const identity = { kinds: [AUTHORITY] };
+/** The parts of a replica that the CA needs. */
+export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unjoined">> {
+  readonly resources: Resources;
+  readonly admin: AdminViews;
+  readonly watches: WatchSessions;
+  readonly guard: IdentityGuard;
+  readonly log: Log;
+  readonly fenced?: (reason: string) => void;
+}
+
+/** The certificate authority. It starts from local files, because the ports and NATS need it, and later follows the resource store. */
+export const identity = {
+  kinds: [AUTHORITY],
+  // Simulations skip this step, and should not load its adapters.
+  start: async (context: IdentityContext) => (await import("./main.ts")).startIdentity(context),
+  open(parts: IdentityParts) {
+    const { ca, unjoined, resources, guard, log, fenced = () => undefined } = parts;
+    unjoined?.follow(resources.store, log, fenced);
+    ca?.whenRevoked(fenced);
+    ca?.start(authorityStore(resources, lackingIn(parts)), () => replicasOf(parts));
+    return { api: undefined, grpc: () => [identityService({ ca, guard, log })] };
+  },
+};
+
+function replicasOf({ admin, watches }: IdentityParts): { ids: string[]; addresses: string[] } {
+  const alive = admin
+    .cluster()
+    ?.members.filter(({ state, isSelf }) => !isSelf && state !== "dead" && state !== "left");
+  const addresses = watches.peers().map(({ address }) => address);
+  return { ids: (alive ?? []).map(({ id }) => id), addresses };
+}

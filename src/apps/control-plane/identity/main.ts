@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import { readJoinToken } from "../../../core/identity/token-text.ts";
+import type { Trust } from "../../../core/identity/trust.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { restoreMarkIn } from "../../../io/file/restore-mark.ts";
@@ -7,9 +8,13 @@ import { publicKeyOf } from "../../../io/identity/keys.ts";
 import { redeem } from "../../../io/member/enrol.ts";
 import { credentialOf } from "../../../io/member/join-credential.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
+import type { Authorizer } from "../../../ports/authorizer.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { ServerConfig } from "../config.ts";
+import type { ValueSigner } from "../resources/ports/resource-store.ts";
+import { controllerNames } from "./core/accounts.ts";
 import { activeRoot } from "./core/authority.ts";
 import { checkNatsMember } from "./core/nats-members.ts";
 import { AuthenticatedBus } from "./io/bus/authenticated-bus.ts";
@@ -26,6 +31,7 @@ import {
   verified,
 } from "./io/state/signed-authority.ts";
 import type { ReplicaKubernetes } from "./kubernetes/main.ts";
+import { Unjoined } from "./unjoined.ts";
 
 /** Replicas that start together wait for the first one, and for NATS. */
 const JOIN_PATIENCE_MS = 60_000;
@@ -33,8 +39,46 @@ const JOIN_PATIENCE_MS = 60_000;
 /** One line for each kind of refused message in this time: any client of the bus can publish any number of them. */
 const REFUSAL_LOG_MS = 60_000;
 
+/** What the replica needs from the CA, or from its stand-in on a replica without a CA. */
+export interface StartedIdentity {
+  readonly ca: ClusterCa | undefined;
+  readonly unjoined: Unjoined | undefined;
+  readonly authorizer: Authorizer;
+  readonly valueSigner: ValueSigner;
+  readonly trust: () => Trust | undefined;
+  readonly controllers: readonly string[];
+  readonly secureBus: (bus: Bus) => Bus;
+}
+
+/** What the CA needs to start. */
+export interface IdentityContext {
+  readonly config: ServerConfig;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly log: Log;
+  readonly cleanup: CleanupStack;
+}
+
+/** Opens the CA, after a join if one is needed. @throws MeshError */
+export async function startIdentity(context: IdentityContext): Promise<StartedIdentity> {
+  const { config, env, log, cleanup } = context;
+  const ca = await cleanup.open(
+    () => openClusterCa(config, env, log, cleanup.signal),
+    (open) => open?.stop(),
+  );
+  const standIn = new Unjoined();
+  return {
+    ca,
+    unjoined: ca === undefined ? standIn : undefined,
+    authorizer: ca?.staleStateGate ?? standIn,
+    valueSigner: ca?.valueSigner ?? standIn,
+    trust: () => ca?.members.trust,
+    controllers: controllerNames(config.kubernetesRoles ?? []),
+    secureBus: (bus) => authenticated(bus, ca, log),
+  };
+}
+
 /** The CA of a replica, after a join if that is needed. @returns `undefined` for one that has none. @throws MeshError */
-export async function openClusterCa(
+async function openClusterCa(
   config: ServerConfig,
   env: Readonly<Record<string, string | undefined>>,
   log: Log,
@@ -139,7 +183,7 @@ function hostsOf({ listen, admin, advertise = listen, registryHosts }: ServerCon
   return ["localhost", "127.0.0.1", "::1", ...usable];
 }
 
-export function authenticated(bus: Bus, ca: ClusterCa | undefined, log: Log): Bus {
+function authenticated(bus: Bus, ca: ClusterCa | undefined, log: Log): Bus {
   if (ca === undefined) return bus;
   const saidAtMs = new Map<string, number>();
   const refused = (subject: string, why: string): void => {

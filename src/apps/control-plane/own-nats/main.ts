@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { parseJoinToken } from "../../../core/identity/token-text.ts";
-import { hostOf, isWildcard } from "../../../core/model/host-port.ts";
+import { parseJoinToken, readJoinToken } from "../../../core/identity/token-text.ts";
+import { hostOf, isWildcard, joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { bucketsOf } from "../../../io/cluster-bus.ts";
 import { lockFolder } from "../../../io/file/folder-lock.ts";
@@ -17,51 +17,79 @@ import type { ServerConfig } from "../config.ts";
 import { ThreadSigner } from "../identity/io/certificates/thread-signer.ts";
 import type { ClusterCa } from "../identity/io/cluster-ca.ts";
 import { isInitialised, ownNatsMemberIn } from "../identity/io/state/signed-authority.ts";
-import {
-  foundingResources,
-  hasClusterResources,
-  refuseOwnResources,
-} from "../resources/io/open-store.ts";
+import { foundingResources, refuseOwnResources } from "../resources/io/open-store.ts";
+import { hasRunInCluster } from "./io/cluster-history.ts";
 import { credentialsOf } from "./io/credentials.ts";
-import { noteAddress, ownAddress } from "./io/own-address.ts";
-import { OwnNatsServer } from "./io/own-nats-server.ts";
+import { noteAddress, sourceTo } from "./io/own-address.ts";
+import { type SelfManagedReplica, startSelfManaged } from "./io/self-managed-replica.ts";
 import { contentOfFile } from "./io/stream-copy.ts";
 
-/** What is found out before a token is spent. */
+/** Settings that are validated before the join token is consumed. */
 export interface OwnNatsPlan {
   readonly stateDir: string;
   readonly program: string;
-  readonly settings: { readonly advertise: string };
+  /** The address that the settings request, if any. */
+  readonly configured: string | undefined;
 }
 
-/** @returns `undefined` for a replica that runs no NATS server. @throws MeshError */
-export async function planOwnNats(
-  config: ServerConfig,
-  env: Readonly<Record<string, string | undefined>>,
-): Promise<OwnNatsPlan | undefined> {
-  const { stateDir, listen, nats, join: token, natsProgram } = config;
-  if (stateDir === undefined || nats !== undefined) return undefined;
+/** What the earlier start-up steps provide. */
+export interface OwnNatsContext {
+  readonly config: ServerConfig;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly log: Log;
+  readonly cleanup: CleanupStack;
+  readonly ownNatsPlan?: OwnNatsPlan;
+  readonly ca?: ClusterCa | undefined;
+}
+
+/** Finds nats-server and the address that a join announces. Does nothing for a replica that runs no NATS server. @throws MeshError */
+export async function planOwnNats({
+  config,
+  env,
+}: OwnNatsContext): Promise<{ config: ServerConfig; ownNatsPlan?: OwnNatsPlan }> {
+  const { stateDir, nats, join: token, natsProgram } = config;
+  if (stateDir === undefined || nats !== undefined) return { config };
   const natsMember = ownNatsMemberIn(stateDir);
   if (natsMember === undefined && (token === undefined || isInitialised(stateDir)))
-    return undefined;
+    return { config };
   if (natsMember === undefined) refuseOwnResources(stateDir);
-  // A restored replica has no NATS data, but it has the cluster's resources.
-  const hasRun = existsSync(join(stateDir, "nats")) || hasClusterResources(stateDir);
-  const isNewCluster = natsMember?.others.length === 0 && !hasRun;
+  const isNewCluster = natsMember?.others.length === 0 && !hasRunInCluster(stateDir);
   const program = await findNatsProgram(natsProgram, env["PATH"], isNewCluster);
+  const configured = configuredAddress(config, natsMember?.address);
   const advertise =
-    config.advertise ?? (await ownAddress({ stateDir, listen, token, natsMember }, systemNetwork));
-  return { stateDir, program, settings: { advertise } };
+    configured ?? (natsMember ? natsMember.address || config.listen : await joiningAddress(config));
+  return { config: { ...config, advertise }, ownNatsPlan: { stateDir, program, configured } };
 }
 
-/** Starts this replica's NATS server. @throws MeshError */
-export async function openOwnNats(
-  { listen, replicaId, cluster: named, join: token }: ServerConfig,
-  { stateDir, program, settings: { advertise } }: OwnNatsPlan,
-  ca: ClusterCa,
-  log: Log,
-  cleanup: CleanupStack,
-): Promise<OwnNatsServer> {
+function configuredAddress({ advertise, listen }: ServerConfig, stored = ""): string | undefined {
+  if (advertise !== undefined || !isWildcard(listen)) return advertise ?? listen;
+  const { port } = splitHostPort(listen);
+  return stored === "" || splitHostPort(stored).port === port
+    ? undefined
+    : joinHostPort(hostOf(stored), port);
+}
+
+async function joiningAddress({ join: token = "", listen }: ServerConfig): Promise<string> {
+  const host = await sourceTo(readJoinToken(token).addresses, systemNetwork).catch(
+    (cause: Error) => {
+      const message = `${cause.message}; this replica finds its own address once the network is up, or takes it from --advertise`;
+      throw new MeshError("UNREACHABLE", message, { cause });
+    },
+  );
+  return joinHostPort(host, splitHostPort(listen).port);
+}
+
+/** Starts this replica's NATS server and the checks of its peers. @throws MeshError */
+export async function startOwnNats({
+  config,
+  ownNatsPlan: plan,
+  ca,
+  log,
+  cleanup,
+}: OwnNatsContext): Promise<{ config: ServerConfig; ownNats?: SelfManagedReplica }> {
+  if (plan === undefined || ca === undefined) return { config };
+  const { listen, replicaId, cluster: named, join: token } = config;
+  const { stateDir } = plan;
   const { cluster = named } = ca.shared.current.authority.nats ?? {};
   if (![cluster, "weir"].includes(named))
     throw new MeshError(
@@ -69,14 +97,9 @@ export async function openOwnNats(
       `this cluster is named ${cluster}; leave out --cluster`,
     );
   warnOfUnusedToken(token, stateDir, ca, log);
-  const hosts = [
-    ...new Set([
-      "127.0.0.1",
-      "::1",
-      ...[advertise, listen].filter((one) => !isWildcard(one)).map(hostOf),
-    ]),
-  ];
-  const credentialsFor = (key: string) => {
+  const credentialsFor = (key: string, address: string) => {
+    const own = [address, listen].filter((one) => !isWildcard(one)).map(hostOf);
+    const hosts = [...new Set(["127.0.0.1", "::1", ...own])];
     const signer = new ThreadSigner();
     return credentialsOf(ca.shared.current, key, hosts, signer.sign).finally(() => signer.stop());
   };
@@ -89,24 +112,27 @@ export async function openOwnNats(
     return contentOfFile(saved, bucketsOf(cluster).policies, ca.valueSigner);
   };
   refuseLaterState(stateDir);
-  const credentials = await credentialsFor(ca.shared.key);
+  const folder = prepareFolder(stateDir, ca);
+  cleanup.defer(lockFolder(folder));
+  const options = { ...plan, ca, replicaId, folder, listen, clock, log, credentialsFor, founding };
+  return { config: { ...config, cluster }, ownNats: await startSelfManaged(options, cleanup) };
+}
+
+function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
   const folder = join(stateDir, "nats");
+  const member = shared.current.authority.replicas.find((one) => shared.isOwn(one))?.nats;
   try {
     makeFolder(folder);
-    noteAddress(stateDir, advertise, systemNetwork);
+    // A join or a rebuild has just chosen the address, so what was known about the former address is obsolete.
+    if (member !== undefined && !existsSync(join(folder, member.name)))
+      noteAddress(stateDir, systemNetwork.has(hostOf(member.address)));
   } catch (error) {
     throw storageFailed("create", folder, error);
   }
-  const own = { ca, replicaId, folder, program, listen, advertise, clock, log };
-  const onStop = lockFolder(folder);
-  const server = new OwnNatsServer({ ...own, credentialsFor, founding, onStop }, credentials);
-  cleanup.defer(() => server.stop());
-  await server.start(cleanup.signal);
-  cleanup.signal?.throwIfAborted();
-  return server;
+  return folder;
 }
 
-/** A replica that was revoked while it was stopped does not know that, and would seem to have joined again. */
+/** A revoked replica that cannot reach its peers does not know of its revocation, and would seem to have joined again. */
 function warnOfUnusedToken(token = "", stateDir: string, { shared }: ClusterCa, log: Log): void {
   const { id } = parseJoinToken(token) ?? {};
   const { replicas } = shared.current.authority;

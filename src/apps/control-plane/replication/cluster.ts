@@ -55,7 +55,7 @@ export interface ClusterOptions {
   readonly subjects: ClusterSubjects;
   /** For what agents see of their requests. Default: replicas do not tell each other. */
   readonly trafficCodec?: TrafficCodec;
-  /** Where agents and clients reach this replica, `host:port`; `""` when no address is configured. */
+  /** Where agents and clients reach this replica, `host:port`; `""` when no address is configured. It can change, so do not copy it. */
   readonly address: string;
   readonly random: Random;
   /** Probes a dead replica's instances; without it they stay until their clients reconnect. */
@@ -138,6 +138,9 @@ export class Cluster {
     });
     this.replicator = new Replicator({
       ...options,
+      get address() {
+        return options.address;
+      },
       ...{ softwareVersion, clock, clusterClock, log, flags },
       origin: self,
       streams: () => this.#duties?.streams(),
@@ -152,7 +155,10 @@ export class Cluster {
     const isSynced = () => this.isSynced;
     this.missing = new MissingReplicas({
       ...{ clock, members, selfId: self.replicaId, formerPeers: this.#formerPeers ?? [] },
-      ...{ address: options.address, prober: options.prober, isRevoked: options.isRevoked },
+      get address() {
+        return options.address;
+      },
+      ...{ prober: options.prober, isRevoked: options.isRevoked },
       isOneMachine: () => this.#isOneMachine(),
     });
     const { missing, replicator } = this;
@@ -161,6 +167,9 @@ export class Cluster {
     this.#orphans = options.prober && this.#orphanManager(options.prober);
     this.view = new ClusterViews({
       ...options,
+      get address() {
+        return options.address;
+      },
       ...{ softwareVersion, flags, replicator: this.replicator, releases: this.releases },
       name: options.subjects.cluster,
       members: () => missing.shown(),

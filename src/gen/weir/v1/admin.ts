@@ -585,6 +585,20 @@ export interface Redundancy {
    * redundant cluster.
    */
   reason: string;
+  /** The number of additional machines that can fail, in any combination, before the cluster stops accepting changes. */
+  toleratedFailures: number;
+  /** The faults that the replicas have found by checking each other directly, with the most fundamental fault first. */
+  faults: ReplicaFault[];
+}
+
+/** A verified fault of one replica in a cluster that runs its own NATS servers. */
+export interface ReplicaFault {
+  /** The ID of the affected replica. */
+  replicaId: string;
+  /** A human-readable description, such as which port is unreachable from which replicas. */
+  description: string;
+  /** The command or action that repairs the fault. */
+  fix: string;
 }
 
 /** A feature that stays disabled until every replica supports it. */
@@ -3006,7 +3020,7 @@ export const ListMembersResponse: MessageFns<ListMembersResponse> = {
 };
 
 function createBaseRedundancy(): Redundancy {
-  return { survivesLoss: false, reason: "" };
+  return { survivesLoss: false, reason: "", toleratedFailures: 0, faults: [] };
 }
 
 export const Redundancy: MessageFns<Redundancy> = {
@@ -3016,6 +3030,12 @@ export const Redundancy: MessageFns<Redundancy> = {
     }
     if (message.reason !== "") {
       writer.uint32(18).string(message.reason);
+    }
+    if (message.toleratedFailures !== 0) {
+      writer.uint32(24).uint32(message.toleratedFailures);
+    }
+    for (const v of message.faults) {
+      ReplicaFault.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -3047,6 +3067,90 @@ export const Redundancy: MessageFns<Redundancy> = {
             }
 
             message.reason = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.toleratedFailures = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.faults.push(ReplicaFault.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReplicaFault(): ReplicaFault {
+  return { replicaId: "", description: "", fix: "" };
+}
+
+export const ReplicaFault: MessageFns<ReplicaFault> = {
+  encode(message: ReplicaFault, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.replicaId !== "") {
+      writer.uint32(10).string(message.replicaId);
+    }
+    if (message.description !== "") {
+      writer.uint32(18).string(message.description);
+    }
+    if (message.fix !== "") {
+      writer.uint32(26).string(message.fix);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReplicaFault {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReplicaFault();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.replicaId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.description = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.fix = reader.string();
             continue;
           }
         }

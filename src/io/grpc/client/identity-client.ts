@@ -44,12 +44,20 @@ export const GRPC_TRANSPORT: IdentityTransport = {
   pinnedRoots,
 };
 
-/** A connection of its own, so that closing it frees all, also when the server is frozen. */
 export function connectIdentity(address: string, access: ChannelAccess): IdentityConnection {
+  return connectService(IdentityServiceService, address, access);
+}
+
+/** Opens a dedicated connection, so that closing it frees the socket even when the server is frozen. */
+export function connectService<Definition extends object>(
+  definition: Definition,
+  address: string,
+  access: ChannelAccess,
+): { readonly api: UnaryApi<Definition>; close(): void } {
   const sockets = new OwnedSockets(access.credentials());
   const client = new Client(address, sockets, STREAM_CHANNEL_OPTIONS);
   return {
-    api: unaryApi(IdentityServiceService, caller(client, address, access)),
+    api: unaryApi(definition, caller(client, address, access)),
     close() {
       sockets.destroy();
       client.close();
@@ -76,12 +84,16 @@ export async function callWith<T>(
  * @throws MeshError UNAUTHENTICATED when it is not of the pinned cluster
  */
 export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
-  const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
-  const { explain } = meshAccess(() => UNCHECKED);
-  const access = { credentials: () => unchecked, metadata: () => new Metadata(), explain };
-  const { api, close } = connectIdentity(address, access);
+  const { api, close } = connectIdentity(address, unverifiedAccess());
   const { roots } = await api.getRoots({}).finally(close);
   return anchorsSince(roots, pin, address);
+}
+
+/** TLS that does not verify the server's certificate, for calls whose responses carry their own signatures. */
+export function unverifiedAccess(): ChannelAccess {
+  const unchecked = new TlsCredentials(() => UNCHECKED, CONTROL_PLANE_NAME, false);
+  const { explain } = meshAccess(() => UNCHECKED);
+  return { credentials: () => unchecked, metadata: () => new Metadata(), explain };
 }
 
 /** @param roots as the server at `address` names them. @throws MeshError UNAUTHENTICATED */

@@ -19,7 +19,7 @@ export class TlsCredentials extends ChannelCredentials {
   /**
    * @param certificate asked for each connection, because a channel outlives its certificates.
    * @param serverName in the server's certificate, where it differs from the address.
-   * @param isChecked false only to fetch roots that are then checked against a pin.
+   * @param isChecked false only if the caller verifies the response by a pin or a signature.
    */
   constructor(
     certificate: () => ClientCertificate,

@@ -22,7 +22,8 @@ import { http2StreamOf } from "./unread-answers.ts";
 const PROBES = "/grpc.health.v1.Health/";
 
 /** Their requests hold the credential themselves, or ask for what every handshake shows. */
-const ENROLMENT = /^\/weir\.v1\.IdentityService\/(GetRoots|Join|RenewCertificates)$/;
+const ENROLMENT =
+  /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
 
 /** By the metadata of the call; none on a port without client certificates and tokens. */
 const grants = new WeakMap<Metadata, Grant>();

@@ -11,6 +11,7 @@ import {
   saveIdentity,
 } from "../../../../io/member/identity-folder.ts";
 import { joinInto } from "../../../../io/member/open-identity.ts";
+import { findNatsProgram } from "../../../../io/nats/nats-program.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { acceptedBy } from "../../../control-plane/identity/core/accepted.ts";
@@ -54,6 +55,12 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
     isInitialised,
     ownNatsMemberIn,
     hasIdentity,
+    async checkNats(stateDir, program, searchPath) {
+      const { hasRunInCluster } = await import(
+        "../../../control-plane/own-nats/io/cluster-history.ts"
+      );
+      await findNatsProgram(program, searchPath, !hasRunInCluster(stateDir));
+    },
     async init(stateDir, params, operator, newClusterOptions) {
       const planned = newClusterOptions && plannedCluster(stateDir, newClusterOptions);
       if (operator !== undefined) prepareFolder(operator.folder);

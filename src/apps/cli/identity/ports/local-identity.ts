@@ -46,7 +46,13 @@ export interface LocalIdentity {
   /** Of a replica that runs a NATS server. */
   ownNatsMemberIn(
     stateDir: string,
-  ): { readonly address: string; readonly cluster: string } | undefined;
+  ): { readonly replicaId: string; readonly address: string; readonly cluster: string } | undefined;
+  /** Rejects if `weir server` would refuse the nats-server for the first replica of a cluster in this state directory. */
+  checkNats(
+    stateDir: string,
+    program: string | undefined,
+    searchPath: string | undefined,
+  ): Promise<void>;
   hasIdentity(folder: string): boolean;
   /** Makes a CA unless there is one, and an operator's identity in `folder`. */
   init(

@@ -145,6 +145,8 @@ export interface Authority {
   /** Holders that were dropped for lack of room. */
   readonly unlistedCount?: number;
   readonly nats?: OwnNats;
+  /** When the cluster was last rebuilt from one replica. Each rebuild increases the value, even if the clock is behind. */
+  readonly recoveredAtMs?: number;
 }
 
 export function activeRoot({ roots }: Authority): Root {

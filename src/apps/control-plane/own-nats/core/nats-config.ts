@@ -34,6 +34,7 @@ export function natsConfigOf(plan: ServerPlan): { readonly fixed: string; readon
     `server_name: ${quoted(name)}`,
     `listen: ${quoted(isPublic ? natsAddress(listen, "clients") : PRIVATE_PORT)}`,
     "logtime: false",
+    `ports_file_dir: ${quoted(portsFolderOf(kind))}`,
     "# The default finds a dead route after minutes.",
     'ping_interval: "3s"',
     "ping_max: 2",
@@ -47,6 +48,11 @@ export function natsConfigOf(plan: ServerPlan): { readonly fixed: string; readon
   ];
   const live = [...tlsLines(plan), ...(kind === "cluster" ? clusterLines(plan) : [])];
   return { fixed: `${fixed.join("\n")}\n`, live: `${live.join("\n")}\n` };
+}
+
+/** The directory in which a server announces its ports after it has opened them. */
+export function portsFolderOf(kind: string): string {
+  return `${kind}-ports`;
 }
 
 function accountLines({ kind, password }: ServerPlan): string[] {

@@ -1,42 +1,125 @@
 import { expect, test } from "vitest";
-import type { NatsReplica } from "../../identity/core/nats-members.ts";
-import { damagedOf, redundancyOf, type Situation } from "./redundancy.ts";
+import type { PeerReport } from "./peer-report.ts";
+import { damagedOf, redundancyOf, type Situation, wantedCopies } from "./redundancy.ts";
 
-const natsMember = (id: string, host: string): NatsReplica => ({
-  ...{ replicaId: id, holder: id, publicKey: id, sealed: "" },
-  nats: { name: id, pin: "", address: `${host}:7400` },
-});
+const HEALTHY: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
 
-const ALL = ["a", "b", "c"];
-const [A, B] = [natsMember("a", "10.0.0.1"), natsMember("b", "10.0.0.2")];
-const WELL: Situation = {
-  ...{
-    natsMembers: [A, B, natsMember("c", "10.0.0.3")],
-    aliveIds: ALL,
+/** One healthy replica for each letter of `machines`, which names the replica's machine. */
+function cluster(machines: string, change: Partial<Situation> = {}): Situation {
+  const ids = [..."abcdefg".slice(0, machines.length)];
+  return {
+    natsMembers: ids.map((id, i) => ({
+      replicaId: id,
+      holder: id,
+      publicKey: id,
+      sealed: "",
+      nats: { name: id, pin: "", address: `${machines[i]}:7400` },
+    })),
+    aliveIds: ids,
+    reports: new Map(ids.map((id) => [id, HEALTHY])),
+    founder: "a",
     hasMoved: true,
     problem: "",
-  },
-  groups: [{ size: 3, current: ALL }],
-};
+    groups: [{ size: ids.length, current: ids }],
+    ...change,
+  };
+}
 
-test("three replicas on three machines, each with all data, would survive a loss", () => {
-  expect(redundancyOf(WELL)).toEqual({ survivesLoss: true, reason: "" });
+const reports = (all: Record<string, PeerReport>) => new Map(Object.entries(all));
+const misses = (...addresses: string[]): PeerReport => ({
+  ...HEALTHY,
+  unreachable: addresses.map((address) => ({
+    holder: address.charAt(0),
+    address,
+    reason: "timeout",
+  })),
 });
 
-test.each<[string, Partial<Situation>]>([
-  ["it has 2 of 3 replicas", { natsMembers: [A, B] }],
-  ["nothing is heard of c", { aliveIds: ["a", "b"] }],
-  ["has not moved", { hasMoved: false }],
-  ["NATS does not say", { groups: undefined }],
-  ["the NATS server of c", { groups: [{ size: 3, current: ["a", "b"] }] }],
-  ["still counts a server", { groups: [{ size: 4, current: ALL }] }],
-  ["share a machine", { natsMembers: [A, B, natsMember("c", "10.0.0.2")] }],
-])("a cluster would not survive when it says: %s", (reason, change) => {
-  expect(redundancyOf({ ...WELL, ...change })).toEqual({
+test.each([
+  ["abc", 1],
+  ["abcd", 1],
+  ["abcde", 2],
+  ["aabcd", 1],
+  ["aaabc", 0],
+])("replicas on the machines %s tolerate %i failures", (machines, toleratedFailures) => {
+  expect(redundancyOf(cluster(machines))).toMatchObject({
+    toleratedFailures,
+    survivesLoss: toleratedFailures > 0,
+    faults: [],
+  });
+});
+
+test("five replicas tolerate one failure while a bucket has three copies", () => {
+  const groups = [
+    { size: 5, current: [..."abcde"] },
+    { size: 3, current: [..."abc"] },
+  ];
+  expect(redundancyOf(cluster("abcde", { groups })).toleratedFailures).toBe(1);
+});
+
+test.each<[string, Situation]>([
+  ["it has 2 of 3 replicas", cluster("ab")],
+  ["no heartbeat of c", cluster("abc", { aliveIds: ["a", "b"] })],
+  [
+    "check of c has not succeeded",
+    cluster("abc", { reports: reports({ a: HEALTHY, b: HEALTHY }) }),
+  ],
+  ["has not moved", cluster("abc", { hasMoved: false })],
+  [
+    "data (no meta leader)",
+    cluster("abc", {
+      groups: undefined,
+      reports: reports({ a: HEALTHY, b: HEALTHY, c: { ...HEALTHY, natsReason: "no meta leader" } }),
+    }),
+  ],
+  ["the NATS server of c", cluster("abc", { groups: [{ size: 3, current: ["a", "b"] }] })],
+  ["still counts a server", cluster("abc", { groups: [{ size: 4, current: [..."abc"] }] })],
+  ["share a machine", cluster("abb")],
+  [
+    "replica c is unreachable at c:7403 from b (timeout); allow TCP port 7403",
+    cluster("abc", { reports: reports({ a: HEALTHY, b: misses("c:7403"), c: HEALTHY }) }),
+  ],
+  [
+    "full; free space",
+    cluster("abc", {
+      reports: reports({
+        a: misses("c:7402"),
+        b: HEALTHY,
+        c: { ...HEALTHY, fault: { description: "full", fix: "free space" } },
+      }),
+    }),
+  ],
+])("a cluster is not redundant: %s", (reason, situation) => {
+  expect(redundancyOf(situation)).toMatchObject({
     survivesLoss: false,
     reason: expect.stringContaining(reason),
   });
 });
+
+test("the advice for a silent replica is a command that can succeed", () => {
+  const fixFor = (change: Partial<Situation>) =>
+    redundancyOf(cluster("abc", change)).faults[0]?.fix;
+  const oneLost = { aliveIds: ["a", "b"], reports: reports({ a: misses("c:7400"), b: HEALTHY }) };
+  expect(fixFor(oneLost)).toContain("weir token revoke replica/c");
+  expect(fixFor({ ...oneLost, groups: undefined })).toBe("start c or repair its network");
+  expect(fixFor({ ...oneLost, hasMoved: false, founder: "c" })).toContain("--alone");
+  const twoLost = { aliveIds: ["a"], reports: reports({ a: misses("b:7400", "c:7400") }) };
+  expect(fixFor({ ...twoLost, groups: undefined })).toContain("--alone");
+});
+
+test.each([
+  [3, 3, "abc", 3],
+  [5, 5, "abcde", 5],
+  [7, 7, "abcdef", 5],
+  [4, 4, "abd", undefined],
+  [4, 5, "abcde", undefined],
+  [2, 2, "ab", undefined],
+])(
+  "%i members, of which JetStream counts %i and hears %s, keep %s copies",
+  (members, size, current, copies) => {
+    expect(wantedCopies(members, { size, current: [...current] })).toBe(copies);
+  },
+);
 
 test.each([
   ["9@20 15@20 15@20", "0"],

@@ -1,9 +1,13 @@
 import { hostOf } from "../../../../core/model/host-port.ts";
 import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
+import { faultsOf, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
 
-/** Servers that keep each bucket. */
+/** The smallest number of servers that keep each bucket after the migration. */
 export const COPIES = 3;
+
+/** JetStream supports no more copies of a stream. */
+const MAX_COPIES = 5;
 
 /** Servers that decide by majority: those of JetStream itself, or of one stream. */
 export interface Group {
@@ -13,61 +17,100 @@ export interface Group {
   readonly current: readonly string[];
 }
 
-export interface Situation {
-  readonly natsMembers: readonly NatsReplica[];
-  /** The replicas that are heard. */
-  readonly aliveIds: readonly string[];
-  readonly hasMoved: boolean;
+export interface Situation extends ReplicaFacts {
   /** `undefined` when NATS has not said lately. */
   readonly groups: readonly Group[] | undefined;
   /** Why the last work on NATS failed; `""` when it did not. */
   readonly problem: string;
 }
 
-export function redundancyOf(situation: Situation): { survivesLoss: boolean; reason: string } {
-  const reason = whyNot(situation);
-  return { survivesLoss: reason === "", reason };
+/** How many machines the cluster can lose, and what limits that number. */
+export interface Assessment {
+  readonly survivesLoss: boolean;
+  readonly reason: string;
+  readonly toleratedFailures: number;
+  readonly faults: readonly ReplicaFault[];
 }
 
-function whyNot({ natsMembers, aliveIds, hasMoved, groups, problem }: Situation): string {
-  const because = problem === "" ? "" : ` (${problem})`;
+/** Counts only the replicas that respond over both NATS and gRPC, and that have no known fault. */
+export function redundancyOf(situation: Situation): Assessment {
+  const { natsMembers, aliveIds, reports, hasMoved, founder, groups } = situation;
+  const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
+  const hasQuorum = hasMoved
+    ? groups !== undefined
+    : alive.some(({ nats }) => nats.name === founder);
+  const faults = faultsOf(situation, hasQuorum);
+  const usable = alive.filter(
+    ({ holder, replicaId }) =>
+      reports.has(holder) && !faults.some((one) => one.replicaId === replicaId),
+  );
+  const toleratedFailures = hasMoved && groups ? toleratedBy(groups, usable, machineOf) : 0;
+  const survivesLoss = toleratedFailures > 0;
+  const [first] = faults;
+  const reason = first ? `${first.description}; ${first.fix}` : whyNot(situation, usable);
+  return { survivesLoss, reason: survivesLoss ? "" : reason, toleratedFailures, faults };
+}
+
+function whyNot(situation: Situation, usable: readonly NatsReplica[]): string {
+  const { natsMembers, reports, hasMoved, groups, problem } = situation;
   if (natsMembers.length < COPIES) {
     const how = "`weir server --join` and a token of `weir token create --role replica`";
     return `it has ${natsMembers.length} of ${COPIES} replicas; add the others with ${how}`;
   }
-  const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
-  const silent = natsMembers.filter((one) => !alive.includes(one));
-  const isEnough = hasMoved && groups !== undefined && holds(groups, alive, (one) => one.publicKey);
-  if (isEnough) {
-    const isSpread = holds(groups, alive, machineOf);
-    return isSpread ? "" : "its replicas share a machine, and would be lost together";
-  }
-  if (silent.length > 0) {
-    const revoke = `weir token revoke replica/${silent[0]?.replicaId}`;
-    return `nothing is heard of ${idsOf(silent)}; start it, or run \`${revoke}\` and join another`;
-  }
+  if (hasMoved && groups && toleratedBy(groups, usable, (one) => one.holder) > 0)
+    return "its replicas share a machine, and would be lost together";
+  const unchecked = natsMembers.filter(({ holder }) => !reports.has(holder));
+  if (unchecked.length > 0) return `the direct check of ${idsOf(unchecked)} has not succeeded yet`;
+  const reasons = new Set(
+    [...reports.values()].map(({ natsReason }) => natsReason).filter(Boolean),
+  );
+  const cause = [...reasons].join("; ") || problem;
+  const because = cause === "" ? "" : ` (${cause})`;
   if (!hasMoved) return `its data has not moved from the first replica to three yet${because}`;
   if (groups === undefined) return `NATS does not say which servers have the data${because}`;
+  const silent = natsMembers.filter((one) => !usable.includes(one));
+  if (silent.length > 0)
+    return `no heartbeat of ${idsOf(silent)} arrives over NATS, although the direct check succeeds; compare the clocks, and read the log there${because}`;
   const behind = natsMembers.filter(({ nats }) =>
     groups.some((one) => !one.current.includes(nats.name)),
   );
   if (behind.length === 0) return `NATS still counts a server that has left${because}`;
-  return `the NATS server of ${idsOf(behind)} is not reached, or does not have all data yet`;
+  return `the NATS server of ${idsOf(behind)} does not have all data yet${because}`;
 }
 
-/** Whether each group keeps its majority without any one of the parts that fail together. */
-function holds(
+/** Counts the failure domains that every group can lose. In the worst case, the domains with the most servers fail first. */
+function toleratedBy(
   groups: readonly Group[],
-  alive: readonly NatsReplica[],
-  partOf: (natsMember: NatsReplica) => string,
-): boolean {
-  const survives = (lost: NatsReplica): boolean => {
-    const left = alive.filter((one) => partOf(one) !== partOf(lost)).map(({ nats }) => nats.name);
-    return groups.every(
-      ({ size, current }) => 2 * current.filter((name) => left.includes(name)).length > size,
+  usable: readonly NatsReplica[],
+  domainOf: (natsMember: NatsReplica) => string,
+): number {
+  const tolerated = groups.map(({ size, current }) => {
+    const domains = usable.filter(({ nats }) => current.includes(nats.name)).map(domainOf);
+    const serverCounts = [...new Set(domains)].map(
+      (domain) => domains.filter((one) => one === domain).length,
     );
-  };
-  return alive.length > 0 && alive.every(survives);
+    let left = domains.length;
+    let lost = 0;
+    for (const count of serverCounts.sort((a, b) => b - a)) {
+      left -= count;
+      if (2 * left > size) lost++;
+    }
+    return lost;
+  });
+  return Math.min(...tolerated);
+}
+
+/** Whether every group has a majority without the named server. */
+export function hasQuorumWithout(groups: readonly Group[], name: string): boolean {
+  return groups.every(
+    ({ size, current }) => 2 * current.filter((one) => one !== name).length > size,
+  );
+}
+
+/** Returns how many servers should keep each bucket, or `undefined` while a membership change is incomplete. */
+export function wantedCopies(memberCount: number, meta: Group): number | undefined {
+  const copies = Math.min(MAX_COPIES, Math.max(COPIES, memberCount));
+  return meta.size === memberCount && meta.current.length >= copies ? copies : undefined;
 }
 
 function machineOf({ nats: { address } }: NatsReplica): string {

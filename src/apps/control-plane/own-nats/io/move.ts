@@ -6,7 +6,7 @@ import { USERS } from "../core/nats-config.ts";
 import { COPIES } from "../core/redundancy.ts";
 import type { NatsMemberServers, Wanted } from "./nats-member-servers.ts";
 import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
-import { ANSWER_WITHIN_MS, ResourceStream } from "./stream-copy.ts";
+import { ANSWER_WITHIN_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
 
 /** What a step works on. */
 export interface Site {
@@ -50,4 +50,23 @@ export async function advanceMove(site: Site): Promise<void> {
   }
   await servers.mark("frozen");
   log.info({}, "three NATS servers are ready; changes wait while the data moves to them");
+}
+
+/**
+ * Whether this replica's clustered server has the finished copy. Each replica asks its own server, so no replica depends on the
+ * founder to learn of the migration.
+ * @param isExpected false while the cluster is too small to respond, which is then not an error
+ */
+export async function isMigrated(site: Site, isExpected: boolean): Promise<boolean> {
+  const { resources } = await jetStreamAt(site, "cluster");
+  return resources.isFinished().catch((error: unknown) => isExpected && Promise.reject(error));
+}
+
+/** Stores the founder's earlier resources. The server stays private meanwhile, because a replica would create an empty bucket. */
+export async function seed(site: Site, content: StreamContent | undefined): Promise<void> {
+  const { servers, wanted } = site;
+  await servers.clearSingle();
+  await servers.run(content ? wanted : { ...wanted, single: "off" });
+  if (content) await (await jetStreamAt(site, "single")).resources.write(content);
+  await servers.mark("seeded");
 }

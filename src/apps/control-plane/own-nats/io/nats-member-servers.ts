@@ -8,6 +8,7 @@ import {
   joinHostPort,
   splitHostPort,
 } from "../../../../core/model/host-port.ts";
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import { replaceFile } from "../../../../io/file/atomic-file.ts";
 import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { dialNats } from "../../../../io/nats/nats-dial.ts";
@@ -15,11 +16,24 @@ import { parseServers } from "../../../../io/nats/nats-settings.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
-import { natsConfigOf, type ServerPlan, TLS_FILES } from "../core/nats-config.ts";
+import { natsAddress } from "../../identity/core/nats-members.ts";
+import { natsConfigOf, type ServerPlan, TLS_FILES, USERS } from "../core/nats-config.ts";
+import type { Exposure } from "../core/phases.ts";
+import {
+  afterCheck,
+  afterRestart,
+  needsRestart,
+  type ServerHealth,
+  UNCHECKED,
+} from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
 import { type NatsConfig, NatsProcess } from "./nats-process.ts";
+import { healthErrors } from "./peer-groups.ts";
 
 type Kind = ServerPlan["kind"];
+
+/** The single server comes first, since it may have to give up its port. */
+const KINDS = ["single", "cluster"] as const;
 
 /**
  * Steps that are over, each an empty file. `seeded`: the single server has the resources of the time before.
@@ -43,8 +57,8 @@ export interface NatsMemberOptions {
 
 /** What should run: which servers, whether replicas use them, and which keys they admit. */
 export interface Wanted extends Pick<ServerPlan, "peers" | "pins"> {
-  readonly single: "public" | "private" | "off";
-  readonly cluster: "public" | "private" | "off";
+  readonly single: Exposure;
+  readonly cluster: Exposure;
 }
 
 /** The processes and files of one NATS member. Only the founder has two servers, and only during the move. */
@@ -55,6 +69,7 @@ export class NatsMemberServers {
   readonly #folder: string;
   readonly #processes: Readonly<Record<Kind, NatsProcess>>;
   readonly #connections = new Map<string, NatsConnection>();
+  readonly #health: Record<Kind, ServerHealth> = { single: UNCHECKED, cluster: UNCHECKED };
   #hasFiles = false;
   #owner: string | undefined;
 
@@ -75,6 +90,10 @@ export class NatsMemberServers {
   /** Whether the store was written under another id or address. It may then be a copy, whose original also votes. */
   get isInherited(): boolean {
     return (this.#owner ?? this.#self) !== this.#self;
+  }
+
+  get advertise(): string {
+    return this.#options.advertise;
   }
 
   get #self(): string {
@@ -101,16 +120,45 @@ export class NatsMemberServers {
       if (name !== this.name) await rm(join(folder, name), { recursive: true, force: true });
   }
 
-  /** Calls must not overlap. The single server comes first, since it may have to give up its port. */
+  /** Calls must not overlap. */
   async run(wanted: Wanted): Promise<void> {
     if (!this.#hasFiles && this.name !== "") await this.#writeFiles();
     if (wanted.cluster !== "off" && this.#owner === undefined) {
       await replaceFile(join(this.#folder, OWNER_FILE), (file) => file.writeFile(this.#self));
       this.#owner = this.#self;
     }
-    for (const kind of ["single", "cluster"] as const) {
+    for (const kind of KINDS) {
       if (wanted[kind] === "off") await this.#processes[kind].stop();
       else await this.#processes[kind].run(this.#config(kind, wanted));
+    }
+    for (const kind of KINDS) {
+      const health = this.#health[kind];
+      if (wanted[kind] === "off" || !needsRestart(health)) continue;
+      await this.#processes[kind].restart();
+      this.#health[kind] = afterRestart(health);
+      this.#options.log.warn({ nats: kind }, `the NATS server was restarted: ${health.reason}`);
+    }
+  }
+
+  /** Returns the health of the servers that should run. */
+  health(wanted: Wanted): ServerHealth[] {
+    return KINDS.filter((kind) => wanted[kind] !== "off").map((kind) => this.#health[kind]);
+  }
+
+  /** Queries the health API of each running server. The next `run` restarts a server that needs it. */
+  async checkHealth(wanted: Wanted, hasQuorum: boolean): Promise<void> {
+    for (const kind of KINDS) {
+      if (this.#processes[kind].addressWith(this.#config(kind, wanted)) === undefined) continue;
+      const check = await this.connect(kind, USERS.system, wanted)
+        .then(healthErrors)
+        .then(
+          (errors) => ({ hasResponded: true, errors }),
+          (error: unknown) => ({
+            hasResponded: false,
+            errors: [`its health API does not respond (${errorMessage(error)})`],
+          }),
+        );
+      this.#health[kind] = afterCheck(this.#health[kind], check, hasQuorum || kind === "single");
     }
   }
 
@@ -118,7 +166,7 @@ export class NatsMemberServers {
   async connect(kind: Kind, user: string, wanted: Wanted): Promise<NatsConnection> {
     const address = this.#processes[kind].addressWith(this.#config(kind, wanted));
     if (address === undefined) throw new Error("this replica's NATS server is not running yet");
-    const url = this.urlOf(user, wanted[kind] === "public" ? this.local(address) : address);
+    const url = this.urlOf(user, wanted[kind] === "public" ? this.localAddress : address);
     const kept = this.#connections.get(`${kind} ${user}`);
     if (kept?.isClosed() === false) return kept;
     const [server] = parseServers({ servers: [url] });
@@ -130,17 +178,20 @@ export class NatsMemberServers {
         random: Math.random,
       },
     });
+    // Two jobs may have dialled at the same time.
+    const other = this.#connections.get(`${kind} ${user}`);
+    if (other?.isClosed() === false) return connection.close().then(() => other);
     this.#connections.set(`${kind} ${user}`, connection);
     return connection;
   }
 
-  /** How this machine reaches a public port of its own. */
-  local(address: string): string {
+  /** The address at which this machine reaches its own public client port. */
+  get localAddress(): string {
     const { listen } = this.#options;
     const loopback = hostOf(listen) === "::" ? "::1" : "127.0.0.1";
     return joinHostPort(
       isWildcard(listen) ? loopback : hostOf(listen),
-      splitHostPort(address).port,
+      splitHostPort(natsAddress(listen, "clients")).port,
     );
   }
 
@@ -150,7 +201,7 @@ export class NatsMemberServers {
 
   async stop(): Promise<void> {
     for (const connection of this.#connections.values()) connection.close().catch(() => undefined);
-    await Promise.all(Object.values(this.#processes).map((process) => process.stop()));
+    await Promise.all(Object.values(this.#processes).map((process) => process.close()));
   }
 
   #config(kind: Kind, wanted: Wanted): NatsConfig {

@@ -1,12 +1,17 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
 import { replaceFile } from "../../../../io/file/atomic-file.ts";
+import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { withinTime } from "../../../../io/nats/within-time.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { repeat } from "../../../../timing/repeat.ts";
+import { portsFolderOf } from "../core/nats-config.ts";
 
 /** It reads its whole store first. */
 const START_LIMIT_MS = 60_000;
@@ -23,12 +28,13 @@ const TIED = '(read -r _ <&3 || kill -KILL $$) >/dev/null 2>&1 & exec "$@" 3<&-'
 /** `[PID] [LEVEL] TEXT`, as the server writes it with `logtime: false`. */
 const LOG_LINE = /^\[\d+\] \[([A-Z]{3})\] (.*)$/;
 
-/** Clients read a server's greeting on a connection of its own, before they connect. */
-const PROBED = "TLS handshake error: EOF";
+/** Port checks and clients that only read the server's greeting close their connection before the TLS handshake. */
+const PROBED = /TLS (route )?handshake error: (EOF|.*connection reset by peer|.*broken pipe)$/;
 
-/** After a full disk, the server runs on without JetStream, and only a restart brings that back. */
-const DISABLED = /^JetStream .*will be DISABLED/;
-const RESTART_DISABLED_MS = 10_000;
+const PORTS_POLL_MS = 25;
+
+/** A server rewrites its indexes when it restarts. */
+const RESTART_FREE_BYTES = 1024 * 1024;
 
 /** The settings of a server, as text. */
 export interface NatsConfig {
@@ -61,6 +67,7 @@ export class NatsProcess {
   readonly #options: NatsProcessOptions;
   readonly #said = new RepeatedMessages();
   #running: Running | undefined;
+  #isClosed = false;
 
   constructor(options: NatsProcessOptions) {
     this.#options = options;
@@ -76,13 +83,36 @@ export class NatsProcess {
     if (this.#running?.config.fixed !== config.fixed) await this.stop();
     const running = this.#running;
     if (running?.config.live === config.live) return;
-    const { folder, name } = this.#options;
-    await replaceFile(join(folder, `${name}.conf`), (file) =>
-      file.writeFile(config.fixed + config.live),
-    );
+    await this.#writeConfig(config);
     if (running === undefined) return this.#start(config);
     running.config = config;
     running.child.kill("SIGHUP");
+  }
+
+  /**
+   * Restarts a running server. The server keeps running while its disk is full or unwritable, because it still relays messages and
+   * could not start again.
+   */
+  async restart(): Promise<void> {
+    const { config } = this.#running ?? {};
+    if (config === undefined) return;
+    const { bavail, bsize } = await statfs(this.#options.folder);
+    if (bavail * bsize < RESTART_FREE_BYTES)
+      throw new Error("the disk of the state directory is full");
+    await this.#writeConfig(config);
+    await this.stop();
+    await this.#start(config);
+  }
+
+  /** Stops the server, and prevents a call that is in progress from starting it again. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.stop();
+  }
+
+  #writeConfig({ fixed, live }: NatsConfig): Promise<void> {
+    const { folder, name } = this.#options;
+    return replaceFile(join(folder, `${name}.conf`), (file) => file.writeFile(fixed + live));
   }
 
   async stop(): Promise<void> {
@@ -97,6 +127,10 @@ export class NatsProcess {
 
   async #start(config: NatsConfig): Promise<void> {
     const { program, folder, name, clock, log } = this.#options;
+    if (this.#isClosed) throw new Error("the replica is stopping");
+    const portsFolder = join(folder, portsFolderOf(name));
+    rmSync(portsFolder, { recursive: true, force: true });
+    makeFolder(portsFolder);
     // In a group of its own, so that Ctrl-C ends the replica first.
     const child = spawn("/bin/sh", ["-c", TIED, "sh", program, "-c", `${name}.conf`], {
       ...{ cwd: folder, env: {}, detached: true },
@@ -105,7 +139,11 @@ export class NatsProcess {
     const [ready, ended] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];
     const running: Running = { child, config, ended: ended.promise };
     this.#running = running;
-    const lastError = this.#follow(child, ready.resolve);
+    const lastError = this.#follow(child);
+    const stopPolling = repeat(clock, PORTS_POLL_MS, () => {
+      const address = announcedAddress(portsFolder);
+      if (address !== undefined) ready.resolve(address);
+    });
     const tie = (child.stdio[3] as Writable).on("error", () => undefined);
     const end = (how: string): void => {
       const why = `nats-server ended: ${lastError() || how}`;
@@ -127,30 +165,38 @@ export class NatsProcess {
     } catch (error) {
       await this.stop();
       throw error;
+    } finally {
+      stopPolling();
     }
   }
 
   /** Passes its log on. @returns gives the reason of a fatal error */
-  #follow(child: ChildProcess, onReady: (address: string) => void): () => string {
+  #follow(child: ChildProcess): () => string {
     const { log, clock, name } = this.#options;
-    let [address, fatal] = ["", ""];
+    let fatal = "";
     createInterface({ input: child.stderr as Readable }).on("line", (line) => {
       const [, level = "FTL", text = line] = LOG_LINE.exec(line) ?? [];
-      address = /^Listening for client connections on (\S+)$/.exec(text)?.[1] ?? address;
-      if (text === "Server is ready") onReady(address);
       if (level === "FTL") fatal = text;
-      if (DISABLED.test(text)) {
-        fatal = "it is restarted, because its disk was full";
-        child.once(
-          "exit",
-          clock.after(RESTART_DISABLED_MS, () => void child.kill("SIGINT")),
-        );
-      }
       // A server that is down causes the same error every second, each time with other numbers.
-      const isError = level === "ERR" && !text.endsWith(PROBED);
+      const isError = level === "ERR" && !PROBED.test(text);
       const isNews = isError && this.#said.isDue(text.replaceAll(/\d+/g, ""), clock.nowMs());
       log[isNews ? "warn" : "debug"]({ nats: name }, text);
     });
     return () => fatal;
+  }
+}
+
+/** Reads the client address from the file that NATS writes when all its ports are open. */
+function announcedAddress(portsFolder: string): string | undefined {
+  try {
+    const [file = ""] = readdirSync(portsFolder);
+    const { nats } = JSON.parse(readFileSync(join(portsFolder, file), "utf8")) as {
+      nats?: string[];
+    };
+    // The list can be empty for a wildcard address, whose port the caller already knows.
+    return nats?.[0]?.replace(/^\w+:\/\//, "") ?? "";
+  } catch {
+    // The file is missing or incomplete.
+    return undefined;
   }
 }

@@ -1,23 +1,63 @@
 import { expect, test } from "vitest";
+import { quietLog } from "../../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/fake-clock.ts";
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
-import { noteAddress, ownAddress } from "./own-address.ts";
+import { noteAddress, OwnAddress, type OwnAddressOptions } from "./own-address.ts";
 
-const machineAt = (own: string) => ({
-  has: (ip: string) => ip === own,
-  routeTo: async () => ({ source: own, isLocal: false }),
+/** A replica whose stored address is 10.0.0.1, and whose peer reaches only 10.0.0.0/24. */
+function startAt(ip: string, options: Partial<OwnAddressOptions> = {}, wasLocal = true) {
+  const [stateDir, clock, machine] = [scratchFolder(), new FakeClock(), { ip }];
+  noteAddress(stateDir, wasLocal);
+  const address = new OwnAddress({
+    replicaId: "a",
+    stateDir,
+    configured: undefined,
+    stored: () => "10.0.0.1:7400",
+    peers: () => ["10.0.0.2:7400"],
+    verify: async (one) =>
+      one.startsWith("10.0.0.") ? undefined : Promise.reject(new Error("b timed out")),
+    network: {
+      has: (one) => one === machine.ip,
+      routeTo: async () => ({ source: machine.ip, isLocal: false }),
+    },
+    clock,
+    log: quietLog,
+    ...options,
+  });
+  const after = async (ms: number) => {
+    await address.refresh().catch(() => undefined);
+    clock.advance(ms);
+    await address.refresh().catch(() => undefined);
+    return [address.current, address.isVerified];
+  };
+  return { address, machine, after };
+}
+
+test("a late interface does not move the replica to an address that no peer reaches", async () => {
+  const { address, machine, after } = startAt("192.0.2.1");
+  expect(await after(60_000)).toEqual(["10.0.0.1:7400", false]);
+  expect(address.fault?.description).toContain("stored address 10.0.0.1 (b timed out)");
+  machine.ip = "10.0.0.1";
+  expect(await after(0)).toEqual(["10.0.0.1:7400", true]);
+  expect(address.fault).toBeUndefined();
+});
+
+test("a replica follows its machine after the grace period, and returns while the move is unrecorded", async () => {
+  const { machine, after } = startAt("10.0.0.11");
+  expect(await after(9_000)).toEqual(["10.0.0.1:7400", false]);
+  expect(await after(1_000)).toEqual(["10.0.0.11:7400", true]);
+  machine.ip = "10.0.0.1";
+  expect(await after(0)).toEqual(["10.0.0.1:7400", true]);
+});
+
+test("a translated address is kept", async () => {
+  expect(await startAt("10.0.0.11", {}, false).after(60_000)).toEqual(["10.0.0.1:7400", true]);
 });
 
 test.each([
-  ["10.0.0.1", "10.0.0.1", "10.0.0.1"],
-  ["10.0.0.1", "10.0.0.11", "10.0.0.11"],
-  ["192.0.2.1", "10.0.0.11", "192.0.2.1"],
-])(
-  "a replica at 10.0.0.1 that advertised %s, and is now at %s, advertises %s",
-  async (former, now, next) => {
-    const stateDir = scratchFolder();
-    const natsMember = { address: `${former}:7400`, others: ["10.0.0.2:7400"] };
-    noteAddress(stateDir, natsMember.address, machineAt("10.0.0.1"));
-    const facts = { stateDir, listen: "0.0.0.0:7400", token: undefined, natsMember };
-    expect(await ownAddress(facts, machineAt(now))).toBe(`${next}:7400`);
-  },
-);
+  ["10.0.0.11:7400", ["10.0.0.2:7400"], ["10.0.0.11:7400", true]],
+  ["192.0.2.1:7400", ["10.0.0.2:7400"], ["10.0.0.1:7400", false]],
+  ["192.0.2.1:7400", [], ["192.0.2.1:7400", true]],
+])("--advertise %s with the peers %j gives %j", async (configured, peers, expected) => {
+  expect(await startAt("10.0.0.1", { configured, peers: () => peers }).after(0)).toEqual(expected);
+});

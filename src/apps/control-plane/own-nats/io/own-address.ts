@@ -1,55 +1,131 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readJoinToken } from "../../../../core/identity/token-text.ts";
-import {
-  hostOf,
-  isWildcard,
-  joinHostPort,
-  splitHostPort,
-} from "../../../../core/model/host-port.ts";
+import { hostOf, joinHostPort, splitHostPort } from "../../../../core/model/host-port.ts";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import { mainAddress } from "../../../../io/main-address.ts";
+import type { Clock } from "../../../../ports/clock.ts";
 import type { LocalNetwork } from "../../../../ports/local-network.ts";
+import type { Log } from "../../../../ports/log.ts";
+import type { OwnFault } from "../core/peer-report.ts";
 
 /** An empty file: the advertised address was one of the machine's own, and so no name and no translated address. */
 const IS_LOCAL = "address-is-local";
 
-export interface AddressFacts {
-  readonly stateDir: string;
-  readonly listen: string;
-  readonly token: string | undefined;
-  /** Of a replica that has joined: its address, and those of the others. */
-  readonly natsMember: { readonly address: string; readonly others: readonly string[] } | undefined;
-}
+/** An interface may get its address late during a boot, so a missing address is not replaced at once. */
+const MISSING_GRACE_MS = 10_000;
 
 type Network = Pick<LocalNetwork, "has" | "routeTo">;
 
-/** Where it listens, where it was before unless the machine has moved, or the address from which it reaches the cluster. */
-export async function ownAddress(
-  { stateDir, listen, token, natsMember }: AddressFacts,
-  network: Network,
-): Promise<string> {
-  if (!isWildcard(listen)) return listen;
-  const { port } = splitHostPort(listen);
-  const { address: former = "", others = [] } = natsMember ?? {};
-  if (former === "" && token !== undefined)
-    return joinHostPort(await sourceTo(readJoinToken(token).addresses, network), port);
-  // Without its key it has no address, and the CA says what to do.
-  const host = hostOf(former || listen);
-  const hasMoved = former !== "" && existsSync(join(stateDir, IS_LOCAL)) && !network.has(host);
-  if (!hasMoved) return joinHostPort(host, port);
-  return joinHostPort(others.length > 0 ? await sourceTo(others, network) : mainAddress(), port);
+/** The settings and dependencies of `OwnAddress`. */
+export interface OwnAddressOptions {
+  readonly replicaId: string;
+  readonly stateDir: string;
+  /** The address that the settings request. Without it, the replica follows its machine to a new address. */
+  readonly configured: string | undefined;
+  /** The address in the CA state. */
+  readonly stored: () => string;
+  readonly peers: () => readonly string[];
+  /** Asks the peers to connect to this process at the address. Rejects with the reason if no peer succeeds. */
+  readonly verify: (address: string) => Promise<void>;
+  readonly network: Network;
+  readonly clock: Clock;
+  readonly log: Log;
 }
 
-/** For the next start. */
-export function noteAddress(stateDir: string, address: string, network: Network): void {
+/** The address that a replica advertises. It is the stored address until a peer has reached the replica at a new one. */
+export class OwnAddress {
+  readonly #options: OwnAddressOptions;
+  #current: string;
+  #isVerified: boolean;
+  #missingSinceMs: number | undefined;
+  #whyUnverified = "";
+
+  constructor(options: OwnAddressOptions) {
+    const { configured, stored, peers } = options;
+    this.#options = options;
+    // A single replica has no peer to ask, so it trusts its operator.
+    this.#current = (peers().length === 0 && configured) || stored();
+    this.#isVerified = this.#isUsable;
+  }
+
+  get current(): string {
+    return this.#current;
+  }
+
+  /** False until this process is known to own the address. Until then, the process may be running on a copy of the disk. */
+  get isVerified(): boolean {
+    return this.#isVerified;
+  }
+
+  get fault(): OwnFault | undefined {
+    const { replicaId, configured, peers } = this.#options;
+    if (this.#isUsable) return undefined;
+    const cause = this.#whyUnverified === "" ? "" : ` (${this.#whyUnverified})`;
+    const rebuild =
+      "; if all machines have new addresses, stop one replica and run `weir init --cluster --alone --advertise ADDRESS` there";
+    const restart = `restart ${replicaId} with an --advertise address that the other machines can reach${peers().length > 0 ? rebuild : ""}`;
+    if (configured !== undefined)
+      return {
+        description: `no peer has reached replica ${replicaId} at its new address ${configured}${cause}`,
+        fix: restart,
+      };
+    return {
+      description: `the machine of replica ${replicaId} does not have its stored address ${hostOf(this.#current)}${cause}`,
+      fix: `bring that address up, or ${restart}`,
+    };
+  }
+
+  /** Looks for a new address if one is needed. Calls must not overlap. Rejects while the replica has no usable address. */
+  async refresh(): Promise<void> {
+    const { configured, stored, network, stateDir, verify, log } = this.#options;
+    // Returning to the stored address needs no quorum, unlike recording a new address.
+    if (configured === undefined && network.has(hostOf(stored()))) this.#current = stored();
+    if (this.#isUsable) {
+      [this.#isVerified, this.#missingSinceMs, this.#whyUnverified] = [true, undefined, ""];
+      const isLocal = network.has(hostOf(this.#current));
+      if (isLocal || this.#current !== stored()) noteAddress(stateDir, isLocal);
+      return;
+    }
+    try {
+      const candidate = configured ?? (await this.#guess());
+      await verify(candidate);
+      log.warn(
+        { from: this.#current, to: candidate },
+        "a peer has reached this replica at a new address, which replaces the stored address",
+      );
+      [this.#current, this.#isVerified] = [candidate, true];
+      noteAddress(stateDir, network.has(hostOf(candidate)));
+    } catch (cause) {
+      this.#whyUnverified = errorMessage(cause);
+      const { fault } = this;
+      throw fault ? new Error(`${fault.description}; ${fault.fix}`, { cause }) : cause;
+    }
+  }
+
+  get #isUsable(): boolean {
+    const { configured, stateDir, network } = this.#options;
+    if (configured !== undefined) return configured === this.#current;
+    return network.has(hostOf(this.#current)) || !existsSync(join(stateDir, IS_LOCAL));
+  }
+
+  async #guess(): Promise<string> {
+    const { clock, peers, network } = this.#options;
+    this.#missingSinceMs ??= clock.nowMs();
+    if (clock.nowMs() - this.#missingSinceMs < MISSING_GRACE_MS)
+      throw new Error("the replica is waiting for the network");
+    return joinHostPort(await sourceTo(peers(), network), splitHostPort(this.#current).port);
+  }
+}
+
+/** Remembers whether the advertised address belongs to one of the machine's interfaces. */
+export function noteAddress(stateDir: string, isLocal: boolean): void {
   const path = join(stateDir, IS_LOCAL);
-  if (network.has(hostOf(address))) writeFileSync(path, "");
-  else rmSync(path, { force: true });
+  if (!isLocal) rmSync(path, { force: true });
+  else if (!existsSync(path)) writeFileSync(path, "");
 }
 
-async function sourceTo(addresses: readonly string[], network: Network): Promise<string> {
-  let why = "the token names no replica";
+/** Returns the local IP address from which this machine reaches one of the replicas. @throws MeshError UNREACHABLE */
+export async function sourceTo(addresses: readonly string[], network: Network): Promise<string> {
+  let why = "no other replica is known";
   for (const address of addresses) {
     try {
       return (await network.routeTo(address)).source;
@@ -57,6 +133,5 @@ async function sourceTo(addresses: readonly string[], network: Network): Promise
       why = `there is no route to ${address}: ${errorMessage(error)}`;
     }
   }
-  const message = `${why}; this replica finds its own address once the network is up, or takes it from --advertise`;
-  throw new MeshError("UNREACHABLE", message);
+  throw new MeshError("UNREACHABLE", why);
 }

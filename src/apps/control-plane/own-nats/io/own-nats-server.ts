@@ -1,15 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Redundancy } from "../../../../api/cluster.ts";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
-import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
-import { bucketsOf } from "../../../../io/cluster-bus.ts";
 import type { LiveServers } from "../../../../io/nats/nats-settings.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import type { Authority, OwnNats, Replica } from "../../identity/core/authority.ts";
 import {
   checkNatsMember,
-  endedNames,
   natsAddress,
   natsReplicas,
   withNatsMember,
@@ -17,16 +13,22 @@ import {
 import { newNatsMemberName } from "../../identity/io/bus/nats-keys.ts";
 import type { ClusterCa } from "../../identity/io/cluster-ca.ts";
 import { USERS } from "../core/nats-config.ts";
-import { COPIES, damagedOf, type Group, redundancyOf } from "../core/redundancy.ts";
+import { natsStatusOf } from "../core/nats-status.ts";
+import type { NatsStatus } from "../core/peer-report.ts";
+import { PHASES, type Phase, phaseOf } from "../core/phases.ts";
+import { COPIES, type Group, hasQuorumWithout } from "../core/redundancy.ts";
+import { isBeyondRepair } from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
-import { advanceMove, jetStreamAt, type Site } from "./move.ts";
+import { Jobs } from "./jobs.ts";
+import { reconcileMembers, type Survey, survey } from "./maintenance.ts";
+import { advanceMove, isMigrated, type Site, seed } from "./move.ts";
 import {
   clientOf,
   type NatsMemberOptions,
   NatsMemberServers,
   type Wanted,
 } from "./nats-member-servers.ts";
-import { copiesOf, groupOf, metaGroup, removeEnded, streamGroup } from "./peer-groups.ts";
+import type { OwnAddress } from "./own-address.ts";
 import type { StreamContent } from "./stream-copy.ts";
 
 const TICK_MS = 1_000;
@@ -37,84 +39,85 @@ const SURVEY_LIFE_MS = 2_500;
 /** A revoked replica keeps its connections this long, so that it hears of its revocation and ends. */
 const PIN_LINGER_MS = 2_000;
 
-/** Elections and restarts cause failures that pass. */
-const WARN_AFTER_MS = 15_000;
-
 /** A server that has just removed old revisions also has fewer than the others, for a moment. */
 const DAMAGED_AFTER_MS = 10_000;
 
-const NO_NATS_MEMBER =
-  "it does not run, because this replica's --replica-id or --advertise has changed, or a copy of its disk runs. It starts anew once that copy is gone and a majority of the others runs";
-
-type Job = "servers" | "data" | "record";
-
-export interface OwnNatsOptions extends NatsMemberOptions {
+export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
   readonly ca: Pick<ClusterCa, "shared" | "staleStateGate">;
-  readonly credentialsFor: (replicaKey: string) => Promise<Credentials>;
+  readonly address: Pick<OwnAddress, "current" | "isVerified" | "fault">;
+  readonly isExcluded: () => boolean;
+  readonly credentialsFor: (replicaKey: string, address: string) => Promise<Credentials>;
   /** The resources of the time before this cluster. */
   readonly founding: () => Promise<StreamContent | undefined>;
-  readonly onStop: () => void;
 }
 
-/** Keeps this replica's NATS server as the CA's state describes the cluster. */
+/** Supervises this replica's NATS server. Each second, it observes the facts, lets `phaseOf` decide, and runs what the phase needs. */
 export class OwnNatsServer {
   /** For this replica's own connections. */
   readonly access: { readonly live: () => LiveServers; readonly certificates: ClientCertificates };
   readonly #options: OwnNatsOptions;
-  readonly #running = new Map<Job, Promise<void>>();
-  readonly #failures = new Map<Job, { readonly message: string; readonly sinceMs: number }>();
-  readonly #said = new RepeatedMessages();
+  readonly #jobs: Jobs<"servers" | "health" | "data" | "members" | "record">;
   readonly #pinnedUntilMs = new Map<string, number>();
   readonly #stops: (() => void)[] = [];
   #servers: NatsMemberServers;
   #key: string;
+  #loggedPhase: Phase | undefined;
   #sawMove = false;
   /** When this server's copy of the resources began to lack some. */
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
-  #isStopped = false;
   #interrupted: Promise<void> | undefined;
-  #survey: { readonly atMs: number; readonly groups: readonly Group[] } | undefined;
+  #survey: Survey | undefined;
 
-  /** @param credentials for the replica's present key */
+  /** @param credentials for the replica's present key and address */
   constructor(options: OwnNatsOptions, credentials: Credentials) {
     this.#options = options;
+    this.#jobs = new Jobs("this replica's NATS server", options);
     this.#key = options.ca.shared.key;
-    this.#servers = new NatsMemberServers(this.#own?.nats?.name ?? "", credentials, options);
+    const member = { ...options, advertise: options.address.current };
+    this.#servers = new NatsMemberServers(this.#own?.nats?.name ?? "", credentials, member);
     const certificates = clientOf(() => this.#servers.credentials);
     this.access = { live: () => this.#live(), certificates };
   }
 
-  /** Every replica of this cluster has joined, so one that the CA does not list is out. */
-  readonly isRevoked = (replicaId: string): boolean =>
-    !this.#authority.replicas.some((one) => one.replicaId === replicaId);
-
-  get cluster(): string {
-    return this.#nats.cluster;
+  /** The servers that have the data, or `undefined` if NATS has not confirmed a quorum recently. */
+  get groups(): readonly Group[] | undefined {
+    const { atMs = 0, groups } = this.#survey ?? {};
+    return this.#options.clock.nowMs() - atMs < SURVEY_LIFE_MS ? groups : undefined;
   }
 
-  readonly redundancy = (aliveIds: readonly string[]): Redundancy => {
-    const isFresh = this.#options.clock.nowMs() - (this.#survey?.atMs ?? 0) < SURVEY_LIFE_MS;
-    return redundancyOf({
-      ...{ natsMembers: natsReplicas(this.#authority), aliveIds, hasMoved: this.#nats.hasMoved },
-      groups: isFresh ? this.#survey?.groups : undefined,
-      problem: (this.#failures.get("servers") ?? this.#failures.get("data"))?.message ?? "",
+  /** Why the last work on JetStream failed, or `""`. */
+  get problem(): string {
+    return this.#jobs.failureOf("data") ?? this.#jobs.failureOf("members") ?? "";
+  }
+
+  get status(): NatsStatus {
+    const { replicaId, address } = this.#options;
+    const phase = this.#phase();
+    const status = natsStatusOf({
+      replicaId,
+      address: address.current,
+      phase,
+      health: this.#servers.health(this.#wanted(phase)),
+      startFailure: this.#jobs.failureOf("servers"),
+      recordFailure: this.#jobs.failureOf("record"),
     });
-  };
+    return { ...status, fault: address.fault ?? status.fault };
+  }
 
   /**
    * @param signal stops a NATS server that is still starting, which can take a minute with a large store
    * @throws MeshError when a port is not free, or the first replica's resources cannot be stored
    */
   async start(signal?: AbortSignal): Promise<void> {
-    const { ca, clock } = this.#options;
+    const { ca, clock, founding } = this.#options;
     const interrupt = (): void => {
       this.#interrupted = this.#servers.stop();
     };
     signal?.throwIfAborted();
     signal?.addEventListener("abort", interrupt);
     try {
-      if (this.#isFounding && !this.#servers.has("seeded")) await this.#seed();
+      if (this.#phase() === "seeding") await seed(this.#site("seeding"), await founding());
       await this.#keepServers().catch((error: Error) => {
         // With any other fault, such as a full disk, the replica can still use the other servers.
         if (error.message.includes("bind: ")) throw error;
@@ -129,16 +132,16 @@ export class OwnNatsServer {
     }
     this.#stops.push(
       repeat(clock, TICK_MS, () => this.#tick()),
-      ca.shared.onChange(() => this.#run("servers", () => this.#keepServers())),
+      ca.shared.onChange(() => this.#applyPhase()),
     );
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#jobs.stop();
     for (const stop of this.#stops) stop();
-    await Promise.all([this.#running.get("servers"), this.#interrupted]);
+    await Promise.all([this.#servers.stop(), this.#jobs.finished("servers"), this.#interrupted]);
+    // The job may have replaced the servers.
     await this.#servers.stop();
-    this.#options.onStop();
   }
 
   get #authority(): Authority {
@@ -157,20 +160,6 @@ export class OwnNatsServer {
     return this.#sawMove || this.#nats.hasMoved;
   }
 
-  get #isFounding(): boolean {
-    return !this.#hasMoved && this.#servers.name === this.#nats.founder;
-  }
-
-  /** Two servers of one name can lose confirmed writes, and a moved disk looks like a copy. Either needs a new NATS member. */
-  #holdsNatsMember(own = this.#own): boolean {
-    const { replicaId, advertise } = this.#options;
-    const isSame = own?.replicaId === replicaId && own.nats?.address === advertise;
-    const isInherited = own?.nats?.name === this.#servers.name && this.#servers.isInherited;
-    return (
-      this.#isFounding || (isSame && !isInherited && own.nats?.name !== this.#damagedNatsMember)
-    );
-  }
-
   get #others(): string[] {
     const others = natsReplicas(this.#authority).filter(
       ({ nats }) => nats.name !== this.#servers.name,
@@ -178,16 +167,31 @@ export class OwnNatsServer {
     return others.map(({ nats }) => nats.address);
   }
 
-  #wanted(): Wanted {
+  #phase(own = this.#own): Phase {
+    const { replicaId, address, isExcluded } = this.#options;
     const servers = this.#servers;
-    const peers = [...new Set([this.#options.advertise, ...this.#others])];
-    const all = { peers, pins: this.#pins() };
-    if (servers.name === "" || !this.#holdsNatsMember())
-      return { ...all, single: "off", cluster: "off" };
-    if (!this.#isFounding) return { ...all, single: "off", cluster: "public" };
-    const isMoving = peers.length >= COPIES || servers.has("cluster");
-    const single = servers.has("frozen") ? "private" : "public";
-    return { ...all, single, cluster: isMoving ? "private" : "off" };
+    const name = own?.nats?.name ?? "";
+    const isRecorded =
+      name !== "" && own?.replicaId === replicaId && own.nats?.address === address.current;
+    const isInherited =
+      name === servers.name && servers.advertise === address.current && servers.isInherited;
+    return phaseOf({
+      isExcluded: isExcluded(),
+      isFounder: servers.name === this.#nats.founder,
+      hasMoved: this.#hasMoved,
+      memberCount: this.#others.length + 1,
+      isSeeded: servers.has("seeded"),
+      isFrozen: servers.has("frozen"),
+      hasClusterStore: servers.has("cluster"),
+      isAddressVerified: address.isVerified,
+      ownsMember: isRecorded && !isInherited && name !== this.#damagedNatsMember,
+    });
+  }
+
+  #wanted(phase: Phase): Wanted {
+    const { single, cluster } = PHASES[phase];
+    const peers = [...new Set([this.#servers.advertise, ...this.#others])];
+    return { single, cluster, peers, pins: this.#pins() };
   }
 
   #pins(): string[] {
@@ -203,12 +207,12 @@ export class OwnNatsServer {
   /** Its own server first: the loss of another machine then breaks none of its connections. */
   #live(): LiveServers {
     const servers = this.#servers;
-    const own = servers.local(natsAddress(this.#options.listen, "clients"));
+    const own = servers.localAddress;
     if (!this.#hasMoved) {
       const founder = natsReplicas(this.#authority).find(
         ({ nats }) => nats.name === this.#nats.founder,
       );
-      const isOther = founder !== undefined && !this.#isFounding;
+      const isOther = founder !== undefined && founder.nats.name !== servers.name;
       const address = isOther ? natsAddress(founder.nats.address, "clients") : own;
       return { servers: [servers.urlOf(USERS.single, address)], replicas: 1 };
     }
@@ -217,91 +221,81 @@ export class OwnNatsServer {
     return { servers: addresses.map((one) => servers.urlOf(USERS.cluster, one)), replicas: COPIES };
   }
 
-  #site(wanted = this.#wanted()): Site {
+  #site(phase: Phase): Site {
     const { clock, log } = this.#options;
-    return { servers: this.#servers, wanted, cluster: this.cluster, clock, log };
-  }
-
-  /** No replica can connect before the copy is whole, since it would create an empty bucket. */
-  async #seed(): Promise<void> {
-    const servers = this.#servers;
-    const content = await this.#options.founding();
-    const wanted = { ...this.#wanted(), single: "private", cluster: "off" } as const;
-    await servers.clearSingle();
-    await servers.run(content ? wanted : { ...wanted, single: "off" });
-    if (content) await (await jetStreamAt(this.#site(wanted), "single")).resources.write(content);
-    await servers.mark("seeded");
+    return {
+      servers: this.#servers,
+      wanted: this.#wanted(phase),
+      cluster: this.#nats.cluster,
+      clock,
+      log,
+    };
   }
 
   #tick(): void {
     if (this.#options.ca.shared.whyRevoked !== "") return;
-    this.#run("servers", () => this.#keepServers());
-    this.#run("data", () => (this.#hasMoved ? this.#tend() : this.#followMove()));
-    this.#run("record", () => this.#record());
+    const phase = this.#phase();
+    const site = this.#site(phase);
+    const { task } = PHASES[phase];
+    this.#applyPhase();
+    this.#jobs.run("health", () =>
+      site.servers.checkHealth(site.wanted, this.groups !== undefined),
+    );
+    this.#jobs.run("record", () => this.#record());
+    if (task === "maintain") {
+      this.#jobs.run("data", () => this.#takeSurvey(site));
+      this.#jobs.run("members", () => reconcileMembers(site, this.#authority));
+    } else if (task !== "none") this.#jobs.run("data", () => this.#followMove(site, phase));
+  }
+
+  #applyPhase(): void {
+    this.#jobs.run("servers", () => this.#keepServers());
   }
 
   async #keepServers(): Promise<void> {
-    const { ca, credentialsFor } = this.#options;
-    const [name = "", { key }] = [this.#own?.nats?.name, ca.shared];
-    if (name !== this.#servers.name || key !== this.#key) {
-      const next = new NatsMemberServers(name, await credentialsFor(key), this.#options);
+    const { ca, credentialsFor, address, log } = this.#options;
+    const [name = "", { key }, advertise] = [this.#own?.nats?.name, ca.shared, address.current];
+    if (name !== this.#servers.name || key !== this.#key || advertise !== this.#servers.advertise) {
+      const credentials = await credentialsFor(key, advertise);
+      const next = new NatsMemberServers(name, credentials, { ...this.#options, advertise });
       await this.#servers.stop();
       [this.#servers, this.#key, this.#survey] = [next, key, undefined];
+      // The member may have changed again meanwhile, and a former member must never start.
+      return this.#keepServers();
     }
-    await this.#servers.run(this.#wanted());
+    const phase = this.#phase();
+    if (phase !== this.#loggedPhase) log.info({ phase }, "the NATS supervisor entered a new phase");
+    this.#loggedPhase = phase;
+    await this.#servers.run(this.#wanted(phase));
   }
 
-  /** Each replica asks its own server, so none depends on the founder to hear that the move is over. */
-  async #followMove(): Promise<void> {
-    const site = this.#site();
-    const isAlone = this.#others.length + 1 < COPIES && !this.#servers.has("frozen");
-    if (site.wanted.cluster === "off") return;
-    const { resources } = await jetStreamAt(site, "cluster");
-    const isFinished = () =>
-      resources.isFinished().catch((error: unknown) => !isAlone && Promise.reject(error));
-    if (!(await isFinished())) {
-      if (!this.#isFounding || isAlone) return;
+  async #followMove(site: Site, phase: Phase): Promise<void> {
+    const canMigrate = site.wanted.peers.length >= COPIES || phase === "copying";
+    let isDone = await isMigrated(site, canMigrate);
+    if (!isDone && canMigrate && PHASES[phase].task === "migrate") {
       await advanceMove(site);
-      if (!(await isFinished())) return this.#run("servers", () => this.#keepServers());
+      isDone = await isMigrated(site, canMigrate);
     }
-    this.#sawMove = true;
-    this.#options.log.info({}, "the cluster's data is at three NATS servers");
-    this.#run("servers", () => this.#keepServers());
+    this.#sawMove ||= isDone;
+    if (isDone) site.log.info({}, "the cluster's data is at three NATS servers");
+    this.#applyPhase();
   }
 
-  /** Takes revoked servers out of JetStream, and notes which have the data. */
-  async #tend(): Promise<void> {
-    const site = this.#site();
-    const { servers, wanted, clock, log } = site;
-    if (wanted.cluster === "off") throw new Error(NO_NATS_MEMBER);
-    const atMs = clock.nowMs();
-    const system = await servers.connect("cluster", USERS.system, wanted);
-    const meta = await metaGroup(system);
-    const ended = meta.leader === servers.name ? endedNames(this.#authority) : [];
-    const removed = await removeEnded(system, meta, ended);
-    if (removed !== undefined) log.info({ server: removed }, "a NATS server has left the cluster");
-    const { manager } = await jetStreamAt(site, "cluster");
-    const buckets = bucketsOf(this.cluster);
-    const [resources, leader] = await Promise.all([
-      streamGroup(manager, buckets.policies),
-      streamGroup(manager, buckets.leader),
-    ]);
-    const damaged = damagedOf(await copiesOf(system, resources.current, buckets.policies));
-    const current = resources.current.filter((name) => name !== damaged);
-    this.#noteDamage(damaged === servers.name, atMs);
+  async #takeSurvey(site: Site): Promise<void> {
+    const { servers, wanted, log } = site;
+    const result = await survey(site);
+    if (servers !== this.#servers) return;
     if (this.#survey === undefined) await servers.clearEarlierNatsMembers();
-    this.#survey = { atMs, groups: [groupOf(meta), { ...resources, current }, leader] };
-  }
-
-  /** A new NATS member starts with an empty store, and copies that of the others. */
-  #noteDamage(isDamaged: boolean, nowMs: number): void {
-    this.#lacksSinceMs = isDamaged ? (this.#lacksSinceMs ?? nowMs) : undefined;
-    if (nowMs - (this.#lacksSinceMs ?? nowMs) < DAMAGED_AFTER_MS) return;
-    [this.#damagedNatsMember, this.#lacksSinceMs] = [this.#servers.name, undefined];
-    this.#options.log.error(
-      {},
-      "this replica's NATS data is damaged, and is copied from the others",
-    );
+    this.#survey = result;
+    const { atMs, damaged, groups } = result;
+    this.#lacksSinceMs = damaged === servers.name ? (this.#lacksSinceMs ?? atMs) : undefined;
+    const isDamaged =
+      atMs - (this.#lacksSinceMs ?? atMs) >= DAMAGED_AFTER_MS ||
+      servers.health(wanted).some(isBeyondRepair);
+    // A new NATS member starts with an empty store, which only a quorum of the others can fill.
+    if (!isDamaged || !hasQuorumWithout(groups, servers.name)) return;
+    [this.#damagedNatsMember, this.#lacksSinceMs] = [servers.name, undefined];
+    log.error({}, "this replica's NATS data is damaged, and is copied from the others");
   }
 
   /** Tells the others of the move, and of this replica's address and key. */
@@ -313,38 +307,20 @@ export class OwnNatsServer {
   }
 
   #recorded(former: Authority): Authority {
-    const { ca, advertise: address, replicaId } = this.#options;
+    const { ca, address, replicaId } = this.#options;
     const nats = former.nats as OwnNats;
     const isNews = this.#sawMove && !nats.hasMoved;
     const next = isNews ? { ...former, nats: { ...nats, hasMoved: true } } : former;
     const own = next.replicas.find((one) => ca.shared.isOwn(one));
-    if (own?.replicaId !== replicaId) return next;
-    const { pin } = this.#servers.credentials;
+    const phase = this.#phase(own);
+    if (own?.replicaId !== replicaId || phase === "awaiting-address") return next;
     const natsMember = {
-      name: (this.#holdsNatsMember(own) && own.nats?.name) || newNatsMemberName(),
-      pin,
-      address,
+      name: (phase !== "replacing" && own.nats?.name) || newNatsMemberName(),
+      pin: this.#servers.credentials.pin,
+      address: address.current,
     };
     if (isDeepStrictEqual(natsMember, own.nats)) return next;
     checkNatsMember(next, own, natsMember);
     return withNatsMember(next, own.publicKey, natsMember);
-  }
-
-  /** One at a time. A failure is retried at the next tick, and logged when it lasts. */
-  #run(job: Job, work: () => Promise<void>): void {
-    if (this.#running.has(job) || this.#isStopped) return;
-    const { clock, log } = this.#options;
-    const failed = (error: unknown): void => {
-      const [message, nowMs] = [errorMessage(error), clock.nowMs()];
-      const { sinceMs = nowMs } = this.#failures.get(job) ?? {};
-      this.#failures.set(job, { message, sinceMs });
-      if (nowMs - sinceMs >= WARN_AFTER_MS && this.#said.isDue(message, nowMs))
-        log.warn({ job }, `this replica's NATS server: ${message}`);
-    };
-    const done = work().then(() => void this.#failures.delete(job), failed);
-    this.#running.set(
-      job,
-      done.finally(() => this.#running.delete(job)),
-    );
   }
 }

@@ -16,6 +16,7 @@ const peer = z.object({
   name: z.string(),
   current: z.boolean(),
   offline: z.boolean().optional(),
+  pending: z.boolean().optional(),
   active: z.number(),
   peer: z.string().optional(),
 });
@@ -38,6 +39,13 @@ const stores = z.object({
 
 const removal = z.object({ error: z.object({ description: z.string() }).optional() });
 
+const healthz = z.object({
+  data: z.object({
+    error: z.string().optional(),
+    errors: z.array(z.object({ error: z.string(), consumer: z.string().optional() })).default([]),
+  }),
+});
+
 type Led = z.infer<typeof led>;
 
 /** The servers that JetStream counts. Rejects while they have no leader. @param system a connection of the system account */
@@ -50,11 +58,24 @@ export async function metaGroup(system: NatsConnection): Promise<Led> {
   return data.data.meta_cluster;
 }
 
-export async function streamGroup({ streams }: JetStreamManager, bucket: string): Promise<Group> {
-  const { data } = led.safeParse((await streams.info(streamOf(bucket))).cluster);
+/** Returns the errors that the connected server's health API reports. Consumers are ignored, because replicas recreate them. */
+export async function healthErrors(system: NatsConnection): Promise<string[]> {
+  const subject = `$SYS.REQ.SERVER.${system.info?.server_id}.HEALTHZ`;
+  const { data } = healthz.parse(await ask(system, subject, { details: true }));
+  const errors = data.errors.filter(({ consumer }) => !consumer).map(({ error }) => error);
+  return data.error ? [data.error, ...errors] : errors;
+}
+
+/** Returns the servers of a bucket, and the configured number of copies. Rejects while the bucket has no leader. */
+export async function streamGroup(
+  { streams }: JetStreamManager,
+  bucket: string,
+): Promise<Group & { readonly copies: number }> {
+  const { cluster, config } = await streams.info(streamOf(bucket));
+  const { data } = led.safeParse(cluster);
   if (data === undefined) throw new Error(`the bucket ${bucket} has no leader`);
   const { size, current } = groupOf(data);
-  return { size: Math.max(size, COPIES), current };
+  return { size: Math.max(size, COPIES), current, copies: config.num_replicas };
 }
 
 /** What each of these servers holds of a bucket. One that does not answer is left out. */
@@ -76,7 +97,8 @@ export async function copiesOf(
 
 export function groupOf({ leader, replicas }: Led): Group {
   const current = replicas.filter(
-    (one) => one.current && !one.offline && one.active > 0 && one.active < SILENT_NS,
+    (one) =>
+      one.current && !one.offline && !one.pending && one.active > 0 && one.active < SILENT_NS,
   );
   return { size: replicas.length + 1, current: [leader, ...current.map(({ name }) => name)] };
 }

@@ -1,10 +1,12 @@
 import { X509Certificate } from "node:crypto";
 import { spiffeId } from "../../../../../core/identity/spiffe-id.ts";
 import { CONTROL_PLANE_NAME } from "../../../../../core/identity/trust.ts";
+import { hostOf } from "../../../../../core/model/host-port.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import type { ServerCertificate, ServerCertificates } from "../../../../../ports/certificates.ts";
 import type { Clock } from "../../../../../ports/clock.ts";
 import { activeRoot, chainOf, trustOf } from "../../core/authority.ts";
+import { natsReplicas } from "../../core/nats-members.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 import { whyRejected } from "./handshake-trial.ts";
 import { type Issuer, isConstrained, type Leaf } from "./issuer.ts";
@@ -44,14 +46,19 @@ export class ReplicaCertificate implements ServerCertificates {
     const { authority } = open;
     const nowMs = this.#clock.wallMs();
     const { roots } = trustOf(authority);
-    const of = `${authority.generation} ${roots} ${chainOf(authority)}`;
+    // The address of a replica can change while the replica runs.
+    const advertised = natsReplicas(authority)
+      .filter(({ replicaId }) => replicaId === this.#name.replicaId)
+      .map(({ nats }) => hostOf(nats.address));
+    const names = [...new Set([CONTROL_PLANE_NAME, ...this.#name.hosts, ...advertised])];
+    const of = `${authority.generation} ${roots} ${chainOf(authority)} ${names}`;
     const ageMs = nowMs - this.#made.atMs;
     if (of === this.#made.of && ageMs >= 0 && ageMs < authority.leafLifeMs / 2) return;
     const key = newKey();
     const name = this.#name.replicaId.replaceAll(/[^\w.-]/g, "-");
     const leaf = {
       id: spiffeId({ trustDomain: authority.trustDomain, role: "replica", name }),
-      hosts: [...new Set([CONTROL_PLANE_NAME, ...this.#name.hosts])],
+      hosts: names,
       ...{ holder: "replica", services: [], publicKey: publicKeyOf(key) },
     };
     const hosts = isConstrained(authority) ? await this.#permitted(open, leaf, key) : leaf.hosts;

@@ -138,8 +138,12 @@ export class LocalAuthority {
       const nats = { cluster, founder: natsMember.name, hasMoved: false, names: [] };
       const params = { role: "replica", names: [], isBearer: false, uses: 2, ttlMs: undefined };
       const { token, secret } = mintToken(params, { createdBy: "weir init", makers: [] }, nowMs);
+      const isRecovery = former.nats !== undefined && !isSame;
+      const recovery = isRecovery && {
+        recoveredAtMs: Math.max(nowMs, (former.recoveredAtMs ?? 0) + 1),
+      };
       const next = withToken(
-        withNatsMember({ ...rest, nats }, publicKey, natsMember),
+        withNatsMember({ ...rest, ...recovery, nats }, publicKey, natsMember),
         token,
         nowMs,
       );

@@ -6,6 +6,7 @@ import { pause } from "../../../../../timing/pause.ts";
 import { RetriedSave } from "../../../../../timing/retried-save.ts";
 import { type Authority, activeRoot, numbered, type Replica } from "../../core/authority.ts";
 import { fitted } from "../../core/holders.ts";
+import { compareHistories, lineageOf, supersedes } from "../../core/lineage.ts";
 import { type Refusals, refusalsOf, withRefusals } from "../../core/refusals.ts";
 import { RunningTime } from "../../core/running-time.ts";
 import type { AuthorityStore } from "../../ports/authority-store.ts";
@@ -63,6 +64,7 @@ export class SharedAuthority {
   #saved: Promise<void> = Promise.resolve();
   #isWriting = false;
   #isRemoved = false;
+  #reportedRevocation = "";
   /** The store's content is this replica's state, an earlier or forged one, or that of another `weir init`. */
   #stored: "same" | "stale" | "foreign" = "stale";
 
@@ -140,7 +142,21 @@ export class SharedAuthority {
 
   /** Why this replica is out for good; `""` while it is not. */
   get whyRevoked(): string {
-    return this.#isRemoved ? REMOVED : "";
+    return this.#isRemoved ? REMOVED : this.#reportedRevocation;
+  }
+
+  /** Records a revocation of this replica that the store has not reported. */
+  markRevoked(reason: string): void {
+    this.#reportedRevocation = reason;
+    this.#notify();
+  }
+
+  /** Accepts a state that a peer has sent directly, if the state is authentic and newer, and still lists this replica. */
+  adopt(json: string): void {
+    const { authority } = this.#state;
+    const state = verified(json, activeRoot(authority).pin);
+    if (!state?.authority.replicas.some((one) => this.isOwn(one))) return;
+    if (supersedes(lineageOf(state.authority), lineageOf(authority))) this.#take(state);
   }
 
   /** Whether an entry of `replicas` is this replica's. */
@@ -345,6 +361,8 @@ export class SharedAuthority {
 
 /** A later root wins whatever its version, since a stopped replica may have made it. */
 function isLater(one: Authority, other: Authority): boolean {
+  const byHistory = compareHistories(lineageOf(one), lineageOf(other));
+  if (byHistory !== 0) return byHistory > 0;
   const { pin } = activeRoot(one);
   if (pin === activeRoot(other).pin) return one.version >= other.version;
   return !other.roots.some((root) => root.pin === pin);

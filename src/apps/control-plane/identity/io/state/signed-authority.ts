@@ -75,13 +75,20 @@ export function readAuthority(stateDir: string): Authority {
   return state.authority;
 }
 
+/** The stored settings of a replica that runs a NATS server. Unknown values are empty. */
+export interface StoredMember {
+  readonly replicaId: string;
+  readonly address: string;
+  readonly cluster: string;
+  /** The addresses of the other replicas. */
+  readonly others: readonly string[];
+}
+
 /**
  * What a state directory says of a replica that runs a NATS server.
  * @returns `undefined` for any other, and for files that `readReplicaFiles` refuses
  */
-export function ownNatsMemberIn(
-  stateDir: string,
-): { readonly address: string; readonly cluster: string; readonly others: string[] } | undefined {
+export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
   let authority: Authority;
   try {
     authority = readAuthority(stateDir);
@@ -95,7 +102,12 @@ export function ownNatsMemberIn(
   });
   const own = authority.replicas.find((one) => publicKeys.includes(one.publicKey));
   const others = authority.replicas.flatMap((one) => (one !== own && one.nats?.address) || []);
-  return { address: own?.nats?.address ?? "", cluster: authority.nats.cluster, others };
+  return {
+    replicaId: own?.replicaId ?? "",
+    address: own?.nats?.address ?? "",
+    cluster: authority.nats.cluster,
+    others,
+  };
 }
 
 /** Never starts unprotected because of a damaged file. @returns `undefined` when it was never initialised. @throws MeshError */

@@ -1,0 +1,35 @@
+import type { Authority } from "./authority.ts";
+
+/**
+ * The position of a CA state in the history of a cluster. The version alone cannot order states, because replicas that were presumed
+ * lost, or a founder restored from an early backup, can continue an abandoned history with higher versions.
+ */
+export interface Lineage {
+  readonly recoveredAtMs: number;
+  readonly founder: string;
+  readonly hasMoved: boolean;
+  readonly version: number;
+}
+
+/** Returns the position of the state. */
+export function lineageOf({ recoveredAtMs = 0, nats, version }: Authority): Lineage {
+  return {
+    recoveredAtMs,
+    founder: nats?.founder ?? "",
+    hasMoved: nats?.hasMoved ?? false,
+    version,
+  };
+}
+
+/** Returns a positive number if `one` has replaced the history of `other`, a negative number for the reverse, and otherwise 0. */
+export function compareHistories(one: Lineage, other: Lineage): number {
+  const byMigration =
+    one.founder === other.founder ? Number(one.hasMoved) - Number(other.hasMoved) : 0;
+  return one.recoveredAtMs - other.recoveredAtMs || byMigration;
+}
+
+/** Whether `one` is known to be newer than `other`. */
+export function supersedes(one: Lineage, other: Lineage): boolean {
+  const byVersion = one.founder === other.founder ? one.version - other.version : 0;
+  return (compareHistories(one, other) || byVersion) > 0;
+}

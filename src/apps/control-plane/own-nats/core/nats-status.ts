@@ -1,0 +1,54 @@
+import { natsAddress } from "../../identity/core/nats-members.ts";
+import type { NatsStatus, OwnFault } from "./peer-report.ts";
+import { PHASES, type Phase } from "./phases.ts";
+import type { ServerHealth } from "./server-health.ts";
+
+/** What the supervisor knows about its NATS servers. */
+export interface SupervisorFacts {
+  readonly replicaId: string;
+  readonly address: string;
+  readonly phase: Phase;
+  readonly health: readonly ServerHealth[];
+  /** Why a server could not be started, reloaded or restarted. */
+  readonly startFailure: string | undefined;
+  /** Why the NATS member could not be written to the CA state. */
+  readonly recordFailure: string | undefined;
+}
+
+/** Summarises the supervisor's state for peers and operators. */
+export function natsStatusOf(facts: SupervisorFacts): NatsStatus {
+  const { address, phase, health } = facts;
+  const { single, cluster } = PHASES[phase];
+  return {
+    openPorts: [
+      ...(single === "public" || cluster === "public" ? [natsAddress(address, "clients")] : []),
+      ...(cluster === "off" ? [] : [natsAddress(address, "routes")]),
+    ],
+    fault: phase === "replacing" ? replacementFault(facts) : serverFault(facts),
+    natsReason: health.find(({ reason }) => reason !== "")?.reason ?? "",
+  };
+}
+
+function replacementFault({ replicaId, recordFailure }: SupervisorFacts): OwnFault {
+  const cause = recordFailure === undefined ? "" : ` (${recordFailure})`;
+  return {
+    description: `replica ${replicaId} is waiting to rejoin NATS, because its ID or address has changed, its NATS data is damaged, or a copy of its disk is running${cause}`,
+    fix: "wait, and keep a majority of the replicas running under their former IDs and addresses; if that is impossible, stop one replica and run `weir init --cluster --alone --advertise ADDRESS` there",
+  };
+}
+
+function serverFault({ replicaId, health, startFailure }: SupervisorFacts): OwnFault | undefined {
+  // A single timeout is common on a busy machine.
+  const failing = health.filter(
+    ({ status, checks }) => status === "failed" || (status === "unresponsive" && checks > 1),
+  );
+  const reasons = [...failing.map(({ reason }) => reason), startFailure].filter(Boolean).join("; ");
+  if (reasons === "") return undefined;
+  const action = /no space|ENOSPC|quota|is full/.test(reasons)
+    ? "free disk space in the state directory"
+    : "read the log";
+  return {
+    description: `the NATS server of replica ${replicaId} has failed: ${reasons}`,
+    fix: `${action} of ${replicaId}; the replica restarts its NATS server automatically`,
+  };
+}

@@ -1,0 +1,27 @@
+/** A problem that a replica reports about itself. */
+export interface OwnFault {
+  readonly description: string;
+  readonly fix: string;
+}
+
+/** A port of a peer that a replica failed to reach in two consecutive checks. */
+export interface PortFailure {
+  /** The certificate holder of the peer, which is stable when the peer's ID or key changes. */
+  readonly holder: string;
+  readonly address: string;
+  readonly reason: string;
+}
+
+/** The status of a replica's own NATS server. */
+export interface NatsStatus {
+  /** The addresses on which the server should accept connections from peers. */
+  readonly openPorts: readonly string[];
+  readonly fault?: OwnFault | undefined;
+  /** NATS' explanation of a condition that may pass, such as a missing leader. */
+  readonly natsReason: string;
+}
+
+/** What a replica reports in a direct check. */
+export interface PeerReport extends NatsStatus {
+  readonly unreachable: readonly PortFailure[];
+}

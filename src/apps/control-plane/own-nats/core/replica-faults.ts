@@ -1,0 +1,67 @@
+import { splitHostPort } from "../../../../core/model/host-port.ts";
+import type { NatsReplica } from "../../identity/core/nats-members.ts";
+import type { OwnFault, PeerReport, PortFailure } from "./peer-report.ts";
+
+/** What this replica knows about each replica of the cluster, including itself. */
+export interface ReplicaFacts {
+  readonly natsMembers: readonly NatsReplica[];
+  /** The replicas whose heartbeats arrive over NATS. */
+  readonly aliveIds: readonly string[];
+  /** The reports of the replicas that responded to a direct check, by certificate holder. */
+  readonly reports: ReadonlyMap<string, PeerReport>;
+  readonly founder: string;
+  readonly hasMoved: boolean;
+}
+
+/** A verified fault, with its repair. */
+export interface ReplicaFault extends OwnFault {
+  readonly replicaId: string;
+}
+
+type ObservedFailure = PortFailure & { readonly from: string };
+
+/** Lists the faults. A replica's own explanation replaces the symptoms that its peers observe. */
+export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[] {
+  const { natsMembers, reports, aliveIds } = facts;
+  const failures = natsMembers.flatMap(({ replicaId: from, holder }) =>
+    (reports.get(holder)?.unreachable ?? []).map((failure) => ({ ...failure, from })),
+  );
+  const running = natsMembers.filter(
+    (one) => reports.has(one.holder) || aliveIds.includes(one.replicaId),
+  );
+  const needsRebuild = facts.hasMoved
+    ? 2 * running.length <= natsMembers.length
+    : !running.some(({ nats }) => nats.name === facts.founder);
+  const faultsAt = (member: NatsReplica): ReplicaFault[] => {
+    const { replicaId, holder } = member;
+    const own = reports.get(holder)?.fault;
+    if (own !== undefined) return [{ replicaId, ...own }];
+    const toMember = failures.filter((one) => one.holder === holder);
+    return [...new Set(toMember.map(({ address }) => address))].map((address) => ({
+      replicaId,
+      description: describe(
+        replicaId,
+        toMember.filter((one) => one.address === address),
+      ),
+      fix: running.includes(member)
+        ? `allow TCP port ${splitHostPort(address).port} from the other replicas in the firewall of ${replicaId}, or correct its --advertise`
+        : fixForSilent(replicaId, hasQuorum, needsRebuild),
+    }));
+  };
+  return [...new Set([...running, ...natsMembers])].flatMap(faultsAt);
+}
+
+function describe(replicaId: string, failures: readonly ObservedFailure[]): string {
+  const sources = failures.map(({ from }) => from).join(", ");
+  const { address, reason } = failures[0] as ObservedFailure;
+  return `replica ${replicaId} is unreachable at ${address} from ${sources} (${reason})`;
+}
+
+/** A revocation needs a quorum, so it is advised only when it can succeed. */
+function fixForSilent(replicaId: string, hasQuorum: boolean, needsRebuild: boolean): string {
+  const start = `start ${replicaId} or repair its network`;
+  if (hasQuorum)
+    return `${start}; if the machine is permanently lost, run \`weir token revoke replica/${replicaId}\``;
+  if (!needsRebuild) return start;
+  return `${start}; only if the unreachable machines are permanently lost, stop this replica and run \`weir init --cluster --alone\``;
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import {
+  afterCheck,
+  afterRestart,
+  isBeyondRepair,
+  needsRestart,
+  UNCHECKED,
+} from "./server-health.ts";
+
+const reports = (...errors: string[]) => ({ hasResponded: true, errors });
+const FULL = reports("JetStream stream 'WEIR > KV' write error: no space left on device");
+const BEHIND = reports("JetStream stream 'WEIR > KV' is not current: group node unhealthy");
+
+test.each([
+  ["a healthy server", reports(), true, []],
+  ["a write error", FULL, false, [3, 9, 21, 45, 69, 93, 117]],
+  ["a frozen process", { hasResponded: false, errors: ["timeout"] }, false, [10, 30, 70]],
+  ["a server that stays behind a quorum", BEHIND, true, [120]],
+  ["a server that waits for a quorum", BEHIND, false, []],
+])("restarts for %s", (_, check, hasQuorum, expected) => {
+  const restartsAt: number[] = [];
+  let health = UNCHECKED;
+  for (let count = 1; count <= 130; count++) {
+    health = afterCheck(health, check, hasQuorum);
+    if (!needsRestart(health)) continue;
+    restartsAt.push(count);
+    health = afterRestart(health);
+  }
+  expect(restartsAt).toEqual(expected);
+});
+
+test("a store is replaced if restarts do not help, unless the disk is full or the server was stable since", () => {
+  const damaged = reports("JetStream meta layer apply error: bad entry");
+  let health = { ...UNCHECKED, restarts: 3 };
+  expect(isBeyondRepair(afterCheck(health, damaged, true))).toBe(true);
+  expect(isBeyondRepair(afterCheck(health, FULL, true))).toBe(false);
+  for (let count = 0; count < 60; count++) health = afterCheck(health, reports(), true);
+  expect(isBeyondRepair(afterCheck(health, damaged, true))).toBe(false);
+});

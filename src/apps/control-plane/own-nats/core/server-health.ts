@@ -1,0 +1,86 @@
+/** The result of one request to the health API of a NATS server. */
+export interface HealthCheck {
+  readonly hasResponded: boolean;
+  /** NATS' reasons, or the reason why NATS did not respond. The list is empty for a healthy server. */
+  readonly errors: readonly string[];
+}
+
+/**
+ * How many consecutive checks with each status cause a restart. Counting checks instead of time keeps a pause of the replica itself
+ * from causing a restart.
+ */
+const RESTART_AFTER_CHECKS = {
+  healthy: Number.POSITIVE_INFINITY,
+  /** The cluster has no quorum, and a restart would only disturb the next election. */
+  waiting: Number.POSITIVE_INFINITY,
+  /** The server is unhealthy although the cluster has a quorum. This status also covers errors that Weir does not recognise. */
+  lagging: 120,
+  /** NATS never recovers from this error by itself. */
+  failed: 3,
+  unresponsive: 10,
+} as const;
+
+/** Source: nats-server, `healthz` in server/monitor.go. */
+const PERMANENT_ERROR =
+  /write error|apply error|not enabled|meta layer is not running|could not be recovered/;
+
+const MAX_BACKOFF_FACTOR = 8;
+const STABLE_AFTER_CHECKS = 60;
+const DAMAGED_AFTER_RESTARTS = 3;
+
+/** The recent health of one NATS server. */
+export interface ServerHealth {
+  readonly status: keyof typeof RESTART_AFTER_CHECKS;
+  readonly reason: string;
+  /** The number of consecutive checks with this status. */
+  readonly checks: number;
+  /** The number of restarts since the server was last stable. */
+  readonly restarts: number;
+}
+
+/** The health of a server that has not been checked. */
+export const UNCHECKED: ServerHealth = { status: "waiting", reason: "", checks: 0, restarts: 0 };
+
+/** Applies the result of a check. */
+export function afterCheck(
+  health: ServerHealth,
+  check: HealthCheck,
+  hasQuorum: boolean,
+): ServerHealth {
+  const status = statusOf(check, hasQuorum);
+  const checks = status === health.status ? health.checks + 1 : 1;
+  const isStable = status === "healthy" && checks >= STABLE_AFTER_CHECKS;
+  return {
+    status,
+    reason: check.errors.join("; "),
+    checks,
+    restarts: isStable ? 0 : health.restarts,
+  };
+}
+
+function statusOf(
+  { hasResponded, errors }: HealthCheck,
+  hasQuorum: boolean,
+): ServerHealth["status"] {
+  if (!hasResponded) return "unresponsive";
+  if (errors.length === 0) return "healthy";
+  if (errors.some((error) => PERMANENT_ERROR.test(error))) return "failed";
+  return hasQuorum ? "lagging" : "waiting";
+}
+
+/** Whether the supervisor should restart the server. The delay doubles after each restart that did not help. */
+export function needsRestart({ status, checks, restarts }: ServerHealth): boolean {
+  return checks >= RESTART_AFTER_CHECKS[status] * Math.min(2 ** restarts, MAX_BACKOFF_FACTOR);
+}
+
+/** Records a restart. */
+export function afterRestart({ restarts }: ServerHealth): ServerHealth {
+  return { ...UNCHECKED, restarts: restarts + 1 };
+}
+
+/** Whether restarts do not repair the server, so that its store must be replaced. A new store does not help a full disk. */
+export function isBeyondRepair({ status, restarts, reason }: ServerHealth): boolean {
+  return (
+    status === "failed" && restarts >= DAMAGED_AFTER_RESTARTS && !/no space|quota/.test(reason)
+  );
+}

@@ -1,0 +1,58 @@
+import { errorMessage } from "../../../../core/model/mesh-error.ts";
+import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import type { Log } from "../../../../ports/log.ts";
+
+/** Elections and restarts cause failures that pass within this time. */
+const WARN_AFTER_MS = 15_000;
+
+/** Runs periodic jobs so that a job never overlaps with itself, and logs the failures that persist. */
+export class Jobs<Job extends string> {
+  readonly #deps: { readonly clock: Clock; readonly log: Log };
+  readonly #subject: string;
+  readonly #running = new Map<Job, Promise<void>>();
+  readonly #failures = new Map<Job, { readonly message: string; readonly sinceMs: number }>();
+  readonly #logged = new RepeatedMessages();
+  #isStopped = false;
+
+  /** @param subject begins each log message */
+  constructor(subject: string, deps: { readonly clock: Clock; readonly log: Log }) {
+    this.#subject = subject;
+    this.#deps = deps;
+  }
+
+  /** Starts the job unless it is still running. */
+  run(job: Job, work: () => Promise<void>): void {
+    if (this.#running.has(job) || this.#isStopped) return;
+    const done = work().then(
+      () => void this.#failures.delete(job),
+      (error: unknown) => this.#failed(job, errorMessage(error)),
+    );
+    this.#running.set(
+      job,
+      done.finally(() => this.#running.delete(job)),
+    );
+  }
+
+  /** Returns the error of the job's last run, if that run failed. */
+  failureOf(job: Job): string | undefined {
+    return this.#failures.get(job)?.message;
+  }
+
+  /** Resolves when the job's current run has ended. */
+  async finished(job: Job): Promise<void> {
+    await this.#running.get(job);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  #failed(job: Job, message: string): void {
+    const nowMs = this.#deps.clock.nowMs();
+    const { sinceMs = nowMs } = this.#failures.get(job) ?? {};
+    this.#failures.set(job, { message, sinceMs });
+    if (nowMs - sinceMs >= WARN_AFTER_MS && this.#logged.isDue(message, nowMs))
+      this.#deps.log.warn({ job }, `${this.#subject}: ${message}`);
+  }
+}

@@ -1,0 +1,52 @@
+import { bucketsOf } from "../../../../io/cluster-bus.ts";
+import { streamOf } from "../../../../io/nats/kv-bucket.ts";
+import type { Authority } from "../../identity/core/authority.ts";
+import { endedNames, natsReplicas } from "../../identity/core/nats-members.ts";
+import { USERS } from "../core/nats-config.ts";
+import { damagedOf, type Group, wantedCopies } from "../core/redundancy.ts";
+import { jetStreamAt, type Site } from "./move.ts";
+import { copiesOf, groupOf, metaGroup, removeEnded, streamGroup } from "./peer-groups.ts";
+
+/** Which NATS servers had the cluster's data at one moment. */
+export interface Survey {
+  readonly atMs: number;
+  readonly groups: readonly Group[];
+  /** A server that lacks messages although NATS considers it current. */
+  readonly damaged: string | undefined;
+}
+
+/** Asks NATS which servers have the data. Rejects while any group has no leader. */
+export async function survey(site: Site): Promise<Survey> {
+  const { servers, wanted, clock, cluster } = site;
+  const atMs = clock.nowMs();
+  const system = await servers.connect("cluster", USERS.system, wanted);
+  const meta = groupOf(await metaGroup(system));
+  const { manager } = await jetStreamAt(site, "cluster");
+  const buckets = bucketsOf(cluster);
+  const [resources, leader] = await Promise.all([
+    streamGroup(manager, buckets.policies),
+    streamGroup(manager, buckets.leader),
+  ]);
+  const damaged = damagedOf(await copiesOf(system, resources.current, buckets.policies));
+  const current = resources.current.filter((name) => name !== damaged);
+  return { atMs, groups: [meta, { ...resources, current }, leader], damaged };
+}
+
+/** Makes JetStream's servers and copies match the CA state. Only the replica beside JetStream's leader acts, one change at a time. */
+export async function reconcileMembers(site: Site, authority: Authority): Promise<void> {
+  const { servers, wanted, cluster, log } = site;
+  const system = await servers.connect("cluster", USERS.system, wanted);
+  const meta = await metaGroup(system);
+  if (meta.leader !== servers.name) return;
+  const server = await removeEnded(system, meta, endedNames(authority));
+  if (server !== undefined) return log.info({ server }, "a NATS server has left the cluster");
+  const copies = wantedCopies(natsReplicas(authority).length, groupOf(meta));
+  if (copies === undefined) return;
+  const { manager } = await jetStreamAt(site, "cluster");
+  for (const bucket of Object.values(bucketsOf(cluster))) {
+    const group = await streamGroup(manager, bucket);
+    if (group.copies === copies || group.current.length < group.size) continue;
+    await manager.streams.update(streamOf(bucket), { num_replicas: copies });
+    log.info({ bucket, copies }, "the number of copies of a bucket was changed");
+  }
+}

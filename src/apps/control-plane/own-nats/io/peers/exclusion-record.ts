@@ -1,0 +1,62 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { replaceFile } from "../../../../../io/file/atomic-file.ts";
+import { digestOf, publicKeyOf } from "../../../../../io/identity/keys.ts";
+import type { Log } from "../../../../../ports/log.ts";
+import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
+
+/**
+ * Remembers a revocation that this replica did not read from JetStream. Without the record, revoked replicas could form a quorum again
+ * whenever the real cluster is unreachable.
+ */
+export class ExclusionRecord {
+  readonly #shared: SharedAuthority;
+  readonly #stateDir: string;
+  readonly #log: Log;
+  #saved: Promise<void> | undefined;
+
+  constructor(shared: SharedAuthority, stateDir: string, log: Log) {
+    this.#shared = shared;
+    this.#stateDir = stateDir;
+    this.#log = log;
+  }
+
+  get isExcluded(): boolean {
+    return this.#saved !== undefined;
+  }
+
+  /** Applies an earlier record, and any revocation that an agent or a command reports. Returns the function that stops following. */
+  follow(): () => Promise<void> {
+    const shared = this.#shared;
+    const check = (): void => {
+      const isListed = shared.current.authority.replicas.some((one) => shared.isOwn(one));
+      if (!isListed || existsSync(this.#path)) this.exclude("this replica was revoked");
+    };
+    const stop = shared.onChange(check);
+    check();
+    return async () => {
+      stop();
+      await this.#saved;
+    };
+  }
+
+  /** Makes the replica exit, and prevents later starts. */
+  readonly exclude = (reason: string): void => {
+    if (this.#shared.whyRevoked !== "") return;
+    this.#saved = replaceFile(this.#path, async () => undefined).catch((error: Error) =>
+      this.#log.warn({}, error.message),
+    );
+    this.#shared.markRevoked(
+      `${reason}; to join again, empty ${this.#stateDir}, and start with --join and a token from \`weir token create --role replica\``,
+    );
+  };
+
+  /** The file is empty. A new join changes the key and a rebuild changes the founder, so either makes the file obsolete. */
+  get #path(): string {
+    const { key, current } = this.#shared;
+    return join(
+      this.#stateDir,
+      `revoked-${digestOf(`${publicKeyOf(key)} ${current.authority.nats?.founder}`).slice(0, 12)}`,
+    );
+  }
+}

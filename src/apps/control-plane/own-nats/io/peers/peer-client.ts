@@ -1,0 +1,46 @@
+import { splitHostPort } from "../../../../../core/model/host-port.ts";
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
+import { causeInWords } from "../../../../../io/grpc/client/api-error.ts";
+import type { ChannelAccess } from "../../../../../io/grpc/client/channel-access.ts";
+import { connectService, unverifiedAccess } from "../../../../../io/grpc/client/identity-client.ts";
+import { tcpProber } from "../../../../../io/probe/tcp-prober.ts";
+import type { PeerTransport } from "./peer-protocol.ts";
+
+const CONNECT_TIMEOUT_MS = 2_000;
+
+/** Opens and closes a TCP connection. Rejects with the reason of a failure. */
+export async function probePort(address: string, signal: AbortSignal): Promise<void> {
+  const { ok, detail } = await tcpProber.probe(
+    { kind: "tcp", ...splitHostPort(address) },
+    CONNECT_TIMEOUT_MS,
+    signal,
+  );
+  if (!ok) throw new Error(detail);
+}
+
+/** Uses a new connection for each call, because a firewall may pass established connections after it has closed a port. */
+export function grpcPeerTransport(signal: AbortSignal): PeerTransport {
+  const access: ChannelAccess = {
+    ...unverifiedAccess(),
+    explain: async (_, details) => causeInWords(details),
+  };
+  return async (address, request, timeoutMs) => {
+    // grpc-js cannot cancel a TCP connection attempt, so attempts to a silent machine would accumulate.
+    await probePort(address, signal);
+    const { api, close } = connectService(PeerServiceService, address, access);
+    signal.addEventListener("abort", close);
+    try {
+      return await api.checkPeer(request, timeoutMs);
+    } catch (cause) {
+      const code = cause instanceof MeshError ? cause.code : undefined;
+      if (code === "UNIMPLEMENTED") return undefined;
+      throw code === "TIMEOUT"
+        ? new Error("the port is open, but the process does not respond", { cause })
+        : cause;
+    } finally {
+      signal.removeEventListener("abort", close);
+      close();
+    }
+  };
+}

@@ -1,0 +1,110 @@
+import { z } from "zod";
+import { isSignedBy, signText } from "../../../../../io/identity/keys.ts";
+import { keyFrom } from "../../../../../io/identity/sealed-text.ts";
+
+const sender = z.object({
+  clusterId: z.string(),
+  replicaId: z.string(),
+  holder: z.string(),
+  memberName: z.string(),
+  publicKey: z.string(),
+  /** Distinguishes two processes that run on copies of one disk. */
+  runId: z.string(),
+  lineage: z.object({
+    recoveredAtMs: z.number(),
+    founder: z.string(),
+    hasMoved: z.boolean(),
+    version: z.number(),
+  }),
+});
+
+const common = {
+  sender,
+  /** The sender's CA state, encrypted for a receiver whose state is older. */
+  state: z.string().optional(),
+};
+
+const request = z.object({
+  ...common,
+  nonce: z.string(),
+  /** Asks the receiver to check the sender at this address. */
+  verifyAddress: z.string().optional(),
+});
+
+const response = z.object({
+  ...common,
+  /** Ties the response to one request, so that it cannot be replayed. */
+  requestDigest: z.string(),
+  /** Only current replicas receive a report. */
+  report: z
+    .object({
+      openPorts: z.array(z.string()).readonly(),
+      fault: z.object({ description: z.string(), fix: z.string() }).optional(),
+      natsReason: z.string(),
+      unreachable: z
+        .array(z.object({ holder: z.string(), address: z.string(), reason: z.string() }))
+        .readonly(),
+    })
+    .optional(),
+  /** Why the check at `verifyAddress` failed, or `""` if it succeeded. */
+  addressFailure: z.string().optional(),
+  /** The root signs this statement, because a revoked caller may not know the keys of the current replicas. */
+  unlisted: z
+    .object({
+      recoveredAtMs: z.number(),
+      wasRemoved: z.boolean(),
+      roots: z.array(z.object({ cert: z.string(), anchor: z.string(), succession: z.string() })),
+      signature: z.string(),
+    })
+    .optional(),
+});
+
+/** The replica that signed a message. Only the public key is proved by the signature. */
+export type Sender = z.infer<typeof sender>;
+
+/** The body of `CheckPeerRequest`. Fields that are added later must be optional. */
+export type PeerRequest = z.infer<typeof request>;
+
+/** The body of `CheckPeerResponse`. Fields that are added later must be optional. */
+export type PeerResponse = z.infer<typeof response>;
+
+/** A message as it travels over gRPC. */
+export interface SignedMessage {
+  readonly body: string;
+  readonly signature: string;
+}
+
+interface Codec<Message> {
+  sign(message: Message, key: string): SignedMessage;
+  /** Returns `undefined` unless the message is valid and signed by the key that it names. */
+  open(signed: SignedMessage): Message | undefined;
+}
+
+function codecOf<Message extends { sender: Sender }>(
+  purpose: string,
+  schema: z.ZodType<Message>,
+): Codec<Message> {
+  return {
+    sign(message, key) {
+      const body = JSON.stringify(message);
+      return { body, signature: signText(key, purpose, body) };
+    },
+    open({ body, signature }) {
+      try {
+        const message = schema.parse(JSON.parse(body));
+        const signer = String(
+          keyFrom(message.sender.publicKey).export({ type: "spki", format: "pem" }),
+        );
+        return isSignedBy(signer, purpose, body, signature) ? message : undefined;
+      } catch {
+        return undefined;
+      }
+    },
+  };
+}
+
+/** Signs and verifies requests. */
+export const REQUEST: Codec<PeerRequest> = codecOf("peer request", request);
+
+/** Signs and verifies responses. */
+export const RESPONSE: Codec<PeerResponse> = codecOf("peer response", response);

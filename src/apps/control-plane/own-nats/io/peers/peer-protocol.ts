@@ -1,0 +1,195 @@
+import { randomUUID } from "node:crypto";
+import { errorMessage, MeshError } from "../../../../../core/model/mesh-error.ts";
+import { digestOf, isSignedBy, publicKeyOf, signText } from "../../../../../io/identity/keys.ts";
+import { rootsSince } from "../../../../../io/identity/root-succession.ts";
+import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
+import { lineageOf, supersedes } from "../../../identity/core/lineage.ts";
+import { whyNotAdvertised } from "../../../identity/core/nats-members.ts";
+import type { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
+import { type Unlisted, unlistedIn, whyExcluded } from "../../core/exclusion.ts";
+import type { PeerReport } from "../../core/peer-report.ts";
+import {
+  type PeerRequest,
+  type PeerResponse,
+  REQUEST,
+  RESPONSE,
+  type Sender,
+  type SignedMessage,
+} from "./peer-messages.ts";
+
+const UNLISTED = "unlisted replica";
+const CALL_TIMEOUT_MS = 3_000;
+
+/** The peer makes a complete check of its own during this call. */
+const VERIFY_TIMEOUT_MS = 8_000;
+
+/** Sends a request. Resolves with `undefined` if the server is an earlier release without this call, and rejects with the reason of a failure. */
+export type PeerTransport = (
+  address: string,
+  request: SignedMessage,
+  timeoutMs: number,
+) => Promise<SignedMessage | undefined>;
+
+/** The dependencies of `PeerProtocol`. */
+export interface PeerProtocolOptions {
+  readonly replicaId: string;
+  readonly shared: SharedAuthority;
+  readonly send: PeerTransport;
+  /** Called when a peer has proved that this replica no longer belongs to the cluster. */
+  readonly onExcluded: (reason: string) => void;
+}
+
+/** Both sides of a direct check. The replica with the newer CA state passes that state on, so that NATS can reconnect. */
+export class PeerProtocol {
+  readonly #options: PeerProtocolOptions;
+  readonly #runId = randomUUID();
+
+  constructor(options: PeerProtocolOptions) {
+    this.#options = options;
+  }
+
+  /** Checks the replica at an address. Resolves with `undefined` for an earlier release, and rejects with the reason of a failure. */
+  async check(address: string, verifyAddress?: string): Promise<PeerResponse | undefined> {
+    const response = await this.#call(address, { verifyAddress });
+    const state = response && this.#stateFor(response.sender);
+    return state === undefined ? response : this.#call(address, { verifyAddress, state });
+  }
+
+  /** Whether the sender has the key of a current replica. */
+  isReplica({ holder, publicKey }: Sender): boolean {
+    return this.#keyOf(holder) === publicKey;
+  }
+
+  /** Handles a request. @throws MeshError UNAUTHENTICATED */
+  async respond(signed: SignedMessage, report: () => PeerReport): Promise<SignedMessage> {
+    const { shared } = this.#options;
+    const request = REQUEST.open(signed);
+    if (request?.sender.clusterId !== shared.current.authority.id || shared.whyRevoked !== "")
+      throw new MeshError(
+        "UNAUTHENTICATED",
+        "the server and the caller are not replicas of the same cluster",
+      );
+    this.#adopt(request.state);
+    const { sender: caller, verifyAddress } = request;
+    const requestDigest = digestOf(signed.body);
+    const forReplicas = this.isReplica(caller) && {
+      addressFailure:
+        verifyAddress === undefined ? undefined : await this.#whyNotAt(verifyAddress, caller),
+      report: report(),
+    };
+    const response = {
+      sender: this.#sender(),
+      requestDigest,
+      state: this.#stateFor(caller),
+      unlisted: this.#unlisted(caller, requestDigest),
+      ...forReplicas,
+    };
+    return RESPONSE.sign(response, shared.key);
+  }
+
+  async #call(
+    address: string,
+    fields: Pick<PeerRequest, "state" | "verifyAddress">,
+  ): Promise<PeerResponse | undefined> {
+    const { shared, send, onExcluded } = this.#options;
+    const request = REQUEST.sign(
+      { sender: this.#sender(), nonce: randomUUID(), ...fields },
+      shared.key,
+    );
+    const signed = await send(
+      address,
+      request,
+      fields.verifyAddress ? VERIFY_TIMEOUT_MS : CALL_TIMEOUT_MS,
+    );
+    if (signed === undefined) return undefined;
+    const response = RESPONSE.open(signed);
+    if (response?.requestDigest !== digestOf(request.body))
+      throw new Error("the response is not authentic");
+    this.#adopt(response.state);
+    const reason = this.#whyExcluded(response);
+    if (reason !== undefined) onExcluded(`${reason}, as the replica at ${address} has confirmed`);
+    return response;
+  }
+
+  async #whyNotAt(address: string, { runId, publicKey }: Sender): Promise<string> {
+    const invalid = whyNotAdvertised(address);
+    if (invalid !== "") return invalid;
+    try {
+      const { sender } = (await this.#call(address, {})) ?? {};
+      return sender?.runId === runId && sender.publicKey === publicKey
+        ? ""
+        : "another server responds there";
+    } catch (error) {
+      return errorMessage(error);
+    }
+  }
+
+  #sender(): Sender {
+    const { shared, replicaId } = this.#options;
+    const { authority } = shared.signed;
+    const publicKey = publicKeyOf(shared.key);
+    const own = authority.replicas.find((one) => one.publicKey === publicKey);
+    return {
+      clusterId: authority.id,
+      replicaId,
+      holder: own?.holder ?? "",
+      memberName: own?.nats?.name ?? "",
+      publicKey,
+      runId: this.#runId,
+      lineage: lineageOf(authority),
+    };
+  }
+
+  #keyOf(holder: string): string | undefined {
+    return this.#options.shared.current.authority.replicas.find((one) => one.holder === holder)
+      ?.publicKey;
+  }
+
+  /** The TLS connection is not verified, so the state is encrypted for the receiver's key. */
+  #stateFor(peer: Sender): string | undefined {
+    const { authority, stored } = this.#options.shared.signed;
+    const isNeeded = this.isReplica(peer) && supersedes(lineageOf(authority), peer.lineage);
+    return isNeeded ? sealText(JSON.stringify(stored), peer.publicKey) : undefined;
+  }
+
+  #adopt(sealed: string | undefined): void {
+    const { shared } = this.#options;
+    if (sealed === undefined) return;
+    let json: string;
+    try {
+      json = unsealText(sealed, shared.key);
+    } catch {
+      throw new MeshError("UNAUTHENTICATED", "the CA state was encrypted for another replica");
+    }
+    shared.adopt(json);
+  }
+
+  #unlisted(caller: Sender, requestDigest: string): PeerResponse["unlisted"] {
+    if (this.#keyOf(caller.holder) !== undefined) return undefined;
+    const { authority, secrets } = this.#options.shared.current;
+    const unlisted = unlistedIn(authority, caller);
+    return {
+      ...unlisted,
+      roots: authority.roots.map(({ cert, anchor, succession }) => ({ cert, anchor, succession })),
+      signature: signText(secrets.rootKey, UNLISTED, statementOf(unlisted, requestDigest)),
+    };
+  }
+
+  /** Either side may have missed a rotation, so any root that was not withdrawn can start the chain. */
+  #whyExcluded({ unlisted, requestDigest }: PeerResponse): string | undefined {
+    if (unlisted === undefined) return undefined;
+    const { authority } = this.#options.shared.current;
+    const isTrusted = authority.roots.some(
+      ({ state, pin }) => state !== "dead" && rootsSince(unlisted.roots, pin) !== undefined,
+    );
+    const signer = unlisted.roots.at(-1)?.cert ?? "";
+    const isSigned =
+      isTrusted &&
+      isSignedBy(signer, UNLISTED, statementOf(unlisted, requestDigest), unlisted.signature);
+    return isSigned ? whyExcluded(authority, unlisted) : undefined;
+  }
+}
+
+function statementOf({ recoveredAtMs, wasRemoved }: Unlisted, requestDigest: string): string {
+  return JSON.stringify([requestDigest, recoveredAtMs, wasRemoved]);
+}

@@ -1,0 +1,21 @@
+import { MeshError } from "../../../../../core/model/mesh-error.ts";
+import { type PeerServiceServer, PeerServiceService } from "../../../../../gen/weir/v1/peer.ts";
+import { unary } from "../../../../../io/grpc/server/handler.ts";
+import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
+import type { SignedMessage } from "./peer-messages.ts";
+
+/** `weir.v1.PeerService`. @param respond `undefined` on a server that does not run NATS itself */
+export function peerService(
+  respond: ((request: SignedMessage) => Promise<SignedMessage>) | undefined,
+): GrpcService {
+  const handlers: PeerServiceServer = {
+    checkPeer: unary((request) => {
+      if (respond !== undefined) return respond(request);
+      throw new MeshError(
+        "INVALID_ARGUMENT",
+        "this server is not a replica of a self-managed cluster",
+      );
+    }),
+  };
+  return { definition: PeerServiceService, handlers };
+}

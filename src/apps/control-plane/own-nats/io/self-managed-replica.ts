@@ -1,0 +1,153 @@
+import { setMaxListeners } from "node:events";
+import type { Redundancy } from "../../../../api/cluster.ts";
+import { MeshError } from "../../../../core/model/mesh-error.ts";
+import { publicKeyOf } from "../../../../io/identity/keys.ts";
+import { systemNetwork } from "../../../../io/local-network.ts";
+import type { CleanupStack } from "../../../../lifecycle/cleanup-stack.ts";
+import { repeat } from "../../../../timing/repeat.ts";
+import type { OwnNats } from "../../identity/core/authority.ts";
+import { natsReplicas } from "../../identity/core/nats-members.ts";
+import type { PeerReport } from "../core/peer-report.ts";
+import { redundancyOf } from "../core/redundancy.ts";
+import { Jobs } from "./jobs.ts";
+import { OwnAddress } from "./own-address.ts";
+import { type OwnNatsOptions, OwnNatsServer } from "./own-nats-server.ts";
+import { ExclusionRecord } from "./peers/exclusion-record.ts";
+import { PeerChecks } from "./peers/peer-checks.ts";
+import { grpcPeerTransport, probePort } from "./peers/peer-client.ts";
+import type { SignedMessage } from "./peers/peer-messages.ts";
+import { PeerProtocol } from "./peers/peer-protocol.ts";
+
+const CHECK_EVERY_MS = 2_000;
+
+/** Each check costs a TLS handshake, so a healthy cluster is checked less often. */
+const HEALTHY_CHECK_EVERY_MS = 10_000;
+
+/** The settings and dependencies of `startSelfManaged`. */
+export interface SelfManagedOptions extends Omit<OwnNatsOptions, "address" | "isExcluded"> {
+  readonly stateDir: string;
+  /** The address that the settings request, if any. */
+  readonly configured: string | undefined;
+}
+
+/** What the rest of a replica needs from a self-managed cluster. */
+export interface SelfManagedReplica {
+  readonly access: OwnNatsServer["access"];
+  /** The advertised address, which can change while the replica runs. */
+  readonly address: () => string;
+  readonly isRevoked: (replicaId: string) => boolean;
+  readonly redundancy: (aliveIds: readonly string[]) => Redundancy;
+  readonly respond: (request: SignedMessage) => Promise<SignedMessage>;
+}
+
+/** Checks the peers, starts the NATS server, and keeps both running until `cleanup` closes. @throws MeshError */
+export async function startSelfManaged(
+  options: SelfManagedOptions,
+  cleanup: CleanupStack,
+): Promise<SelfManagedReplica> {
+  const {
+    ca: { shared },
+    clock,
+    credentialsFor,
+  } = options;
+  const { exclusion, protocol, checks, address } = await meetPeers(options, cleanup);
+  const server = new OwnNatsServer(
+    { ...options, address, isExcluded: () => exclusion.isExcluded },
+    await credentialsFor(shared.key, address.current),
+  );
+  cleanup.defer(() => server.stop());
+  await server.start(cleanup.signal);
+  cleanup.signal?.throwIfAborted();
+  const jobs = new Jobs<"peers" | "address">("the check of this replica's address", options);
+  const checkPeers = (): void => jobs.run("peers", () => checks.checkAll());
+  cleanup.defer(repeat(clock, HEALTHY_CHECK_EVERY_MS, checkPeers));
+  cleanup.defer(
+    repeat(clock, CHECK_EVERY_MS, () => {
+      jobs.run("address", () => address.refresh());
+      const isComplete = server.groups?.every(({ size, current }) => current.length === size);
+      if (!isComplete || !checks.areAllHealthy) checkPeers();
+    }),
+  );
+  const report = (): PeerReport => ({ ...server.status, unreachable: checks.unreachable });
+  return {
+    access: server.access,
+    address: () => address.current,
+    // Every replica of this cluster has joined, so a replica that the CA does not list was revoked.
+    isRevoked: (id) => !shared.current.authority.replicas.some((one) => one.replicaId === id),
+    respond: (request) => protocol.respond(request, report),
+    redundancy(aliveIds) {
+      const { authority } = shared.current;
+      const { founder, hasMoved } = authority.nats as OwnNats;
+      const { holder = "" } = authority.replicas.find((one) => shared.isOwn(one)) ?? {};
+      const reports = checks.reports.set(holder, report());
+      const { groups, problem } = server;
+      return redundancyOf({
+        natsMembers: natsReplicas(authority),
+        aliveIds,
+        reports,
+        founder,
+        hasMoved,
+        groups,
+        problem,
+      });
+    },
+  };
+}
+
+interface Peers {
+  readonly exclusion: ExclusionRecord;
+  readonly protocol: PeerProtocol;
+  readonly checks: PeerChecks;
+  readonly address: OwnAddress;
+}
+
+/** The first check precedes the start of NATS, so that revoked replicas cannot form a quorum even briefly. */
+async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Promise<Peers> {
+  const {
+    ca: { shared },
+    replicaId,
+    stateDir,
+    log,
+  } = options;
+  const stopped = new AbortController();
+  const exclusion = new ExclusionRecord(shared, stateDir, log);
+  cleanup.defer(exclusion.follow());
+  cleanup.defer(() => stopped.abort());
+  // Each port of each peer adds a listener.
+  setMaxListeners(0, stopped.signal);
+  const send = grpcPeerTransport(stopped.signal);
+  const protocol = new PeerProtocol({ replicaId, shared, send, onExcluded: exclusion.exclude });
+  const peers = () => natsReplicas(shared.current.authority).filter((one) => !shared.isOwn(one));
+  const stored = () =>
+    shared.signed.authority.replicas.find((one) => shared.isOwn(one))?.nats?.address ?? "";
+  const checks = new PeerChecks({
+    peers,
+    protocol,
+    probe: (port) => probePort(port, stopped.signal),
+    log,
+  });
+  await cleanup.waitFor(checks.checkAll());
+  if (shared.whyRevoked !== "")
+    throw new MeshError("PERMISSION_DENIED", shared.whyRevoked, { isPermanent: true });
+  await cleanup.waitFor(refuseCopy(protocol, stored(), options));
+  const address = new OwnAddress({
+    ...options,
+    stored,
+    peers: () => peers().map(({ nats }) => nats.address),
+    verify: (candidate) => checks.verifyAddress(candidate),
+    network: systemNetwork,
+  });
+  return { exclusion, protocol, checks, address };
+}
+
+/** A copy of a disk inherits the stored replica ID, and would make the original exit as the older process with that ID. */
+async function refuseCopy(
+  protocol: PeerProtocol,
+  stored: string,
+  { ca, replicaId, stateDir }: SelfManagedOptions,
+): Promise<void> {
+  const { sender } = (await protocol.check(stored).catch(() => undefined)) ?? {};
+  if (sender?.replicaId !== replicaId || sender.publicKey !== publicKeyOf(ca.shared.key)) return;
+  const message = `${stateDir} is a copy of the replica ${replicaId}, which is running at ${stored}; to add this machine, empty the directory, and start with --join and a token from \`weir token create --role replica\``;
+  throw new MeshError("INVALID_ARGUMENT", message, { isPermanent: true });
+}
