@@ -243,7 +243,7 @@ groups:
             replica that was retired without SIGTERM is forgotten after a day.
 
       - alert: WeirReplicaBehind
-        expr: weir_cluster_synced == 0 unless on (cluster, instance) weir_bus_connected == 0
+        expr: weir_cluster_synced == 0 unless on (cluster, instance) weir_cluster_isolated == 1
         for: 1m
         labels: { severity: warning }
         annotations:

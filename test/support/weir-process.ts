@@ -6,7 +6,7 @@ import { RunningProcess } from "./running-process.ts";
 export const MAIN = builtProgram();
 
 /** Saves a fifth of each start. It is removed with its build. */
-const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
+export const COMPILE_CACHE = join(MAIN, "../../../../compile-cache");
 
 /** A `weir` process of a test. */
 export class WeirProcess extends RunningProcess {

@@ -94,11 +94,25 @@ export class Network {
     run([...to.within, "iptables", "-A", "INPUT", "-s", from.ip, "-j", "DROP"]);
   }
 
-  /** As `cut`, for several senders. @returns what ends this cut, and no other */
+  /** As `cut`, for several senders, even if they change their addresses. @returns what ends this cut, and no other */
   block(from: readonly Pick<Machine, "ip">[], to: Machine): () => void {
-    const rule = ["INPUT", "-s", from.map(({ ip }) => ip).join(), "-j", "DROP"];
+    const rule = [
+      "INPUT",
+      "-s",
+      from.flatMap((one) => [one.ip, alternativeIp(one)]).join(),
+      "-j",
+      "DROP",
+    ];
     run([...to.within, "iptables", "-A", ...rule]);
     return () => run([...to.within, "iptables", "-D", ...rule]);
+  }
+
+  /** Replaces a machine's address with its alternative address. */
+  readdress(machine: Machine): void {
+    const ip = alternativeIp(machine);
+    run([...machine.within, "ip", "addr", "del", `${machine.ip}/24`, "dev", "eth0"]);
+    run([...machine.within, "ip", "addr", "add", `${ip}/24`, "dev", "eth0"]);
+    Object.assign(machine, { ip });
   }
 
   /** Everything passes again. */
@@ -130,6 +144,10 @@ export class Network {
     for (const link of this.#links) spawnSync("ip", ["link", "del", link]);
     spawnSync("ip", ["link", "del", this.#bridge]);
   }
+}
+
+function alternativeIp({ ip }: Pick<Machine, "ip">): string {
+  return ip.replace(/\d+$/, (host) => String(Number(host) ^ 128));
 }
 
 /** Interfaces have at most 15 characters. */

@@ -3,6 +3,7 @@ import type { Machine } from "../cluster/network.ts";
 import type { Caller } from "./callers.ts";
 import type { FaultRecord } from "./history.ts";
 import type { Mesh } from "./mesh.ts";
+import { rebuildCluster } from "./rebuild.ts";
 import type { FaultKind, PlannedFault } from "./schedule.ts";
 import type { Backups } from "./security/backups.ts";
 import type { Probes } from "./security/probes.ts";
@@ -102,6 +103,28 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
   "kill-replica": restart("SIGKILL", ({ zone }) => [zone]),
   "stop-replica": restart("SIGTERM", ({ zone }) => [zone]),
   "kill-all-replicas": restart("SIGKILL", ({ mesh }) => mesh.zones),
+  "rename-all-replicas": restart(
+    "SIGTERM",
+    ({ mesh }) => mesh.zones,
+    ({ mesh }) => {
+      for (const replica of mesh.replicas) replica.hostName = `new-${replica.hostName}`;
+    },
+  ),
+  "move-replica": restart(
+    "SIGTERM",
+    ({ zone }) => [zone],
+    ({ mesh, zone }) => mesh.network.readdress(zone.replica.machine),
+  ),
+  "fill-replica-disk": async ({ zone: { replica }, hold }) => {
+    const free = replica.disk.fill();
+    await hold();
+    free();
+    return undefined;
+  },
+  "rebuild-cluster": async ({ mesh, zone }) => {
+    await rebuildCluster(mesh, zone.replica);
+    return { restarts: [zone.replica.name], isTotal: true };
+  },
   "pause-replica": async ({ zone: { replica }, hold }) => {
     replica.process.signal("SIGSTOP");
     await hold();
@@ -112,9 +135,7 @@ const FAULTS: Readonly<Record<FaultKind, Fault>> = {
     await replica.process.end("SIGKILL");
     await replica.wipe();
     await hold();
-    replica.joinToken = mesh.tokens.replica;
-    await replica.process.start(true);
-    replica.joinToken = undefined;
+    await replica.join(mesh.tokens.replica);
     return { wipes: replica.name };
   },
   "restore-replica": async ({ backups, zone: { replica }, hold }) => {
@@ -168,9 +189,14 @@ export async function inflict(
     recorder.history.faults.push(record);
     stage.note(`repaired: ${name}`);
   };
-  const startMs = recorder.nowMs();
+  let startMs = recorder.nowMs();
   for (const planned of schedule.toSorted((a, b) => a.atMs - b.atMs)) {
     await delay(Math.max(0, startMs + planned.atMs - recorder.nowMs()));
+    if (planned.awaitsRedundancy) {
+      await Promise.all(running.map(({ repaired }) => repaired));
+      await recorder.recovery("redundancy", () => context.mesh.redundant());
+      startMs = recorder.nowMs() - planned.atMs;
+    }
     // The repairs of an earlier episode may take longer than planned, and concern the same process.
     const isOver = ({ atMs, forMs }: PlannedFault) => atMs + forMs < planned.atMs;
     const rivals = running.filter(
@@ -184,7 +210,9 @@ export async function inflict(
 }
 
 function victimOf({ kind }: PlannedFault): string | undefined {
-  return /^(?:kill|stop|pause|wipe|restore|clone)-(?:all-)?(replica|nats|caller)/.exec(kind)?.[1];
+  return /^(?:kill|stop|pause|wipe|restore|clone|rename|move|fill)-(?:all-)?(replica|nats|caller)/.exec(
+    kind,
+  )?.[1];
 }
 
 function partition(cutsOf: (target: Target) => readonly Cut[]): Fault {
@@ -211,10 +239,12 @@ function partition(cutsOf: (target: Target) => readonly Cut[]): Fault {
 function restart(
   signal: "SIGKILL" | "SIGTERM",
   zonesOf: (target: Target) => readonly Zone[],
+  whileDown?: (target: Target) => void,
 ): Fault {
   return async (target) => {
     const processes = zonesOf(target).map(({ replica }) => replica.process);
     await Promise.all([target.hold(), ...processes.map((process) => process.end(signal))]);
+    whileDown?.(target);
     await Promise.all(processes.map((process) => process.start()));
     const restarts = zonesOf(target).map(({ replica }) => replica.name);
     return { restarts, isTotal: processes.length === target.mesh.zones.length };

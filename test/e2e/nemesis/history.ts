@@ -141,6 +141,12 @@ export interface ExitRecord {
   readonly exit: number | string;
 }
 
+/** A step that the cluster must complete after it has lost a machine. */
+interface RecoveryRecord extends Span {
+  readonly name: string;
+  readonly failure?: string;
+}
+
 /** All that the checker gets. */
 export interface History {
   readonly faults: FaultRecord[];
@@ -152,6 +158,7 @@ export interface History {
   readonly trustChanges: TrustChangeRecord[];
   readonly probes: ProbeRecord[];
   readonly trusts: TrustRecord[];
+  readonly recoveries: RecoveryRecord[];
   readonly exits: ExitRecord[];
   /** When the run itself, and so every instance, got no time of a busy machine. */
   readonly stalls: Span[];
@@ -169,7 +176,7 @@ export interface History {
 export function emptyHistory(): History {
   return {
     ...{ faults: [], processes: [], views: [], denials: [], requests: [], changes: [], exits: [] },
-    ...{ trustChanges: [], probes: [], trusts: [], stalls: [] },
+    ...{ trustChanges: [], probes: [], trusts: [], stalls: [], recoveries: [] },
     lastTrust: { attempts: [], roots: [], members: [] },
     last: { views: [], stamps: [] },
   };

@@ -61,7 +61,7 @@ export class Mesh {
       await startZones(stage, recorder, network, serverArgs, hasOwnNats),
     );
     await mesh.#found(hasOwnNats);
-    if (hasOwnNats) await mesh.#redundant();
+    if (hasOwnNats) await mesh.redundant();
     await mesh.#admitClients();
     return mesh;
   }
@@ -129,11 +129,22 @@ export class Mesh {
     }
   }
 
-  async #redundant(): Promise<void> {
+  /** Replaces the token with which replicas join. */
+  async renewReplicaToken(servers = this.addresses()): Promise<void> {
+    this.tokens.replica = await this.#insist(
+      ["token", "create", "--role=replica", "--uses=12"],
+      servers,
+    );
+  }
+
+  /** Waits until a self-managed cluster would survive the loss of a machine. */
+  async redundant(): Promise<void> {
     await waitUntil("the cluster would survive a loss", SETUP_TIMEOUT_MS, async () => {
-      await delay(500);
       const text = await this.demand(["members", "-o", "json"]);
-      return JSON.parse(text).redundancy.survivesLoss === true;
+      const { survivesLoss, reason } = JSON.parse(text).redundancy;
+      if (survivesLoss === true) return true;
+      await delay(2_000);
+      throw new Error(reason);
     });
   }
 
@@ -141,7 +152,7 @@ export class Mesh {
     const { exit, stderr } = await this.stage.command([
       "init",
       "--state-dir",
-      this.replica(0).name,
+      this.replica(0).stateDir,
       ...(hasOwnNats ? ["--cluster", "--advertise", this.replica(0).address("grpc")] : []),
     ]);
     if (exit !== 0) throw new Error(stderr);
@@ -150,20 +161,15 @@ export class Mesh {
       ca: await readFile(join(this.stage.directory, ".weir/identity/ca.pem")),
     });
     await this.replica(0).process.start();
-    const token = await this.#insist(["token", "create", "--role=replica", "--uses=12"]);
-    const joins = this.replicas.slice(1).map(async (replica) => {
-      replica.joinToken = token;
-      await replica.process.start(true);
-      replica.joinToken = undefined;
-    });
-    await Promise.all(joins);
+    await this.renewReplicaToken();
+    await Promise.all(this.replicas.slice(1).map((replica) => replica.join(this.tokens.replica)));
   }
 
   async #admitClients(): Promise<void> {
     const foreign = SERVICE_NAMES.filter((name) => SERVICES[name] !== "agent");
     const own = SERVICE_NAMES.filter((name) => SERVICES[name] === "agent");
+    await this.renewReplicaToken();
     const options = {
-      replica: ["--role=replica", "--uses=12"],
       bearer: ["--bearer", "--role=reader", "--name=registries"],
       services: [...own.map((name) => `--service=${name}`), "--uses=500"],
       callers: ["--service=web", "--uses=10"],
@@ -193,9 +199,11 @@ export class Mesh {
   }
 
   /** JetStream refuses changes until it has elected its leaders. */
-  #insist(args: readonly string[]): Promise<string> {
+  #insist(args: readonly string[], servers = this.addresses()): Promise<string> {
     return waitUntil(`weir ${args.join(" ")}`, SETUP_TIMEOUT_MS, () =>
-      this.demand(args).catch((error: unknown) => delay(1_000).then(() => Promise.reject(error))),
+      this.demand(args, servers).catch((error: unknown) =>
+        delay(1_000).then(() => Promise.reject(error)),
+      ),
     );
   }
 }

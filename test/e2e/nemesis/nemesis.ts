@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
+import { COMPILE_CACHE } from "../../support/weir-process.ts";
 import { findLibfaketime } from "../alarms/faked-time.ts";
 import { Network } from "../cluster/network.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
@@ -54,15 +55,17 @@ export function whyNoNemesis(): string | undefined {
 /** The run. */
 export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
-    const { seed, isSmall, hasOwnNats = false } = scale.nemesis;
+    const { seed, hasOwnNats = false } = scale.nemesis;
     if (!Number.isSafeInteger(seed) || seed < 0) throw new Error("--seed must be a whole number");
     const whyNot = whyNoNemesis();
     if (whyNot !== undefined) throw new Error(whyNot);
+    // A run starts some 200 commands and agents.
+    process.env["NODE_COMPILE_CACHE"] ??= COMPILE_CACHE;
     const recorder = new Recorder(stage);
     try {
       const serverArgs = scale.settleAfter ? [`--settle-after=${scale.settleAfter}`] : [];
       if (hasOwnNats) serverArgs.push(`--nats-program=${await installProgram(NATS_SERVER)}`);
-      await exercise(await Mesh.start(stage, recorder, serverArgs, hasOwnNats), seed, isSmall);
+      await exercise(await Mesh.start(stage, recorder, serverArgs, hasOwnNats), scale.nemesis);
     } finally {
       recorder.end();
     }
@@ -71,7 +74,10 @@ export function nemesis(scale: Scale, say: (line: string) => void): Promise<Run>
   });
 }
 
-async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<void> {
+async function exercise(
+  mesh: Mesh,
+  { seed, isSmall, hasOwnNats }: Scale["nemesis"],
+): Promise<void> {
   const { stage, recorder } = mesh;
   // Each activity has its own sequence, which the timing of the others does not change.
   const randomOf = (activity: number) => seededRandom(seed * 100 + activity);
@@ -99,7 +105,7 @@ async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<voi
   let isBusy = true;
   const keep = async (activity: number, pauseMs: number, act: () => Promise<void>) => {
     const random = randomOf(activity);
-    for (let nextMs = recorder.nowMs() + random() * pauseMs; isBusy; await delay(100)) {
+    for (let nextMs = recorder.nowMs() + random() * pauseMs; isBusy; await delay(500)) {
       if (recorder.nowMs() < nextMs) continue;
       await act();
       nextMs = recorder.nowMs() + (0.5 + random()) * pauseMs;
@@ -114,7 +120,7 @@ async function exercise(mesh: Mesh, seed: number, isSmall: boolean): Promise<voi
     keep(26, PAUSES_MS.backup, () => operator.backups.make()),
   ]);
   recorder.background(work);
-  const schedule = isSmall ? SMALL_SCHEDULE : scheduleOf(seed);
+  const schedule = isSmall ? SMALL_SCHEDULE : scheduleOf(seed, hasOwnNats);
   try {
     await inflict({ mesh, callers, probes, backups: operator.backups }, schedule);
   } finally {

@@ -40,6 +40,17 @@ export class Recorder {
     return { ...result, startMs, endMs: this.nowMs() };
   }
 
+  /** Records whether a step of a recovery works. The run continues in either case. */
+  async recovery(name: string, step: () => Promise<void>): Promise<void> {
+    const outcome = await this.timed(() =>
+      step().then(
+        () => ({}),
+        ({ message, cause }: Error) => ({ failure: cause ? `${message}: ${cause}` : message }),
+      ),
+    );
+    this.history.recoveries.push({ name, ...outcome });
+  }
+
   /** Runs `step` again and again, with a pause between, until the run ends or `step` returns `false`. */
   repeat(pauseMs: number, step: () => Promise<unknown> | undefined): void {
     const loop = async () => {

@@ -1,13 +1,25 @@
 import { expect, test } from "vitest";
 import { FAULT_KINDS, scheduleOf } from "./schedule.ts";
 
+const inBothModes = (seed: number) => [...scheduleOf(seed), ...scheduleOf(seed, true)];
+
 test("the seeds 1 to 5 have every kind of fault, and one that lasts beyond five minutes", () => {
-  const faults = [1, 2, 3, 4, 5].flatMap(scheduleOf);
+  const faults = [1, 2, 3, 4, 5].flatMap(inBothModes);
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(FAULT_KINDS));
   expect(faults.some(({ forMs }) => forMs > 360_000)).toBe(true);
 });
 
 test("the faults of every seed end within seven minutes", () => {
-  const faults = Array.from({ length: 200 }, (_, seed) => scheduleOf(seed)).flat();
+  const faults = Array.from({ length: 200 }, (_, seed) => inBothModes(seed)).flat();
   expect(faults.filter(({ atMs, forMs }) => atMs + forMs > 420_000)).toEqual([]);
+});
+
+test("a self-managed cluster regains its redundancy between any two lost disks", () => {
+  for (let seed = 0; seed < 500; seed++) {
+    let losses = 0;
+    for (const { kind, awaitsRedundancy } of scheduleOf(seed, true)) {
+      if (awaitsRedundancy) losses = 0;
+      if (/^(wipe|restore|rebuild)/.test(kind)) expect(++losses, `seed ${seed}`).toBe(1);
+    }
+  }
 });

@@ -14,13 +14,13 @@ const RESTART_MS = 2_000;
 export class Supervised {
   readonly #recorder: Recorder;
   readonly #launch: () => Program;
-  readonly #probeUrl: string;
+  readonly #probeUrl: () => string;
   #program: Program | undefined;
 
   /** @param probeUrl responds with 200 once it has started */
-  constructor(recorder: Recorder, probeUrl: string, launch: () => Program) {
+  constructor(recorder: Recorder, probeUrl: string | (() => string), launch: () => Program) {
     this.#recorder = recorder;
-    this.#probeUrl = probeUrl;
+    this.#probeUrl = typeof probeUrl === "string" ? () => probeUrl : probeUrl;
     this.#launch = launch;
   }
 
@@ -32,9 +32,9 @@ export class Supervised {
   async start(mayFail = false): Promise<void> {
     let hasStarted = false;
     this.#run(() => hasStarted || !mayFail);
-    await waitUntil(`${this.#probeUrl} responds`, START_TIMEOUT_MS, async () => {
+    await waitUntil(`${this.#probeUrl()} responds`, START_TIMEOUT_MS, async () => {
       await delay(200);
-      return this.#recorder.isOver || (await httpCall(this.#probeUrl)).status === 200;
+      return this.#recorder.isOver || (await httpCall(this.#probeUrl())).status === 200;
     });
     hasStarted = true;
   }

@@ -3,7 +3,8 @@ import { basename, join } from "node:path";
 import { NatsServerProcess } from "../../support/nats-server.ts";
 import { FakedTime } from "../alarms/faked-time.ts";
 import type { Machine, Network } from "../cluster/network.ts";
-import type { Stage } from "../harness/stage.ts";
+import type { Program, Stage } from "../harness/stage.ts";
+import { Disk } from "./disk.ts";
 import { SupervisedNats } from "./own-nats.ts";
 import type { Recorder } from "./recorder.ts";
 import { ZONES } from "./schedule.ts";
@@ -27,8 +28,12 @@ export class ZoneReplica {
   readonly machine: Machine;
   readonly clock: FakedTime;
   readonly process: Supervised;
-  /** For its next start. */
-  joinToken: string | undefined;
+  /** Starts the replica once, without supervision. */
+  readonly launch: () => Program;
+  readonly disk: Disk;
+  /** For its next start. A replica with self-managed NATS takes its id from its first host name. */
+  hostName: string;
+  #joinToken: string | undefined;
   readonly stateDir: string;
   readonly #sibling: (name: string, machine: Machine) => ZoneReplica;
 
@@ -42,25 +47,40 @@ export class ZoneReplica {
     this.name = name;
     this.machine = machine;
     this.clock = new FakedTime(join(stage.directory, `${name}.clock`));
-    this.stateDir = join(stage.directory, name);
-    this.#sibling = (id, at) => new ZoneReplica(stage, recorder, id, at, more);
+    this.hostName = name;
+    this.disk = new Disk(stage, name);
+    this.stateDir = join(this.disk.path, "state");
+    this.#sibling = (id, at) =>
+      new ZoneReplica(stage, recorder, id, at, [...more, `--replica-id=${id}`]);
+    this.launch = () => {
+      const named = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', this.hostName];
+      const within = [...machine.within, ...named, ...this.clock.command];
+      // Clients of Nacos speak plaintext.
+      return stage.weir(name, ["server", "--insecure", ...more, ...this.#flags()], within);
+    };
+    this.process = new Supervised(
+      recorder,
+      () => `http://${this.address("admin")}/healthz`,
+      this.launch,
+    );
+  }
+
+  #flags(): string[] {
     const flags = {
-      ...{ "replica-id": name, "state-dir": this.stateDir },
+      "state-dir": this.stateDir,
       ...{ listen: this.address("grpc"), advertise: this.address("grpc") },
       ...{ admin: this.address("admin"), consul: this.address("consul") },
       ...{ eureka: this.address("eureka"), nacos: this.address("nacos") },
+      ...(this.#joinToken !== undefined && { join: this.#joinToken }),
     };
-    // Clients of Nacos speak plaintext.
-    const args = [
-      "server",
-      "--insecure",
-      ...more,
-      ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
-    ];
-    this.process = new Supervised(recorder, `http://${this.address("admin")}/healthz`, () => {
-      const joining = this.joinToken === undefined ? [] : ["--join", this.joinToken];
-      return stage.weir(name, [...args, ...joining], [...machine.within, ...this.clock.command]);
-    });
+    return Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+  }
+
+  /** Starts the replica with a join token, as often as it takes to join. */
+  async join(token: string): Promise<void> {
+    this.#joinToken = token;
+    await this.process.start(true);
+    this.#joinToken = undefined;
   }
 
   address(port: keyof typeof PORTS): string {
@@ -68,6 +88,7 @@ export class ZoneReplica {
   }
 
   wipe(): Promise<void> {
+    this.hostName = this.name;
     return rm(this.stateDir, { recursive: true, force: true });
   }
 
@@ -131,7 +152,11 @@ export function startZones(
       logPath: join(stage.directory, `${name}.log`),
     });
     stage.onClose(() => nats.stop());
-    const replica = replicaWith([`--nats=${urls(PORTS.nats)}`, ...serverArgs]);
+    const replica = replicaWith([
+      `--nats=${urls(PORTS.nats)}`,
+      `--replica-id=replica-${zone + 1}`,
+      ...serverArgs,
+    ]);
     return { ...others, replica, nats, natsMachine };
   });
   return Promise.all(starts);

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test } from "vitest";
+import { WAIT_FOR_BUS_MS } from "../../../src/apps/control-plane/replication/cluster.ts";
 import { decodeReplication, ReplicationWire } from "../../../src/io/wire/replication.ts";
 import { TestAgent } from "../../support/control-plane.ts";
 import { fastClock } from "../../support/fast-clock.ts";
@@ -149,8 +150,9 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     await waitUntil(
       "it waits no longer",
       LIMIT_MS,
-      () => one.plane.admin.cluster()?.isSynced === true,
+      () => one.plane.admin.status().uptimeMs > WAIT_FOR_BUS_MS,
     );
+    expect(one.plane.admin.cluster()?.isSynced).toBe(false);
     expect(one.plane.discovery.isSettled).toBe(false);
     expect(one.view()).toEqual(["a=r-a.1 healthy"]);
     await natsServer({ port });

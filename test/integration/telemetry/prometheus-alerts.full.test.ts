@@ -132,7 +132,10 @@ const FAULTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   WeirReplicaDown: { 'up{job="weir",instance="b"}': "0" },
   WeirReplicaSilent: { 'weir_cluster_members{instance="a",state="dead"}': "1" },
   WeirReplicaBehind: { 'weir_cluster_synced{instance="a"}': "0" },
-  WeirReplicaIsolated: { 'weir_cluster_isolated{instance="a"}': "1" },
+  WeirReplicaIsolated: {
+    'weir_cluster_isolated{instance="a"}': "1",
+    'weir_cluster_synced{instance="a"}': "0",
+  },
   WeirReplicasDisagree: { 'weir_cluster_peer_agrees{instance="a",peer="b"}': "0" },
   WeirNotSettled: { 'weir_settled{instance="a"}': "0" },
   WeirReplicaDegraded: { 'weir_degraded{instance="a"}': "1" },

@@ -216,3 +216,11 @@ test.each<[string, Partial<History>]>([
 ])("no law is broken when %s", (_, history) => {
   expect(lawsBrokenBy(history)).toEqual([]);
 });
+
+test("a failed step of a recovery is a violation", () => {
+  const step = { name: "a machine returns", startMs: 0, endMs: 1 };
+  const recoveries = [step, { ...step, failure: "it accepted a change" }];
+  expect(checkHistory({ ...emptyHistory(), recoveries })).toMatchObject([
+    { law: "recovery-failed" },
+  ]);
+});

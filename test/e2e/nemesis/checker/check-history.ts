@@ -1,7 +1,7 @@
 import type { History } from "../history.ts";
 import { lostChanges, refusedChanges } from "./change-laws.ts";
 import { wronglyAllowed, wronglyRefused } from "./credential-laws.ts";
-import { neverReady, unaskedExits, wrongEnd } from "./end-laws.ts";
+import { failedRecoveries, neverReady, unaskedExits, wrongEnd } from "./end-laws.ts";
 import { failedRequests } from "./request-laws.ts";
 import { Timeline, type Violation } from "./timeline.ts";
 import { lostTrust, refusedTrustChanges, wrongTrustAtEnd } from "./trust-laws.ts";
@@ -21,6 +21,7 @@ const LAWS: readonly ((timeline: Timeline) => Violation[])[] = [
   wrongEnd,
   neverReady,
   unaskedExits,
+  failedRecoveries,
 ];
 
 /** Judges a history by all laws. @returns the earliest first */

@@ -38,6 +38,15 @@ export function unaskedExits({ history }: Timeline): Violation[] {
   }));
 }
 
+/** The cluster regains its redundancy, and shuts out the machines that a rebuild has revoked. */
+export function failedRecoveries({ history }: Timeline): Violation[] {
+  return history.recoveries.flatMap(({ name, failure, startMs }) =>
+    failure === undefined
+      ? []
+      : { law: "recovery-failed", atMs: startMs, subject: name, detail: failure },
+  );
+}
+
 function wrongView(timeline: Timeline, view: ViewRecord): Violation[] {
   if (view.refusal !== undefined || view.isPartial) {
     return [violationIn(view, "end-unanswered", view.refusal ?? "it is not complete")];

@@ -30,24 +30,21 @@ export class Probes {
 
   /** @returns stops that before the run ends */
   atReplica(replica: ZoneReplica): () => void {
-    const get = (url: string) => (credential: Credential) => request(url, credential);
-    const urls = {
-      admin: `${replica.address("admin")}/status`,
-      consul: `${replica.address("consul")}/v1/catalog/services`,
-      eureka: `${replica.address("eureka")}/eureka/apps`,
-    };
-    const plain = Object.entries(urls).map(([port, url]) => ({
-      ...{ door: `${port} in plaintext`, pauseMs: 1_000, attempt: get(`http://${url}`) },
+    const paths = { admin: "/status", consul: "/v1/catalog/services", eureka: "/eureka/apps" };
+    const get = (scheme: string, port: keyof typeof paths) => (credential: Credential) =>
+      request(`${scheme}://${replica.address(port)}${paths[port]}`, credential);
+    const plain = (["admin", "consul", "eureka"] as const).map((port) => ({
+      ...{ door: `${port} in plaintext`, pauseMs: 1_000, attempt: get("http", port) },
       kinds: ["none"] as const,
     }));
     return this.#keepTrying(replica.name, [
       ...plain,
       {
-        ...{ door: "admin", pauseMs: 300, attempt: get(`https://${urls.admin}`) },
+        ...{ door: "admin", pauseMs: 300, attempt: get("https", "admin") },
         kinds: ["none", "bearer", "reader", "service"],
       },
       {
-        ...{ door: "consul", pauseMs: 700, attempt: get(`https://${urls.consul}`) },
+        ...{ door: "consul", pauseMs: 700, attempt: get("https", "consul") },
         kinds: ["none", "bearer"],
       },
       {

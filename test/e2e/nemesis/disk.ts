@@ -1,0 +1,46 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { errorCode } from "../../../src/io/file/storage-error.ts";
+import type { Stage } from "../harness/stage.ts";
+
+/** More than a replica's NATS server may use. A tmpfs takes only the memory that its files need. */
+const SIZE_BYTES = 2 ** 30;
+
+/** A tmpfs cannot shrink below its content, which may grow before the remount. */
+const SLACK_BYTES = 2 ** 22;
+
+/** A file system for one replica, which can run out of space. */
+export class Disk {
+  readonly path: string;
+
+  constructor(stage: Stage, name: string) {
+    this.path = join(stage.directory, `${name}.disk`);
+    mkdirSync(this.path);
+    execFileSync("mount", ["-t", "tmpfs", "-o", `size=${SIZE_BYTES},mode=700`, "tmpfs", this.path]);
+    const unmount = (): undefined => void spawnSync("umount", ["--lazy", this.path]);
+    stage.onClose(unmount);
+    process.once("exit", unmount);
+  }
+
+  /** Uses up all free space. @returns a function that frees the space again */
+  fill(): () => void {
+    const { blocks, bfree, bsize } = statfsSync(this.path);
+    const sizeBytes = (blocks - bfree) * bsize + SLACK_BYTES;
+    const filler = join(this.path, "filler");
+    this.#resize(sizeBytes);
+    try {
+      writeFileSync(filler, Buffer.alloc(sizeBytes));
+    } catch (error) {
+      if (errorCode(error) !== "ENOSPC") throw error;
+    }
+    return () => {
+      rmSync(filler);
+      this.#resize(SIZE_BYTES);
+    };
+  }
+
+  #resize(bytes: number): void {
+    execFileSync("mount", ["-o", `remount,size=${bytes}`, this.path]);
+  }
+}
