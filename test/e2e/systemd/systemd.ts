@@ -200,8 +200,9 @@ async function restoreOntoNewMachines(site: Site): Promise<void> {
   await operator.run(d, operator.runbook("rebuild", values), /systemctl enable/);
   await operator.follow("rejoin", [e, f]);
   await operator.verify(spares);
+  await operator.follow("move-program", [b], values);
   await operator.follow("move-gateway", [a, b], values);
-  for (const machine of [b, c]) await operator.follow("move-program", [machine], values);
+  await operator.follow("move-program", [c], values);
   await operator.run(d, "weir agents --all-replicas", /^(?=.*cp-1:)(?=.*cp-2:)(?=.*cp-3:)/s);
 }
 
