@@ -16,7 +16,7 @@ export class SupervisedNats {
     const { pid } = this.#replica.process;
     try {
       const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g);
-      for (const child of children ?? []) process.kill(Number(child), signal);
+      for (const child of children?.filter(isServer) ?? []) process.kill(Number(child), signal);
     } catch {
       // Another fault has ended the replica, and with it the server.
     }
@@ -47,4 +47,9 @@ export class SupervisedNats {
       replica.signal("SIGCONT");
     }
   }
+}
+
+/** A replica that is starting has other children, such as `nats-server --version`. */
+function isServer(pid: string): boolean {
+  return readFileSync(`/proc/${pid}/cmdline`, "utf8").endsWith(".conf\0");
 }
