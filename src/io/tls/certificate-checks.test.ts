@@ -30,6 +30,28 @@ test("a matching pair is accepted, with its chain", () => {
   expect(pair.expiresAtMs).toBeGreaterThan(Date.now());
 });
 
+test.each<[string, (leaf: string, issuer: string) => string]>([
+  ["the issuer first", (leaf, issuer) => issuer + leaf],
+  ["no line break between certificates", (leaf, issuer) => leaf.trim() + issuer.trim()],
+  ["the leaf twice", (leaf, issuer) => leaf + leaf + issuer],
+  [
+    "a byte order mark and CRLF",
+    (leaf, issuer) => `\ufeff${leaf}${issuer}`.replaceAll("\n", "\r\n"),
+  ],
+  ["comments", (leaf, issuer) => `subject=test\n${leaf}\n# issuer\n${issuer}`],
+])("a chain with %s is normalised", (_, bundle) => {
+  const leaf = readFileSync(good.cert, "utf8");
+  expect(read({ ...good, cert: file("chain.crt", bundle(leaf, ca.pem)) })).toMatchObject({
+    cert: leaf + ca.pem,
+  });
+});
+
+test("an expired certificate that clients do not need is no reason to reject a chain", () => {
+  const stale = readFileSync(ca.issue({ commonName: "old root", days: -1 }).cert, "utf8");
+  const chain = readFileSync(good.cert, "utf8") + ca.pem + stale;
+  expect(read({ ...good, cert: file("chain.crt", chain) })).toMatchObject({ cert: chain });
+});
+
 describe("the error for an unusable file names it and the fix", () => {
   test("a missing file", () => {
     const cert = join(folder, "missing.crt");

@@ -28,29 +28,55 @@ export function readPair(
   return checkPair(pair, certPath, keyPath, wallMs);
 }
 
-/** The same for texts in PEM. The paths name them in errors. */
+/** The same for texts in PEM. The paths name them in errors. The certificates may come in any order, and are returned leaf first. */
 export function checkPair(
-  { cert, key }: Pick<CheckedPair, "cert" | "key">,
+  { cert: given, key }: Pick<CheckedPair, "cert" | "key">,
   certPath: string,
   keyPath: string,
   wallMs: number | undefined,
 ): CheckedPair {
-  const [leaf, ...chain] = certificatesIn(cert, certPath);
-  if (leaf === undefined) throw fileUnusable(certPath, "it contains no certificate");
-  if (!leaf.checkPrivateKey(privateKeyIn(key, keyPath))) {
+  const all = certificatesIn(given, certPath);
+  const privateKey = privateKeyIn(key, keyPath);
+  const leaf = all.find((one) => one.checkPrivateKey(privateKey));
+  if (leaf === undefined) {
     throw fileUnusable(
       keyPath,
       `the key does not belong to the certificate in ${certPath}; use the two that were issued together`,
     );
   }
-  if (wallMs !== undefined) for (const one of [leaf, ...chain]) checkDates(one, certPath, wallMs);
+  if (wallMs !== undefined) checkChainDates(leaf, all, certPath, wallMs);
+  const cert = inChainOrder(leaf, all).join("");
   checkTlsAccepts({ cert, key }, certPath);
   return { cert, key, expiresAtMs: leaf.validToDate.getTime() };
 }
 
+/** Puts each certificate before its issuer, and unrelated certificates last. Duplicates are removed. */
+function inChainOrder(leaf: X509Certificate, all: readonly X509Certificate[]): string[] {
+  const chain = new Set([leaf]);
+  for (const subject of chain) {
+    for (const issuer of all) if (subject.checkIssued(issuer)) chain.add(issuer);
+  }
+  return [...new Set([...chain, ...all].map(String))];
+}
+
+/** Clients need the leaf and its intermediate. Bundles often continue with expired roots or cross-signatures, which clients skip. */
+function checkChainDates(
+  leaf: X509Certificate,
+  all: readonly X509Certificate[],
+  path: string,
+  wallMs: number,
+): void {
+  checkDates(leaf, path, wallMs);
+  const issuers = all.filter((one) => leaf.checkIssued(one) && one.subject !== one.issuer);
+  const isInDate = (one: X509Certificate): boolean =>
+    one.validFromDate.getTime() <= wallMs && wallMs < one.validToDate.getTime();
+  if (issuers[0] !== undefined && !issuers.some(isInDate)) checkDates(issuers[0], path, wallMs);
+}
+
 /** Reads a bundle of CA certificates. @throws MeshError INVALID_ARGUMENT */
 export function readCaBundle(path: string, wallMs: number): string {
-  const ca = readSecretFile(path);
+  // Files that were concatenated may lack the line break between them.
+  const ca = readSecretFile(path).replaceAll("----------BEGIN", "-----\n-----BEGIN");
   const certificates = certificatesIn(ca, path);
   // One valid certificate is enough, because a rotation keeps the old one beside the new one.
   const usable = certificates.find((certificate) => certificate.validToDate.getTime() > wallMs);
