@@ -48,7 +48,7 @@ function npmIn(folder, ...args) {
 }
 
 /** The development packages that the build needs: compiler, bundler, and what only the bundle contains. */
-const BUILD_PACKAGES = /^(typescript|rolldown|acme-client|@opentelemetry\/.+)$/;
+const BUILD_PACKAGES = /^(typescript|rolldown|@opentelemetry\/.+)$/;
 
 /** Installs them and the dependencies, in the lock file's versions. All development packages take twice as long. */
 async function installBuildTools() {

@@ -14,8 +14,11 @@ const TOOLS = ["nginx", "wrk", "openssl", "python3", "dig", "haproxy", "etcd", "
 const NETWORK_TOOLS =
   process.platform === "linux" && process.getuid() === 0 ? ["ip", "iptables"] : [];
 
+/** The test authority of Let's Encrypt, which Debian and Ubuntu package. */
+const ACME_TOOLS = process.platform === "linux" ? ["pebble"] : [];
+
 /** Only `npm run test:full` needs these. */
-const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime", ...NETWORK_TOOLS];
+const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime", ...ACME_TOOLS, ...NETWORK_TOOLS];
 
 /** Packages whose names differ from their programs'. */
 const PACKAGES = {

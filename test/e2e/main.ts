@@ -92,7 +92,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     conformance: ({ only }, say) => relayConformance(only, say),
     "gateway-conformance": ({ only }, say) => gatewayConformance(only, say),
     "gateway-api": (_, say) => gatewayOperation(say),
-    edge: (_, say) => edge(say),
+    edge: ({ only }, say) => edge(only, say),
   };
 
 const USAGE = `usage: npm run e2e -- ${Object.keys(RUNS).join("|")} [--json] [--small] [--seed N] [--own-nats] [--only SUITE] [--rps N] [--instances N] [--workers N] [--pictures FOLDER] [--checkout FOLDER] [--agents-first]`;

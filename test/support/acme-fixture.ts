@@ -132,6 +132,7 @@ export class AcmeFixture {
     return {
       publicKey: runId,
       newKey: () => `key-${++this.#count}`,
+      normalized: (pair) => pair,
       lifeOf({ cert, key }, host) {
         const { validFromMs, expiresAtMs, ...given } = JSON.parse(cert);
         return given.key === key && given.host === host ? { validFromMs, expiresAtMs } : "no match";
@@ -148,7 +149,9 @@ export class AcmeFixture {
       wallMs: () => answer(() => this.clock.wallMs()),
       open: async (host) =>
         this.refusal ??
-        answer(() => String(this.orders.push({ host, directory, state: "pending" }) - 1)),
+        answer(() => ({
+          url: String(this.orders.push({ host, directory, state: "pending" }) - 1),
+        })),
       stateOf: (url) => answer(() => this.#stateOf(url, answer)),
     };
   }

@@ -12,14 +12,6 @@ const PRISTINE = [
   "test/integration/security/mutual-tls-library.test.ts",
 ];
 
-/** acme-client's older @peculiar/x509 shares a registry with the CA's, which then cannot sign. No program loads both. */
-const WITH_ACME = [
-  "src/apps/agent/gateway/certificates/io/acme-io.test.ts",
-  "test/integration/agent/gateway-ports.test.ts",
-];
-
-const ISOLATED = [...PRISTINE, ...WITH_ACME];
-
 function files(include: string[], exclude: string[] = []) {
   return { include, exclude: [...exclude, "**/node_modules/**"] };
 }
@@ -27,12 +19,12 @@ function files(include: string[], exclude: string[] = []) {
 export const PROJECTS = {
   unit: files(
     ["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"],
-    [...UNCOVERED, ...FULL, ...ISOLATED],
+    [...UNCOVERED, ...FULL, ...PRISTINE],
   ),
   contract: files(["test/contract/**/*.test.ts"], FULL),
   simulation: files(["test/simulation/**/*.test.ts", ...UNCOVERED], FULL),
-  integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...ISOLATED]),
-  isolated: files(ISOLATED),
+  integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...PRISTINE]),
+  isolated: files(PRISTINE),
   e2e: files(["test/e2e/**/*.test.ts"], FULL),
   full: files(FULL),
 };

@@ -28,7 +28,7 @@ export const AUTHORITY_FILE: FileFormat = { magic: "weir-authority", version: 1 
 export const IDENTITY_FILE: FileFormat = { magic: "weir-identity", version: 1 };
 /** An agent's endpoints. Version 1 has no positions. */
 export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
-/** The key of a gateway's account at a certificate authority, as JSON. */
+/** The key and URL of a gateway's account at a certificate authority, as JSON. */
 export const ACME_ACCOUNT_FILE: FileFormat = { magic: "weir-acme-account", version: 1 };
 /** A host's certificate with its key, its open order and its last failure, as JSON. */
 export const ACME_HOST_FILE: FileFormat = { magic: "weir-acme-host", version: 1 };

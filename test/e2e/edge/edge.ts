@@ -3,14 +3,39 @@ import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { certificateChecks } from "./certificate-checks.ts";
 import { entryChecks } from "./entry-checks.ts";
+import { crashChecks, pebbleChecks } from "./order-checks.ts";
 
-export function edge(say: (line: string) => void): Promise<Run> {
+interface PartResult {
+  readonly checks: number;
+  readonly wrong: readonly string[];
+  readonly requests?: number;
+  readonly failures?: readonly string[];
+}
+
+const PARTS: Readonly<Record<string, (stage: Stage) => Promise<PartResult>>> = {
+  entry: entryChecks,
+  pebble: pebbleChecks,
+  crashes: crashChecks,
+  certificates: certificateChecks,
+};
+
+/** Runs all parts, or the part that `only` names. */
+export function edge(only: string | undefined, say: (line: string) => void): Promise<Run> {
+  const parts = Object.entries(PARTS).filter(([name]) => name === (only ?? name));
+  if (parts.length === 0) throw new Error(`--only takes one of ${Object.keys(PARTS).join(", ")}`);
   return Stage.run(say, async (stage) => {
-    const entry = await entryChecks(stage);
-    const { requests, failures, ...certificates } = await certificateChecks(stage);
-    const checks = entry.checks + certificates.checks;
-    const wrong = [...entry.wrong, ...certificates.wrong];
-    const figures = { checks, wrong: wrong.length, requests, failed: failures.length };
+    const results: PartResult[] = [];
+    for (const [, part] of parts) results.push(await part(stage));
+    const sumOf = (field: "checks" | "requests"): number =>
+      results.reduce((sum, result) => sum + (result[field] ?? 0), 0);
+    const wrong = results.flatMap((result) => result.wrong);
+    const failures = results.flatMap((result) => result.failures ?? []);
+    const figures = {
+      checks: sumOf("checks"),
+      wrong: wrong.length,
+      requests: sumOf("requests"),
+      failed: failures.length,
+    };
     return runOf("edge", figures, [...wrong, ...failures.slice(0, 10)]);
   });
 }

@@ -72,7 +72,8 @@ async function startGateway(stage: Stage, controlPlane: string) {
   return { address, restart };
 }
 
-function verdicts(stage: Stage) {
+/** Counts checks, and collects those that fail. */
+export function verdicts(stage: Stage) {
   const result = { checks: 0, wrong: [] as string[] };
   const check = (what: string, got: unknown, expected: unknown): void => {
     const isRight = isDeepStrictEqual(got, expected);

@@ -15,20 +15,25 @@ export const MISDIRECTED = "misdirected.example.com";
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
 /** Let's Encrypt's test authority, with a DNS server of its own that sends every other name to 127.0.0.1. */
-export async function startPebble(stage: Stage, httpPort: number, lifeSeconds: number) {
+export async function startPebble(
+  stage: Stage,
+  httpPort: number,
+  lifeSeconds: number,
+  name = "pebble",
+) {
   const dns = await startDns(stage);
-  const ca = new TestCa(stage.directory, "pebble-port");
+  const ca = new TestCa(stage.directory, `${name}-port`);
   const { cert: certificate, key: privateKey } = ca.issue();
   const [listenAddress, managementListenAddress] = [await anyAddress(), await anyAddress()];
   const settings = {
     ...{ listenAddress, managementListenAddress, certificate, privateKey, httpPort },
     ...{ tlsPort: await freePort(), certificateValidityPeriod: lifeSeconds },
   };
-  await writeFile(join(stage.directory, "pebble.json"), JSON.stringify({ pebble: settings }));
+  await writeFile(join(stage.directory, `${name}.json`), JSON.stringify({ pebble: settings }));
   // Without reuse, every renewal is validated again.
   const env = ["PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0"];
-  const command = ["pebble", "-strict", "-config", "pebble.json", "-dnsserver", dns];
-  const program = stage.foreign("pebble", ["env", ...env, ...command]);
+  const command = ["pebble", "-strict", "-config", `${name}.json`, "-dnsserver", dns];
+  const program = stage.foreign(name, ["env", ...env, ...command]);
   const dispatcher = new Agent({ connect: { ca: ca.pem } });
   stage.onClose(() => dispatcher.destroy());
   const page = async (path: string): Promise<string> =>

@@ -77,6 +77,7 @@ async function startGateway(
       keepCertificates({
         gateway: first,
         stateDir: current.stateDir,
+        softwareVersion,
         isJoined: member !== undefined,
         plane: proxy.plane,
         openApi: opened.openApi,

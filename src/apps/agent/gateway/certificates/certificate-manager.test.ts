@@ -68,6 +68,12 @@ test("a gateway that is killed as its certificate is issued fetches it after the
   expect([...again.certs(), ...b.certs()]).toEqual(Array(2).fill(fixture.orders[0]?.cert));
 });
 
+test("a restarted gateway serves the challenge of its saved order from the start", async () => {
+  const [disk, challenge] = [new Disk(), { token: "t", answer: "t.account" }];
+  await disk.write({ host: SHOP, order: { directory: "first", url: "0", key: "k", challenge } });
+  expect(new AcmeFixture().gateway({ disk }).manager.issued.challenges).toEqual([challenge]);
+});
+
 test("another gateway orders when one dies with its order open", async () => {
   const fixture = new AcmeFixture();
   const [a, b] = [fixture.gateway(), fixture.gateway()];

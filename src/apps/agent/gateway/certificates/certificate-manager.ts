@@ -41,7 +41,6 @@ export class CertificateManager {
   readonly #peers: Peers;
   /** Also those that have left the Route, until they expire: a rollback needs no new order. */
   readonly #sites = new Map<string, Site>();
-  readonly #challenges = new Map<Site, Challenge>();
   #gateway: KeptGateway | undefined;
   #wanted: readonly Site[] = [];
   #refused: ReturnType<typeof orderable>["refused"] = [];
@@ -117,7 +116,7 @@ export class CertificateManager {
         resumes: this.#resumes(site) || undefined,
         failure: toldToOthers(site.failure),
       })),
-      challenges: [...this.#challenges.values()],
+      challenges: this.#challenges,
       serves: this.#peers.challenges.map(({ token }) => token),
       parcels: this.#peers.parcels(this.#sites),
     };
@@ -135,8 +134,13 @@ export class CertificateManager {
     this.#hasCaughtUp ||= this.#isCaughtUp();
   }
 
+  get #challenges(): Challenge[] {
+    return [...this.#sites.values()].flatMap(({ order }) => order?.challenge ?? []);
+  }
+
+  /** A rejected order has no priority, because the fault may be this gateway's own. */
   #resumes({ order }: Site): boolean {
-    return order !== undefined && this.#time.problem === "";
+    return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }
 
   #isCaughtUp(): boolean {
@@ -215,12 +219,14 @@ export class CertificateManager {
     log.info({ host }, "ordering a certificate");
     const answer = await completeOrder(site, {
       ...this.#deps,
-      present: (challenge) => this.#present(site, challenge),
+      present: (challenge) => this.#present(challenge),
+      wallMs: () => this.#time.wallMs(),
       isStopped: () => this.#gateway === undefined,
     });
     const failure = "value" in answer ? this.#judged(site, site.take(answer.value)) : answer;
     site.isOrdering = false;
-    this.#challenges.delete(site);
+    // An unusable certificate also completes its order.
+    if ("value" in answer && site.order !== undefined) void site.saveOrder(undefined);
     if (this.#gateway === undefined) return;
     if (failure === undefined) log.info({ host }, "a certificate was issued");
     else {
@@ -237,9 +243,7 @@ export class CertificateManager {
     return { kind: "refused", problem: "the issued certificate is due for renewal already" };
   }
 
-  async #present(site: Site, challenge: Challenge): Promise<void> {
-    if (this.#challenges.get(site)?.token === challenge.token) return;
-    this.#challenges.set(site, challenge);
+  async #present(challenge: Challenge): Promise<void> {
     this.#serve();
     const { clock } = this.#deps;
     // A further round also gives the workers their time.
@@ -251,7 +255,7 @@ export class CertificateManager {
 
   #serve(): void {
     const certificates = [...this.#sites.values()].flatMap(({ pair }) => pair ?? []);
-    const challenges = [...this.#challenges.values(), ...this.#peers.challenges];
+    const challenges = [...this.#challenges, ...this.#peers.challenges];
     const before = this.#served;
     const isSame =
       certificates.length === before.certificates.length &&

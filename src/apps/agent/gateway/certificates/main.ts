@@ -20,6 +20,7 @@ import { type RoundsDependencies, startRounds } from "./rounds.ts";
 export interface CertificatesOptions {
   readonly gateway: GatewaySettings;
   readonly stateDir: string;
+  readonly softwareVersion: string;
   readonly isJoined: boolean;
   readonly plane: Pick<DataPlane, "table" | "connection">;
   readonly openApi: (address: string) => ControlPlaneApi;
@@ -82,7 +83,7 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
 async function newCertificateManager(
   { directory, email, ca: caFile }: AcmeSettings,
   runId: string,
-  { stateDir, isJoined, log }: CertificatesOptions,
+  { stateDir, isJoined, softwareVersion, log }: CertificatesOptions,
 ): Promise<CertificateManager> {
   if (!isJoined)
     log.warn(
@@ -98,8 +99,7 @@ async function newCertificateManager(
     ]);
   const [store, keys] = [new AcmeFolder(stateDir, log), siteKeys()];
   const ca = caFile && readCaBundle(caFile, clock.wallMs());
-  const accountKey = () => store.accountKey(keys.newKey);
-  const authority = acmeAuthority({ directory, email, ca, accountKey });
+  const authority = acmeAuthority({ directory, email, ca, softwareVersion, store, log });
   return new CertificateManager({ runId, directory, authority, store, keys, clock, log });
 }
 

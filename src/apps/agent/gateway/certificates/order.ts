@@ -8,68 +8,170 @@ import type {
   Keys,
   OrderState,
   Pair,
+  SavedOrder,
 } from "./ports/acme.ts";
 import type { Site } from "./site.ts";
 
-/** An order takes seconds. With waits that grow by this much, it is put off after three and a half minutes. */
+/** An order takes seconds, so the polling interval starts at this value and grows by it. */
 const POLL_STEP_MS = 250;
-const MAX_POLLS = 40;
 
+/** After this time, an unfinished order makes room for other hosts, and is resumed later. */
+const ATTEMPT_MS = 210_000;
+
+/**
+ * How long a request of an earlier attempt gets to show its effect. Repeating it too early does harm: Boulder counts every
+ * failed validation against a rate limit, and invalidates an order that is finalized twice.
+ */
+const REPEAT_AFTER_MS = 45_000;
+
+/** For an order without an expiry time. Source: the order lifetime of Let's Encrypt. */
+const DEFAULT_LIFE_MS = 7 * 86_400_000;
+
+const UNFINISHED: AuthorityFailure = {
+  kind: "away",
+  problem: "the authority has not completed the order in time",
+};
+
+/** What an order needs from the gateway. */
 export interface OrderDependencies {
   readonly authority: Authority;
   readonly keys: Keys;
   readonly clock: Clock;
-  /** Resolves when all gateways serve it, or one has had its time. */
+  /** The authority's time, in milliseconds since 1970. */
+  readonly wallMs: () => number;
+  /** Resolves when all gateways serve the saved challenge, or the wait for one of them has timed out. */
   readonly present: (challenge: Challenge) => Promise<void>;
   readonly isStopped: () => boolean;
 }
 
-/** Takes a site's order to its end: one that was begun earlier, or else a new one. */
+type Outcome = Awaited<Answer<Pair>>;
+
+/** Completes the site's saved order, or a new one. After a failure, the site keeps the order unless it is invalid or has expired. */
 export async function completeOrder(site: Site, deps: OrderDependencies): Answer<Pair> {
-  const { authority, keys } = deps;
-  const { order } = site;
-  if (order !== undefined) {
-    const state = await authority.stateOf(order.url);
-    // An order expires, and one that ran while this gateway was down has failed.
-    const isLost = "value" in state ? state.value.status === "invalid" : state.kind === "refused";
-    if (!isLost) return "value" in state ? follow(site.host, order, deps) : state;
+  if (site.order !== undefined) {
+    const resumed = new OrderAttempt(site, site.order, deps);
+    const outcome = await resumed.run();
+    // An order may have failed only because this gateway was down, so its replacement needs no backoff.
+    if (!resumed.isDropped || resumed.hasRequested) return outcome;
   }
-  const opened = await authority.open(site.host);
+  const opened = await deps.authority.open(site.host);
   if (!("value" in opened)) return opened;
-  const begun = { url: opened.value, key: keys.newKey() };
-  await site.begin(begun.url, begun.key);
-  return follow(site.host, begun, deps);
+  return new OrderAttempt(site, { ...opened.value, key: deps.keys.newKey() }, deps).run();
 }
 
-async function follow(
-  host: string,
-  { url, key }: { readonly url: string; readonly key: string },
-  deps: OrderDependencies,
-): Answer<Pair> {
-  for (let polls = 1; polls <= MAX_POLLS && !deps.isStopped(); polls++) {
-    const answer = await deps.authority.stateOf(url);
-    if (!("value" in answer)) return answer;
-    const state = answer.value;
-    if (state.status === "valid") return { value: { cert: state.cert, key } };
-    const failure = await advance(state, host, key, deps);
-    if (failure !== undefined) return failure;
-    await pause(deps.clock, polls * POLL_STEP_MS);
-  }
-  return { kind: "away", problem: "the authority has not completed the order in time" };
-}
+/** Polls one order, and requests each of its steps once. */
+class OrderAttempt {
+  /** Whether the order turned out to be invalid or expired. */
+  isDropped = false;
+  readonly #site: Site;
+  readonly #deps: OrderDependencies;
+  readonly #startedAtMs: number;
+  readonly #expiresAtMs: number;
+  /** The step that an earlier attempt may have requested. */
+  readonly #inherited: SavedOrder["requested"];
+  readonly #accepted = new Set<SavedOrder["requested"]>();
+  #order: SavedOrder;
+  #wasFound = false;
+  /** The result if the time runs out. */
+  #obstacle = UNFINISHED;
 
-async function advance(
-  state: OrderState,
-  host: string,
-  key: string,
-  { present, isStopped }: OrderDependencies,
-): Promise<AuthorityFailure | undefined> {
-  if (state.status === "invalid") return { kind: "refused", problem: state.problem };
-  let answer: Awaited<Answer<unknown>> | undefined;
-  if (state.status === "ready") answer = await state.finalize(host, key);
-  if (state.status === "pending") {
-    await present(state.challenge);
-    if (!isStopped()) answer = await state.validate?.();
+  constructor(site: Site, order: SavedOrder, deps: OrderDependencies) {
+    [this.#site, this.#order, this.#deps] = [site, order, deps];
+    this.#startedAtMs = deps.clock.nowMs();
+    this.#expiresAtMs = order.expiresAtMs ?? deps.wallMs() + DEFAULT_LIFE_MS;
+    this.#inherited = order.requested;
   }
-  return answer === undefined || "value" in answer ? undefined : answer;
+
+  get hasRequested(): boolean {
+    return this.#accepted.size > 0;
+  }
+
+  async run(): Answer<Pair> {
+    const { authority, clock, isStopped } = this.#deps;
+    await this.#save({ expiresAtMs: this.#expiresAtMs, isRejected: undefined });
+    for (let polls = 1; !isStopped(); polls++) {
+      const answer = await authority.stateOf(this.#order.url);
+      // The process that takes over owns the saved order from now on.
+      if (isStopped()) break;
+      this.#wasFound ||= !("value" in answer) || answer.value.status !== "unknown";
+      const outcome = await ("value" in answer
+        ? this.#advance(answer.value)
+        : this.#failed(answer));
+      if (outcome !== undefined) return outcome;
+      const { retryAfterMs = 0 } = "value" in answer ? answer.value : answer;
+      const waitMs = Math.max(polls * POLL_STEP_MS, retryAfterMs);
+      if (this.#elapsedMs + waitMs > ATTEMPT_MS) return this.#postpone(retryAfterMs);
+      await pause(clock, waitMs);
+    }
+    return UNFINISHED;
+  }
+
+  get #elapsedMs(): number {
+    return this.#deps.clock.nowMs() - this.#startedAtMs;
+  }
+
+  get #isExpired(): boolean {
+    return this.#deps.wallMs() >= this.#expiresAtMs;
+  }
+
+  /** @returns `undefined` to poll again */
+  async #advance(state: OrderState): Promise<Outcome | undefined> {
+    const { key } = this.#order;
+    if (state.status === "valid")
+      return { value: this.#deps.keys.normalized({ cert: state.cert, key }) };
+    if (state.status === "invalid") return this.#drop(state.problem);
+    if (this.#isExpired) return this.#drop("the order has expired");
+    this.#obstacle =
+      state.status === "unknown" ? { kind: "away", problem: state.problem } : UNFINISHED;
+    if (state.status === "ready")
+      return this.#request("finalization", () => state.finalize(this.#site.host, key));
+    // A database replica that lags can show an earlier state again.
+    if (state.status !== "pending" || this.#order.requested === "finalization") return undefined;
+    if (state.challenge.answer !== this.#order.challenge?.answer) {
+      this.#accepted.delete("validation");
+      await this.#save({ challenge: state.challenge });
+    }
+    return state.validate && this.#request("validation", state.validate, state.challenge);
+  }
+
+  async #request(
+    step: SavedOrder["requested"],
+    send: () => Answer<unknown>,
+    challenge?: Challenge,
+  ): Promise<Outcome | undefined> {
+    const mayBeRunning = step === this.#inherited && this.#elapsedMs < REPEAT_AFTER_MS;
+    if (mayBeRunning || this.#accepted.has(step)) return undefined;
+    if (challenge !== undefined) await this.#deps.present(challenge);
+    if (this.#deps.isStopped()) return UNFINISHED;
+    await this.#save({ requested: step, challenge });
+    const answer = await send();
+    if (!("value" in answer)) return this.#failed(answer);
+    this.#accepted.add(step);
+    return undefined;
+  }
+
+  async #failed(failure: AuthorityFailure): Promise<Outcome | undefined> {
+    if (this.#isExpired && failure.kind !== "limited") return this.#drop(failure.problem);
+    if (failure.kind === "refused") await this.#save({ isRejected: true });
+    this.#obstacle = failure;
+    return failure.isPremature ? undefined : failure;
+  }
+
+  /** No replica lags for a whole attempt, so an order that was never found in that time has been deleted. */
+  async #postpone(retryAfterMs: number): Answer<Pair> {
+    return this.#wasFound
+      ? { ...this.#obstacle, retryAfterMs }
+      : this.#drop(this.#obstacle.problem);
+  }
+
+  async #drop(problem: string): Answer<Pair> {
+    this.isDropped = true;
+    await this.#site.saveOrder(undefined);
+    return { kind: "refused", problem };
+  }
+
+  #save(progress: Partial<SavedOrder>): Promise<void> {
+    this.#order = { ...this.#order, ...progress };
+    return this.#site.saveOrder(this.#order);
+  }
 }

@@ -2,7 +2,14 @@ import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { type Failure, type HostNote, type Life, MAX_WAIT_MS, waitAfter } from "./core/turns.ts";
-import type { AuthorityFailure, HostStore, Keys, Pair, SavedHost } from "./ports/acme.ts";
+import type {
+  AuthorityFailure,
+  HostStore,
+  Keys,
+  Pair,
+  SavedHost,
+  SavedOrder,
+} from "./ports/acme.ts";
 
 /** A full disk is tried again after this time. */
 const SAVE_AGAIN_MS = 30_000;
@@ -91,14 +98,15 @@ export class Site {
   }
 
   /** Resolves when it is on disk, or cannot be saved. */
-  begin(url: string, key: string): Promise<void> {
-    return this.#save({ ...this.#saved, order: { directory: this.#deps.directory, url, key } });
+  saveOrder(order: SavedOrder | undefined): Promise<void> {
+    const { directory } = this.#deps;
+    return this.#save({ ...this.#saved, order: order && { ...order, directory } });
   }
 
   /** @param count of failures in a row, at any gateway. @returns the wait */
   failed({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
     const waitMs = waitAfter(kind, count, retryAfterMs);
-    this.#wait({ kind, count, waitMs }, problem, kind === "refused" ? undefined : this.order);
+    this.#wait({ kind, count, waitMs }, problem);
     return waitMs;
   }
 
@@ -106,7 +114,7 @@ export class Site {
   learn({ validFromMs, failure }: HostNote): void {
     if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
     if (failure.count > (this.failure?.count ?? 0))
-      this.#wait(failure, "the order failed at another gateway", this.order);
+      this.#wait(failure, "the order failed at another gateway");
   }
 
   /** Repeats a write that failed, if it is time to. */
@@ -123,11 +131,11 @@ export class Site {
     return this.#saveAgainAtMs !== Number.POSITIVE_INFINITY;
   }
 
-  #wait(given: Failure, problem: string, order: SavedHost["order"]): void {
+  #wait(given: Failure, problem: string): void {
     const { clock, directory } = this.#deps;
     this.#waitsUntilMs = clock.nowMs() + given.waitMs;
     const failure = { ...given, directory, problem, atWallMs: clock.wallMs() };
-    void this.#save({ ...this.#saved, order, failure });
+    void this.#save({ ...this.#saved, failure });
   }
 
   #own<Part extends { directory: string }>(part: Part | undefined): Part | undefined {

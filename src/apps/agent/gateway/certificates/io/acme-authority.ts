@@ -1,145 +1,162 @@
-import { Agent } from "node:https";
-import acme from "acme-client";
+import { z } from "zod";
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
-import { printableAscii } from "../../../../../core/model/text.ts";
-import type { Answer, Authority, AuthorityFailure, OrderState } from "../ports/acme.ts";
+import { errorParts } from "../../../../../io/error-text.ts";
+import type {
+  Answer,
+  Authority,
+  AuthorityFailure,
+  OpenedOrder,
+  OrderState,
+} from "../ports/acme.ts";
+import { AcmeError, type AcmeResponse, problemText } from "./acme-http.ts";
+import { AcmeSession, locationOf, type SessionOptions } from "./acme-session.ts";
 
-/** Of one request. Let's Encrypt may take some seconds to finalize an order. */
-const TIMEOUT_MS = 30_000;
+/** An order for one host normally has one authorization. Each costs a request per poll. */
+const MAX_AUTHORIZATIONS = 8;
 
-/** A chain of certificates has a few kilobytes. */
-const MAX_RESPONSE_BYTES = 32 * 1_024;
-
-const MAX_PROBLEM_LENGTH = 400;
-
-export interface AuthorityOptions {
-  readonly directory: string;
-  readonly email: string | undefined;
-  /** In PEM. Default: the CAs of the system. */
-  readonly ca: string | undefined;
-  /** In PEM; asked for with the first order. */
-  readonly accountKey: () => Promise<string>;
-}
-
-class Failed extends Error {
-  readonly failure: AuthorityFailure;
-
-  constructor(failure: AuthorityFailure) {
-    super(failure.problem);
-    this.failure = failure;
-  }
-}
-
-// The library's own retries would sleep through a `Retry-After` of days, and lose the cause of a network error.
-acme.axios.interceptors.request.clear();
-acme.axios.interceptors.response.clear();
-acme.axios.interceptors.response.use((response) => {
-  const { status, headers, data } = response;
-  if (status < 400 || data?.type === "urn:ietf:params:acme:error:badNonce") return response;
-  const isLimited = status === 429 || data?.type === "urn:ietf:params:acme:error:rateLimited";
-  const kind = status >= 500 ? "away" : "refused";
-  const after = String(headers["retry-after"] ?? "");
-  const afterMs = /^\d+$/.test(after)
-    ? Number(after) * 1_000
-    : Date.parse(after) - Date.parse(String(headers["date"]));
-  throw new Failed({
-    kind: isLimited ? "limited" : kind,
-    problem: `the authority answered ${status}: ${textOf(data)}`,
-    retryAfterMs: afterMs || undefined,
-  });
+const orderSchema = z.object({
+  status: z.enum(["pending", "ready", "processing", "valid", "invalid"]).catch("processing"),
+  expires: z.string().nullish(),
+  authorizations: z.array(z.string()).max(MAX_AUTHORIZATIONS).nullish(),
+  finalize: z.string().nullish(),
+  certificate: z.string().nullish(),
+  error: z.unknown().optional(),
 });
 
-/** An ACME server by way of acme-client, which has one HTTP client for a whole process. Source: RFC 8555. */
-export function acmeAuthority({ directory, email, ca, accountKey }: AuthorityOptions): Authority {
-  Object.assign(acme.axios.defaults, {
-    ...{ timeout: TIMEOUT_MS, maxContentLength: MAX_RESPONSE_BYTES, maxRedirects: 0, proxy: false },
-    httpsAgent: new Agent(ca === undefined ? {} : { ca }),
-  });
-  let account: Promise<acme.Client> | undefined;
-  const register = async (): Promise<acme.Client> => {
-    const client = new acme.Client({ directoryUrl: directory, accountKey: await accountKey() });
-    const contact = email === undefined ? {} : { contact: [`mailto:${email}`] };
-    await client.createAccount({ termsOfServiceAgreed: true, ...contact });
-    return client;
-  };
-  const call: Call = async (work) => {
-    account ??= register();
-    const answer = await answerOf(account.then(work));
-    // The authority may have lost the account; registering the same key again does no harm.
-    if (!("value" in answer)) account = undefined;
-    return answer;
-  };
+const authorizationSchema = z.object({
+  status: z.string(),
+  challenges: z
+    .array(
+      z
+        .object({
+          type: z.string(),
+          url: z.string(),
+          status: z.string(),
+          token: z.string(),
+          error: z.unknown(),
+        })
+        .partial(),
+    )
+    .nullish(),
+});
+
+type Order = z.infer<typeof orderSchema>;
+
+/** The orders of an ACME server. Source: RFC 8555, 7.4 and 7.5. */
+export function acmeAuthority(options: SessionOptions): Authority {
+  const session = new AcmeSession(options);
   return {
-    wallMs: () => answerOf(timeAt(directory)),
-    open: (value) =>
-      call(
-        async (client) => (await client.createOrder({ identifiers: [{ type: "dns", value }] })).url,
-      ),
-    stateOf: (url) => call((client) => stateOf(client, url, call)),
+    wallMs: () => answerOf(session.readDirectory().then(({ wallMs }) => wallMs)),
+    open: (host) => answerOf(open(session, host)),
+    stateOf: (url) => answerOf(stateOf(session, url)),
   };
 }
 
-type Call = <Value>(work: (client: acme.Client) => Promise<Value>) => Answer<Value>;
-
-async function timeAt(directory: string): Promise<number | undefined> {
-  const { data, headers } = await acme.axios.get(directory, { validateStatus: null });
-  if (typeof data?.newOrder !== "string")
-    throw new Failed({
-      kind: "refused",
-      problem: `${directory} is no ACME directory; check --acme`,
-    });
-  return Date.parse(String(headers["date"])) || undefined;
+async function open(session: AcmeSession, host: string): Promise<OpenedOrder> {
+  const url = await session.urlOf("newOrder");
+  const response = await session.post(url, { identifiers: [{ type: "dns", value: host }] });
+  const { expires } = contentOf(response, orderSchema);
+  return { url: locationOf(response, url), expiresAtMs: Date.parse(expires ?? "") || undefined };
 }
 
-async function stateOf(client: acme.Client, url: string, call: Call): Promise<OrderState> {
-  const order = await client.getOrder({ url } as acme.Order);
-  const { status } = order;
-  if (status === "valid") return { status, cert: String(await client.getCertificate(order)) };
-  if (status === "processing") return { status };
-  if (status === "ready") {
-    const finalize = (host: string, key: string) =>
-      call(async (own) =>
-        own.finalizeOrder(order, (await acme.crypto.createCsr({ altNames: [host] }, key))[1]),
-      );
-    return { status, finalize };
+async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
+  const response = await session.post(url).catch(tolerate(400, 401, 403, 404, 410));
+  if (response instanceof AcmeError) return { status: "unknown", problem: response.message };
+  const order = contentOf(response, orderSchema);
+  const { status, certificate, finalize: finalizeUrl } = order;
+  if (status === "valid" && certificate) return download(session, certificate);
+  if (status === "ready" && finalizeUrl)
+    return { status, finalize: (host, key) => answerOf(finalize(session, finalizeUrl, host, key)) };
+  if (status === "pending") return validationOf(session, order);
+  if (status !== "invalid") return { status: "processing", retryAfterMs: response.retryAfterMs };
+  // The authorization has the more precise reason, but cannot be read after it has expired.
+  const validation = await validationOf(session, order).catch(() => undefined);
+  if (validation?.status === "invalid") return validation;
+  return { status, problem: `the order is invalid: ${problemText(order.error)}` };
+}
+
+async function validationOf(session: AcmeSession, order: Order): Promise<OrderState> {
+  for (const authorizationUrl of order.authorizations ?? []) {
+    const response = await session.post(authorizationUrl);
+    const { status, challenges } = contentOf(response, authorizationSchema);
+    if (status === "valid") continue;
+    const challenge = challenges?.find(({ type }) => type === "http-01") ?? {};
+    const {
+      url,
+      token = "",
+      error = order.error ?? { detail: `the authorization is ${status}` },
+    } = challenge;
+    if (status !== "pending" || challenge.status === "invalid")
+      return { status: "invalid", problem: `the validation failed: ${problemText(error)}` };
+    if (url === undefined || !/^[\w-]{1,256}$/.test(token))
+      return {
+        status: "invalid",
+        problem: "the authority offers no challenge of the type http-01",
+      };
+    // Boulder responds with 409 if the validation is already running.
+    const validate = (): Answer<unknown> => answerOf(session.post(url, {}).catch(tolerate(409)));
+    return {
+      status,
+      challenge: { token, answer: await session.keyAuthorization(token) },
+      retryAfterMs: response.retryAfterMs,
+      ...(challenge.status === "pending" && { validate }),
+    };
   }
-  const [authorization] = await client.getAuthorizations(order);
-  const challenge = authorization?.challenges.find(({ type }) => type === "http-01");
-  if (status !== "pending" || authorization?.status === "invalid")
+  return { status: "processing" };
+}
+
+async function finalize(
+  session: AcmeSession,
+  url: string,
+  host: string,
+  key: string,
+): Promise<void> {
+  // The X.509 package needs 25 MiB, and most gateway processes never order a certificate.
+  const { signingRequest } = await import("./signing-request.ts");
+  await session.post(url, { csr: await signingRequest(host, key) });
+}
+
+async function download(session: AcmeSession, url: string): Promise<OrderState> {
+  const { text } = await session.post(url);
+  // Source: RFC 8555, 11.4.
+  if (/-----BEGIN(?! CERTIFICATE-----)/.test(text))
     return {
       status: "invalid",
-      problem: `the validation failed: ${textOf(challenge?.error ?? order.error)}`,
+      problem: "the issued chain contains something other than certificates",
     };
-  if (authorization?.status === "valid") return { status: "processing" };
-  if (challenge === undefined || !/^[\w-]{1,256}$/.test(challenge.token))
-    return { status: "invalid", problem: "the authority offers no challenge of the type http-01" };
-  return {
-    status,
-    challenge: {
-      token: challenge.token,
-      answer: await client.getChallengeKeyAuthorization(challenge),
-    },
-    ...(challenge.status === "pending" && {
-      validate: () => call((own) => own.completeChallenge(challenge)),
-    }),
+  // An incomplete download, or the page of a proxy, is no reason to give up the order.
+  const isComplete = text.lastIndexOf("-----END CERTIFICATE-----") > text.lastIndexOf("-----BEGIN");
+  if (!isComplete) throw new Error("its response is not a complete PEM chain");
+  return { status: "valid", cert: text };
+}
+
+function contentOf<Content>({ json }: AcmeResponse, schema: z.ZodType<Content>): Content {
+  const { data, error } = schema.safeParse(json);
+  if (error === undefined) return data;
+  throw new Error(`its response has an invalid ${error.issues[0]?.path.join(".") || "body"}`);
+}
+
+/** Returns errors with these statuses instead of throwing them, unless they report a rate limit. */
+function tolerate(...statuses: readonly number[]): (error: unknown) => AcmeError {
+  return (error) => {
+    if (
+      error instanceof AcmeError &&
+      statuses.includes(error.status) &&
+      error.failure.kind !== "limited"
+    )
+      return error;
+    throw error;
   };
 }
 
 function answerOf<Value>(work: Promise<Value>): Answer<Value> {
-  return work.then(
-    (value) => ({ value }),
-    (error: unknown): AuthorityFailure => {
-      if (error instanceof Failed) return error.failure;
-      const text = textOf({ detail: errorMessage(error) || Reflect.get(Object(error), "code") });
-      const hint = /certificate/.test(text) ? "; name its CA with --acme-ca FILE" : "";
-      return { kind: "away", problem: `the authority cannot be used: ${text}${hint}` };
-    },
-  );
+  return work.then((value) => ({ value }), failureOf);
 }
 
-/** @param problem as in RFC 7807 */
-function textOf(problem: { readonly detail?: unknown } | undefined): string {
-  return printableAscii(
-    String(problem?.detail ?? "no reason was given").slice(0, MAX_PROBLEM_LENGTH),
-  );
+function failureOf(error: unknown): AuthorityFailure {
+  if (error instanceof AcmeError) return error.failure;
+  if (error instanceof Error && error.cause !== undefined) return failureOf(error.cause);
+  const text = problemText({ detail: errorMessage(error) || errorParts(error).code });
+  const hint = /certificate/.test(text) ? "; name its CA with --acme-ca FILE" : "";
+  return { kind: "away", problem: `the authority cannot be used: ${text}${hint}` };
 }

@@ -16,14 +16,29 @@ import { storageFailed } from "../../../../../io/file/storage-error.ts";
 import type { Log } from "../../../../../ports/log.ts";
 import { isDnsName } from "../core/hosts.ts";
 import { FAILURE_KINDS } from "../core/turns.ts";
-import type { HostStore, SavedHost } from "../ports/acme.ts";
+import type { AccountStore, HostStore, SavedAccount, SavedHost } from "../ports/acme.ts";
 
 const [directory, key] = [z.string(), z.string()];
+
+const accountSchema = z.object({
+  key,
+  registration: z.object({ directory, url: z.string(), email: z.string().optional() }).optional(),
+});
 
 const hostSchema = z.object({
   host: z.string(),
   certificate: z.object({ directory, cert: z.string(), key }).optional(),
-  order: z.object({ directory, url: z.string(), key }).optional(),
+  order: z
+    .object({
+      directory,
+      url: z.string(),
+      key,
+      expiresAtMs: z.number().optional(),
+      challenge: z.object({ token: z.string(), answer: z.string() }).optional(),
+      requested: z.enum(["validation", "finalization"]).optional(),
+      isRejected: z.boolean().optional(),
+    })
+    .optional(),
   failure: z
     .object({
       directory,
@@ -40,7 +55,7 @@ const hostSchema = z.object({
  * The folder `acme` of a state directory: `account`, and a file for each host, named after it. Each is JSON behind the head of all state
  * files. There is no lock, because a gateway and the one that takes over share it.
  */
-export class AcmeFolder implements HostStore {
+export class AcmeFolder implements HostStore, AccountStore {
   readonly #folder: string;
   readonly #log: Log;
 
@@ -76,13 +91,12 @@ export class AcmeFolder implements HostStore {
     });
   }
 
-  /** The saved key of the account, or else a new one. */
-  async accountKey(newKey: () => string): Promise<string> {
-    const saved = this.#read("account", ACME_ACCOUNT_FILE, z.object({ key }));
-    const account = saved ?? { key: newKey() };
-    if (saved === undefined)
-      await this.#logged(() => this.#write("account", ACME_ACCOUNT_FILE, account));
-    return account.key;
+  readAccount(): SavedAccount | undefined {
+    return this.#read("account", ACME_ACCOUNT_FILE, accountSchema);
+  }
+
+  writeAccount(account: SavedAccount): Promise<void> {
+    return this.#logged(() => this.#write("account", ACME_ACCOUNT_FILE, account));
   }
 
   #logged(work: () => Promise<void>): Promise<void> {

@@ -22,10 +22,10 @@ function aFolder(stateDir = scratchFolder()) {
 test("account and hosts are private files that outlast a restart, also with two writers", async () => {
   const { store, stateDir, path } = aFolder();
   await Promise.all([store.write(SAVED), aFolder(stateDir).store.write(SAVED)]);
-  await store.accountKey(() => "first");
+  await store.writeAccount({ key: "first" });
   const again = aFolder(stateDir).store;
   expect([again.hosts(), again.read(HOST)]).toEqual([[HOST], SAVED]);
-  expect(await again.accountKey(() => "second")).toBe("first");
+  expect(again.readAccount()).toEqual({ key: "first" });
   const modes = ["", ...readdirSync(path())].map((name) => statSync(path(name)).mode & 0o777);
   expect(modes).toEqual([0o700, 0o600, 0o600]);
 });
@@ -57,8 +57,16 @@ test("a certificate opens only for the run that it is sealed for, and must fit i
 const DATE = "Tue, 01 Jan 2030 00:00:00 GMT";
 
 function authorityAt(port: number, path = "/directory") {
-  const [directory, key] = [`http://127.0.0.1:${port}${path}`, siteKeys().newKey()];
-  return acmeAuthority({ directory, email: undefined, ca: undefined, accountKey: async () => key });
+  const directory = `http://127.0.0.1:${port}${path}`;
+  const { store } = aFolder();
+  return acmeAuthority({
+    directory,
+    email: undefined,
+    ca: undefined,
+    softwareVersion: "1",
+    store,
+    log: console,
+  });
 }
 
 /** Takes any account, and refuses every order. */

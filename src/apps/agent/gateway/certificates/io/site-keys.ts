@@ -3,8 +3,8 @@ import { z } from "zod";
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
-import { checkPair } from "../../../../../io/tls/certificate-checks.ts";
-import type { Keys } from "../ports/acme.ts";
+import { type CheckedPair, checkPair } from "../../../../../io/tls/certificate-checks.ts";
+import type { Keys, Pair } from "../ports/acme.ts";
 
 const pair = z.object({ cert: z.string(), key: z.string() });
 
@@ -14,9 +14,10 @@ export function siteKeys(): Keys {
   return {
     publicKey: publicKeyOf(own),
     newKey,
+    normalized: (given) => unlessItFails(() => checked(given)) ?? given,
     lifeOf(given, host) {
       try {
-        const { cert, expiresAtMs } = checkPair(given, "the certificate", "its key", undefined);
+        const { cert, expiresAtMs } = checked(given);
         const leaf = new X509Certificate(cert);
         if (leaf.checkHost(host) === undefined) return `it is not for ${host}`;
         return { validFromMs: leaf.validFromDate.getTime(), expiresAtMs };
@@ -27,6 +28,10 @@ export function siteKeys(): Keys {
     seal: ({ cert, key }, to) => unlessItFails(() => sealText(JSON.stringify({ cert, key }), to)),
     open: (sealed) => unlessItFails(() => pair.parse(JSON.parse(unsealText(sealed, own)))),
   };
+}
+
+function checked(given: Pair): CheckedPair {
+  return checkPair(given, "the certificate", "its key", undefined);
 }
 
 function unlessItFails<Value>(work: () => Value): Value | undefined {

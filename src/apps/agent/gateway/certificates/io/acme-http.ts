@@ -1,0 +1,149 @@
+import { once } from "node:events";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import { Agent, request as requestWithTls } from "node:https";
+import { createSecureContext, getCACertificates } from "node:tls";
+import { z } from "zod";
+import { printableAscii } from "../../../../../core/model/text.ts";
+import { request as requestInPlaintext } from "../../../../../io/node-http.ts";
+import type { AuthorityFailure } from "../ports/acme.ts";
+
+/** The limit for one request. An authority may issue the certificate before it responds. */
+const TIMEOUT_MS = 30_000;
+
+/** A certificate chain has a few kilobytes. */
+const MAX_RESPONSE_BYTES = 32 * 1_024;
+
+/** Problems appear in reports and alarms. */
+const MAX_PROBLEM_LENGTH = 400;
+
+const ERROR_PREFIX = "urn:ietf:params:acme:error:";
+
+const optionalText = z.string().optional().catch(undefined);
+
+/** A problem document. Any other value reads as an empty one. Source: RFC 8555, 6.7. */
+const problemSchema = z
+  .object({
+    type: optionalText,
+    detail: optionalText,
+    instance: optionalText,
+    subproblems: z
+      .array(z.object({ detail: optionalText }))
+      .optional()
+      .catch(undefined),
+  })
+  .catch({});
+
+/** A complete response of an ACME server. */
+export interface AcmeResponse {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly text: string;
+  /** `undefined` if the body is not JSON. */
+  readonly json: unknown;
+  readonly retryAfterMs: number | undefined;
+}
+
+/** Sends one request. It rejects only if no complete response arrives. */
+export type AcmeHttp = (
+  method: "GET" | "HEAD" | "POST",
+  url: string,
+  body?: string,
+) => Promise<AcmeResponse>;
+
+/** An error response of an ACME server. */
+export class AcmeError extends Error {
+  readonly status: number;
+  /** The ACME error type without its namespace, such as `badNonce`. */
+  readonly type: string;
+  readonly failure: AuthorityFailure;
+
+  constructor({ status, json, retryAfterMs }: AcmeResponse) {
+    super(`the authority answered ${status}: ${problemText(json)}`);
+    this.status = status;
+    this.type = problemSchema.parse(json).type?.replace(ERROR_PREFIX, "") ?? "";
+    const isPremature =
+      status === 404 || ["orderNotReady", "accountDoesNotExist"].includes(this.type);
+    const kind = isPremature ? "away" : kindOf(status, this.type);
+    this.failure = {
+      kind,
+      problem: this.message,
+      retryAfterMs,
+      ...(isPremature && { isPremature }),
+    };
+  }
+}
+
+function kindOf(status: number, type: string): AuthorityFailure["kind"] {
+  // An overloaded server also uses the type `rateLimited`, but with the status 503.
+  if (status >= 500 || status === 408 || type === "badNonce") return "away";
+  return status === 429 || type === "rateLimited" ? "limited" : "refused";
+}
+
+/** Describes a problem document in one line that is safe to log. */
+export function problemText(problem: unknown): string {
+  const { type, detail = type, instance, subproblems = [] } = problemSchema.parse(problem);
+  const parts = [detail, ...subproblems.map((one) => one.detail), instance].filter(Boolean);
+  return printableAscii(parts.join("; ").slice(0, MAX_PROBLEM_LENGTH) || "no reason was given");
+}
+
+/**
+ * Creates the HTTP client for one authority.
+ * @param ca the trusted CAs in PEM. Default: those of Node and of the operating system.
+ */
+export function acmeHttp(
+  directory: string,
+  ca: string | undefined,
+  softwareVersion: string,
+): AcmeHttp {
+  const isSecure = new URL(directory).protocol === "https:";
+  const trusted = (): string | string[] =>
+    ca ?? [...getCACertificates(), ...getCACertificates("system")];
+  const agent = isSecure && new Agent({ secureContext: createSecureContext({ ca: trusted() }) });
+  // Each function rejects URLs of the other scheme, so a response cannot downgrade the connection.
+  const request = isSecure ? requestWithTls : requestInPlaintext;
+  return async (method, url, body) => {
+    const headers = {
+      "user-agent": `weir/${softwareVersion} node/${process.versions.node}`,
+      "accept-language": "en",
+      ...(body !== undefined && { "content-type": "application/jose+json" }),
+    };
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    try {
+      // An error after the response headers also fails the response, which reports it.
+      const sent = request(url, { method, headers, agent, signal }).on("error", () => undefined);
+      const [response] = await once(sent.end(body), "response");
+      return await readResponse(response);
+    } catch (error) {
+      throw signal.aborted ? new Error(`no response within ${TIMEOUT_MS / 1_000} s`) : error;
+    }
+  };
+}
+
+async function readResponse(response: IncomingMessage): Promise<AcmeResponse> {
+  const { statusCode: status = 0, headers } = response;
+  let text = "";
+  for await (const part of response.setEncoding("utf8")) {
+    text += part;
+    if (text.length > MAX_RESPONSE_BYTES)
+      throw new Error(`its response has more than ${MAX_RESPONSE_BYTES} bytes`);
+  }
+  return { status, headers, text, json: jsonOf(text), retryAfterMs: retryAfterOf(headers) };
+}
+
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function retryAfterOf({
+  "retry-after": after = "",
+  date = "",
+}: IncomingHttpHeaders): number | undefined {
+  const delayMs = /^\d+$/.test(after)
+    ? Number(after) * 1_000
+    : Date.parse(after) - (Date.parse(date) || Date.now());
+  return delayMs > 0 ? delayMs : undefined;
+}

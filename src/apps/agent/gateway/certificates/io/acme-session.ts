@@ -1,0 +1,175 @@
+import { createPrivateKey, createPublicKey } from "node:crypto";
+import { calculateJwkThumbprint, exportJWK, FlattenedSign } from "jose";
+import { z } from "zod";
+import { errorMessage } from "../../../../../core/model/mesh-error.ts";
+import { newKey } from "../../../../../io/identity/keys.ts";
+import type { Log } from "../../../../../ports/log.ts";
+import type { AccountStore, SavedAccount } from "../ports/acme.ts";
+import { AcmeError, type AcmeHttp, type AcmeResponse, acmeHttp } from "./acme-http.ts";
+
+/** An authority may reject any nonce, for example after one of its servers has restarted. */
+const MAX_NONCE_ATTEMPTS = 10;
+
+const directorySchema = z.object({
+  newNonce: z.string(),
+  newAccount: z.string(),
+  newOrder: z.string(),
+});
+
+type Directory = z.infer<typeof directorySchema>;
+
+/** The authority, and this gateway's account there. */
+export interface SessionOptions {
+  readonly directory: string;
+  readonly email: string | undefined;
+  /** See `acmeHttp`. */
+  readonly ca: string | undefined;
+  readonly softwareVersion: string;
+  readonly store: AccountStore;
+  readonly log: Log;
+}
+
+/** Sends the signed requests of one account. Methods throw `AcmeError` for error responses. Source: RFC 8555, 6 and 7.1 to 7.3. */
+export class AcmeSession {
+  readonly #options: SessionOptions;
+  readonly #http: AcmeHttp;
+  /** Each request takes one nonce and returns at most one, so the number of concurrent requests limits this list. */
+  readonly #nonces: string[] = [];
+  #directory: Directory | undefined;
+  #account: SavedAccount | undefined;
+  #accountUrl: Promise<string> | undefined;
+  #trustsSavedUrl = true;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+    this.#http = acmeHttp(options.directory, options.ca, options.softwareVersion);
+  }
+
+  /** Downloads the directory again. `wallMs` is the authority's time, if the response has a date. */
+  async readDirectory(): Promise<Directory & { readonly wallMs: number | undefined }> {
+    const { directory } = this.#options;
+    const { json, headers } = successful(await this.#http("GET", directory));
+    const { data } = directorySchema.safeParse(json);
+    if (data === undefined) throw new Error(`${directory} is no ACME directory; check --acme`);
+    this.#directory = data;
+    return { ...data, wallMs: Date.parse(headers.date ?? "") || undefined };
+  }
+
+  async urlOf(resource: keyof Directory): Promise<string> {
+    return (this.#directory ?? (await this.readDirectory()))[resource];
+  }
+
+  /** The response to a challenge. Source: RFC 8555, 8.1. */
+  async keyAuthorization(token: string): Promise<string> {
+    return `${token}.${await calculateJwkThumbprint(createPublicKey(this.#saved.key))}`;
+  }
+
+  /** Sends a request as the account, which is registered first if necessary. Without a payload, the request reads the resource. */
+  async post(url: string, payload?: object): Promise<AcmeResponse> {
+    this.#accountUrl ??= this.#openAccount().catch((error: unknown) => {
+      this.#accountUrl = undefined;
+      // A failure of the account says nothing about the resource at `url`.
+      throw new Error("the account cannot be registered", { cause: error });
+    });
+    const accountUrl = await this.#accountUrl;
+    try {
+      return await this.#signed(url, payload, accountUrl);
+    } catch (error) {
+      // Authorities report a lost account with different errors. Looking it up again by its key does no harm.
+      if (error instanceof AcmeError && [400, 401, 403].includes(error.status))
+        [this.#accountUrl, this.#trustsSavedUrl] = [undefined, false];
+      throw error;
+    }
+  }
+
+  /** Read at the first order, because the process that this one took over from may have created the account since the start. */
+  get #saved(): SavedAccount {
+    this.#account ??= this.#options.store.readAccount() ?? { key: newKey() };
+    return this.#account;
+  }
+
+  async #openAccount(): Promise<string> {
+    const { directory, email, store } = this.#options;
+    const { key, registration } = this.#saved;
+    const known = registration?.directory === directory ? registration : undefined;
+    if (known !== undefined && known.email === email && this.#trustsSavedUrl) return known.url;
+    if (registration === undefined) await store.writeAccount({ key });
+    const contact = email === undefined ? [] : [`mailto:${email}`];
+    const payload = { termsOfServiceAgreed: true, ...(email !== undefined && { contact }) };
+    const response = await this.#signed(await this.urlOf("newAccount"), payload, undefined);
+    const url = locationOf(response, directory);
+    // The authority ignores the contact of a request that finds an existing account.
+    const hasContact =
+      response.status === 201 || known?.email === email || (await this.#setContact(url, contact));
+    this.#account = {
+      key,
+      registration: { directory, url, email: hasContact ? email : known?.email },
+    };
+    await store.writeAccount(this.#account);
+    return url;
+  }
+
+  /** @returns whether the authority accepted the change. Orders do not depend on it. */
+  async #setContact(accountUrl: string, contact: readonly string[]): Promise<boolean> {
+    try {
+      await this.#signed(accountUrl, { contact }, accountUrl);
+      return true;
+    } catch (error) {
+      this.#options.log.warn(
+        { problem: errorMessage(error) },
+        "the contact address of the ACME account cannot be changed",
+      );
+      return false;
+    }
+  }
+
+  async #signed(
+    url: string,
+    payload: object | undefined,
+    accountUrl: string | undefined,
+  ): Promise<AcmeResponse> {
+    const key = createPrivateKey(this.#saved.key);
+    const signer =
+      accountUrl === undefined
+        ? { jwk: await exportJWK(createPublicKey(key)) }
+        : { kid: accountUrl };
+    const content = Buffer.from(payload === undefined ? "" : JSON.stringify(payload));
+    for (let attempt = 1; ; attempt++) {
+      // The newest nonce comes first, so a retry uses the one from the error response, as it must.
+      const nonce = this.#nonces.pop() ?? (await this.#newNonce());
+      const signed = await new FlattenedSign(content)
+        .setProtectedHeader({ alg: "ES256", nonce, url, ...signer })
+        .sign(key);
+      const response = await this.#http("POST", url, JSON.stringify(signed));
+      const next = nonceOf(response);
+      if (next !== undefined) this.#nonces.push(next);
+      if (response.status < 300) return response;
+      const error = new AcmeError(response);
+      if (error.type !== "badNonce" || attempt === MAX_NONCE_ATTEMPTS) throw error;
+    }
+  }
+
+  async #newNonce(): Promise<string> {
+    const response = await this.#http("HEAD", await this.urlOf("newNonce"));
+    const nonce = nonceOf(response);
+    if (nonce !== undefined) return nonce;
+    throw new Error("it sent no nonce", {
+      cause: response.status < 300 ? undefined : new AcmeError(response),
+    });
+  }
+}
+
+/** The URL of a resource that a request has created. An absolute URL stays as it is, because signatures cover its spelling. */
+export function locationOf({ headers: { location } }: AcmeResponse, base: string): string {
+  if (!location) throw new Error("its response has no Location header");
+  return URL.canParse(location) ? location : new URL(location, base).href;
+}
+
+function nonceOf({ headers }: AcmeResponse): string | undefined {
+  return /^[\w-]+$/.exec(String(headers["replay-nonce"] ?? ""))?.[0];
+}
+
+function successful(response: AcmeResponse): AcmeResponse {
+  if (response.status >= 300) throw new AcmeError(response);
+  return response;
+}

@@ -1,0 +1,160 @@
+import { X509Certificate } from "node:crypto";
+import { expect, onTestFinished, test } from "vitest";
+import { BoulderMock, ORDER_STEPS, problem } from "../../../../../test/support/boulder-mock.ts";
+import { quietLog as log } from "../../../../../test/support/control-plane.ts";
+import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import type { Clock } from "../../../../ports/clock.ts";
+import { acmeAuthority } from "./io/acme-authority.ts";
+import { AcmeFolder } from "./io/acme-folder.ts";
+import { siteKeys } from "./io/site-keys.ts";
+import { completeOrder } from "./order.ts";
+import { Site } from "./site.ts";
+
+const HOST = "shop.example.com";
+const ISSUED = { value: { cert: expect.stringContaining("BEGIN CERTIFICATE") } };
+
+/** Every attempt starts from the state directory alone, like a restarted gateway. Waits take no real time. */
+async function aCustomer() {
+  const folder = scratchFolder();
+  const mock = await BoulderMock.start(folder);
+  onTestFinished(() => mock.stop());
+  const time = { nowMs: 0 };
+  const clock: Clock = {
+    nowMs: () => time.nowMs,
+    wallMs: () => Date.now() + time.nowMs,
+    after(delayMs, task) {
+      time.nowMs += delayMs;
+      const immediate = setImmediate(task);
+      return () => clearImmediate(immediate);
+    },
+  };
+  const store = new AcmeFolder(folder, log);
+  mock.fetchAnswer = async (host) => store.read(host)?.order?.challenge?.answer;
+  const deps = { directory: mock.directory, store, keys: siteKeys(), clock, log };
+  const attempt = (host = HOST, email?: string) =>
+    completeOrder(new Site(host, deps), {
+      ...deps,
+      authority: acmeAuthority({ ...deps, email, ca: undefined, softwareVersion: "1" }),
+      wallMs: clock.wallMs,
+      present: async () => undefined,
+      isStopped: () => false,
+    });
+  const counts = (...events: string[]): number[] => events.map((event) => mock.count(event));
+  return { mock, store, time, attempt, counts };
+}
+
+test.each([HOST, `${"a".repeat(60)}.example.com`])(
+  "an order for %s requests each step and one nonce only once",
+  async (host) => {
+    const { attempt, counts } = await aCustomer();
+    const outcome = await attempt(host);
+    expect(
+      "value" in outcome ? new X509Certificate(outcome.value.cert).subjectAltName : outcome,
+    ).toBe(`DNS:${host}`);
+    expect(counts("nonce", "register", "open", "challenge", "finalize")).toEqual([1, 1, 1, 1, 1]);
+  },
+);
+
+test.each(
+  ORDER_STEPS.flatMap((step) => [
+    ["request", step],
+    ["response", step],
+  ]),
+)("an order continues after the %s of the step %s is lost", async (lost, step) => {
+  const { mock, attempt, counts } = await aCustomer();
+  let failure: ReturnType<typeof problem> | undefined = problem(503, "rateLimited");
+  if (lost === "request") mock.before = (one) => (one === step ? failure : undefined);
+  else mock.after = async (one, reply) => (one === step && failure) || reply;
+  expect(await attempt()).toMatchObject({ kind: "away" });
+  failure = undefined;
+  expect(await attempt()).toMatchObject(ISSUED);
+  expect([mock.accounts.size, mock.orders.length, ...counts("challenge", "finalize")]).toEqual([
+    1, 1, 1, 1,
+  ]);
+});
+
+test("an unreachable host costs one validation, and its order is dropped", async () => {
+  const { mock, store, attempt } = await aCustomer();
+  mock.fetchAnswer = async () => undefined;
+  expect(await attempt()).toEqual({
+    kind: "refused",
+    problem: "the validation failed: the host is unreachable",
+  });
+  expect([mock.count("challenge"), store.read(HOST)?.order]).toEqual([1, undefined]);
+});
+
+test("a conflict means that the validation is already running", async () => {
+  const { mock, attempt } = await aCustomer();
+  mock.after = async (step, reply) => (step === "challenge" ? problem(409, "conflict") : reply);
+  expect(await attempt()).toMatchObject(ISSUED);
+});
+
+test.each([
+  problem(404, "malformed"),
+  problem(403, "unauthorized"),
+  [200, "<p>Maintenance"] as const,
+])("an issued certificate outlasts downloads that get %d", async (...reply) => {
+  const { mock, attempt } = await aCustomer();
+  mock.before = (step) => (step === "certificate" ? reply : undefined);
+  expect(await attempt()).toHaveProperty("problem");
+  mock.before = () => undefined;
+  expect([await attempt(), mock.count("issued")]).toMatchObject([ISSUED, 1]);
+});
+
+test.each([
+  ["has expired", 1],
+  ["was saved by an earlier release and has been deleted", undefined],
+])("an order that %s is replaced", async (_, expiresAtMs) => {
+  const { mock, store, time, attempt } = await aCustomer();
+  const { directory } = mock;
+  await store.write({
+    host: HOST,
+    order: { directory, url: new URL("/order/7", directory).href, key: "k", expiresAtMs },
+  });
+  expect(await attempt()).toMatchObject(ISSUED);
+  expect(time.nowMs > 200_000).toBe(expiresAtMs === undefined);
+});
+
+test("a long polling interval postpones the order", async () => {
+  const { mock, attempt } = await aCustomer();
+  mock.after = async (_, [status, body, headers = {}]) => [
+    status,
+    body,
+    headers["retry-after"] ? { "retry-after": "600" } : headers,
+  ];
+  expect(await attempt()).toMatchObject({ kind: "away", retryAfterMs: 600_000 });
+});
+
+test("the saved account is used as it is, until its contact changes or the authority loses it", async () => {
+  const { mock, attempt, counts } = await aCustomer();
+  const contacts = (): unknown[] => Array.from(mock.accounts.values(), ({ contact }) => contact);
+  await attempt();
+  await attempt();
+  expect(counts("register", "account")).toEqual([1, 0]);
+  await attempt(HOST, "ops@example.com");
+  expect(contacts()).toEqual([["mailto:ops@example.com"]]);
+  await attempt();
+  expect(contacts()).toEqual([[]]);
+  mock.accounts.clear();
+  expect(await attempt()).toMatchObject(ISSUED);
+});
+
+test("a rejected nonce is replaced by the one in the error response", async () => {
+  const { mock, attempt } = await aCustomer();
+  let requestCount = 0;
+  mock.before = () => void (++requestCount % 3 === 0 && mock.nonces.clear());
+  expect([await attempt(), mock.count("nonce")]).toMatchObject([ISSUED, 1]);
+});
+
+test("a chain is accepted in any order, but not with a key in it", async () => {
+  const { mock, attempt } = await aCustomer();
+  let first = mock.ca.pem.trim();
+  mock.after = async (step, reply) => (step === "certificate" ? [200, first + reply[1]] : reply);
+  expect(await attempt()).toMatchObject({
+    value: { cert: mock.orders[0]?.chain?.replace("\n\n", "\n") },
+  });
+  first = siteKeys().newKey();
+  expect(await attempt("blog.example.com")).toMatchObject({
+    problem: expect.stringContaining("other than certificates"),
+  });
+});
