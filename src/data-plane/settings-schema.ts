@@ -99,6 +99,24 @@ const locality = z.strictObject({
   subZone: setting(z.string().default(""), "<name> sub-zone within the zone, for example a rack"),
 });
 
+/** The `timeouts` setting of a proxy. @param requestMs the default of `timeouts.request` */
+export function timeoutsSetting(requestMs: number) {
+  const timeouts = z.strictObject({
+    // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
+    connect: setting(timeout.default(1_000), "<duration> timeout for connecting to an instance"),
+    request: setting(
+      timeout.default(requestMs),
+      "<duration> timeout for receiving the response headers of a request",
+    ),
+    // Source: Envoy's default stream idle timeout.
+    idle: setting(
+      timeout.default(300_000),
+      "<duration> abort a request that has transferred no data for this time",
+    ),
+  });
+  return setting(timeouts.prefault({}), "timeouts for connections and requests", LIVE);
+}
+
 /**
  * Settings that the agent and the library share: the control plane's addresses, the watched services and the
  * handling of requests.
@@ -154,29 +172,8 @@ export const dataPlaneShape = {
     "retry limits",
     LIVE,
   ),
-  timeouts: setting(
-    z
-      .strictObject({
-        // Connecting within a data centre takes a millisecond. A lost SYN is sent again after 1 s.
-        connect: setting(
-          timeout.default(1_000),
-          "<duration> timeout for connecting to an instance",
-        ),
-        // Source: Envoy's default route timeout.
-        request: setting(
-          timeout.default(15_000),
-          "<duration> timeout for receiving the response headers of a request",
-        ),
-        // Source: Envoy's default stream idle timeout.
-        idle: setting(
-          timeout.default(300_000),
-          "<duration> abort a request that has transferred no data for this time",
-        ),
-      })
-      .prefault({}),
-    "timeouts for connections and requests",
-    LIVE,
-  ),
+  // Source: Envoy's default route timeout.
+  timeouts: timeoutsSetting(15_000),
   pool: setting(
     z
       .strictObject({

@@ -1,3 +1,4 @@
+import { isIPv6 } from "node:net";
 import { limitsSchema } from "../../config/limits-schema.ts";
 import { SPEC_READERS } from "../../config/route-schema.ts";
 import { type Claims, claimText } from "../../core/identity/token-claims.ts";
@@ -8,8 +9,10 @@ import {
   type RateSpec,
 } from "../../core/limits/limit-spec.ts";
 import { type Allowance, RateLimiter } from "../../core/limits/rate-limiter.ts";
+import { subscriberNetwork } from "../../core/model/ip-address.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import { normalPath } from "../../core/model/normal-path.ts";
+import { PUBLIC_HEADER } from "../../core/model/public-request.ts";
 import { MatchIndex } from "../../core/routing/match-index.ts";
 import { compileMatch, fieldOf } from "../../core/routing/request-match.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
@@ -166,7 +169,15 @@ function isMatched(
 
 function keyOf(per: string, exchange: Exchange, target: string, origins: Origins): string {
   if (per === "path") return normalPath(withoutQuery(target)) ?? "";
-  if (per === "ip") return origins.addressOf(exchange);
+  if (per === "ip") return addressKey(exchange, origins);
   if (per !== "caller") return fieldOf(exchange, per);
-  return origins.callerOf(exchange) || origins.addressOf(exchange);
+  return origins.callerOf(exchange) || addressKey(exchange, origins);
+}
+
+/** Within the mesh, many machines share one /64, so only the clients of a gateway are counted by network. */
+function addressKey(exchange: Exchange, origins: Origins): string {
+  const address = origins.addressOf(exchange);
+  const isSubscriber =
+    address.includes(":") && exchange.header(PUBLIC_HEADER) !== "" && isIPv6(address);
+  return isSubscriber ? subscriberNetwork(address) : address;
 }

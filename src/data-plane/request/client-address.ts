@@ -1,5 +1,6 @@
 import { BlockList, isIP } from "node:net";
 import { networkParts } from "../../config/networks.ts";
+import { withoutIpv4Mapping } from "../../core/model/ip-address.ts";
 
 /** Networks of proxies whose X-Forwarded-For header is trusted. */
 export class TrustedProxies {
@@ -27,7 +28,7 @@ export class TrustedProxies {
     while (this.trusts(client)) {
       const hop = hops.pop();
       if (hop === undefined) break;
-      client = withoutPort(hop.trim());
+      client = withoutIpv4Mapping(withoutPort(hop.trim()));
     }
     return client;
   }

@@ -193,6 +193,7 @@ export function listenError(address: string, options: ListenOptions, cause: unkn
     EACCES: `not permitted; choose a port above 1023 with ${flag}`,
     EADDRNOTAVAIL: foreign,
     ENOTFOUND: foreign,
+    EAFNOSUPPORT: `this machine has no IPv6; choose an IPv4 address, such as 0.0.0.0, with ${flag}`,
   };
   const why = advice[errorParts(cause).code] ?? errorMessage(cause);
   return new MeshError(errorCode, `cannot listen on ${address} for ${name}: ${why}`, { cause });

@@ -25,3 +25,12 @@ test.each([
 ])("the settings %j are refused", (flags, why) => {
   expect(() => read(flags)).toThrow(why);
 });
+
+test("a gateway waits for long polls, unless its timeout is set", () => {
+  const timeoutWith = (fileText: string): number =>
+    gatewayConfigFrom({ flags: { ...PORTS, https: undefined }, env: {}, fileText }).timeouts
+      .request;
+  expect(["{}", "timeouts: { idle: 1h }", "timeouts: { request: 15s }"].map(timeoutWith)).toEqual([
+    120_000, 120_000, 15_000,
+  ]);
+});

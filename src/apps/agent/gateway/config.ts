@@ -8,6 +8,7 @@ import { LIVE, setting } from "../../../config/setting.ts";
 import { serviceField, wholeNumber } from "../../../config/word-fields.ts";
 import { isLoopback } from "../../../core/model/loopback.ts";
 import { splitServiceName, watchPlan } from "../../../data-plane/settings.ts";
+import { timeoutsSetting } from "../../../data-plane/settings-schema.ts";
 import type { GatewaySettings } from "../../../ports/gateway.ts";
 import { type AgentConfigInput, exposedToken, parseInput } from "../config/input.ts";
 import { agentSchema, proxyShape } from "../config/schema.ts";
@@ -36,6 +37,8 @@ const directory = z.string().refine(
 
 export const gatewaySchema = z.strictObject({
   ...proxyShape,
+  // Browser applications hold long polls for 25 to 60 s.
+  timeouts: timeoutsSetting(120_000),
   admin: setting(
     address.default("127.0.0.1:15002"),
     "<host:port> listen address for the admin port, which serves metrics and readiness checks",
@@ -57,12 +60,12 @@ export const gatewaySchema = z.strictObject({
   ),
   http: setting(
     address.optional(),
-    "<host:port> public listen address for HTTP, for example 0.0.0.0:80",
+    "<host:port> public listen address for HTTP, for example `[::]:80` for IPv4 and IPv6",
     LIVE,
   ),
   https: setting(
     address.optional(),
-    "<host:port> public listen address for HTTPS, for example 0.0.0.0:443",
+    "<host:port> public listen address for HTTPS, for example `[::]:443` for IPv4 and IPv6",
     LIVE,
   ),
   httpsCert: setting(
@@ -166,11 +169,11 @@ type Problem = readonly [isWrong: boolean, name: string, description: string];
 function acmeProblems({ acme, acmeEmail, acmeCa, http, https }: Settings): Problem[] {
   const isOn = acme !== undefined;
   return [
-    [isOn && https === undefined, "acme", "gets certificates for --https; add --https 0.0.0.0:443"],
+    [isOn && https === undefined, "acme", "gets certificates for --https; add --https '[::]:443'"],
     [
       isOn && http === undefined,
       "acme",
-      "needs a port for the authority's challenge; add --http 0.0.0.0:80",
+      "needs a port for the authority's challenge; add --http '[::]:80'",
     ],
     [!isOn && acmeEmail !== undefined, "acmeEmail", "applies only with --acme"],
     [!isOn && acmeCa !== undefined, "acmeCa", "applies only with --acme"],

@@ -59,7 +59,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ],
     [
       "Serve public HTTPS with certificates from Let's Encrypt",
-      "weir gateway --route edge --http 0.0.0.0:80 --https 0.0.0.0:443 --acme letsencrypt",
+      "weir gateway --route edge --http '[::]:80' --https '[::]:443' --acme letsencrypt",
     ],
   ],
   "weir kubernetes": [

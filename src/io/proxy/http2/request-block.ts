@@ -3,7 +3,7 @@ import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type { RoutedPath } from "../../../ports/exchange.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import type { HeadFault } from "../../http1/request-head.ts";
-import { isForwardingHeader } from "../forwarding-headers.ts";
+import { isRemovedAtEdge } from "../forwarding-headers.ts";
 import type { AdmittedHead } from "../http1/admission.ts";
 import { builder, literalField, TOO_LARGE } from "./block-builder.ts";
 import { changedBlock, fieldsIn, withValue } from "./block-fields.ts";
@@ -80,7 +80,7 @@ export class RequestBlock implements AdmittedHead {
     builder.begin(source);
     reader.begin(source, from, to);
     while (reader.next()) {
-      const isClaim = !origin.isTrusted && isForwardingHeader(reader.name.text);
+      const isClaim = origin.isPublic && isRemovedAtEdge(reader.name.text, origin.isTrusted);
       if (!isClaim && block.#keeps(reader)) builder.keep(reader);
       else builder.drop(reader);
     }

@@ -1,4 +1,5 @@
 import { isIP, isIPv4, isIPv6, SocketAddress } from "node:net";
+import { ipv6Groups, withoutIpv4Mapping } from "../../../core/model/ip-address.ts";
 
 /** The addresses in a header of HAProxy's PROXY protocol. Source: its proxy-protocol.txt. */
 export interface ProxiedAddresses {
@@ -83,7 +84,7 @@ function readVersion1(bytes: Buffer): ProxyHeader | string | undefined {
 
 function canonical(address: string): string {
   const family = isIPv4(address) ? "ipv4" : "ipv6";
-  return new SocketAddress({ address, family }).address.replace(/^::ffff:(?=.*\.)/, "");
+  return withoutIpv4Mapping(new SocketAddress({ address, family }).address);
 }
 
 function readVersion2(bytes: Buffer): ProxyHeader | string | undefined {
@@ -156,15 +157,9 @@ function addressText(bytes: Buffer): string {
 
 /** @param text an IP address, maybe with a zone. */
 function addressBytes(text: string): Buffer {
-  const [address = ""] = text.replace(/^::ffff:(?=.*\.)/i, "").split("%");
+  const [address = ""] = withoutIpv4Mapping(text).split("%");
   if (isIPv4(address)) return Buffer.from(address.split(".").map(Number));
   if (!isIPv6(address)) return Buffer.alloc(4);
-  const [front = [], back = []] = address.split("::").map(groupsOf);
-  const gap = Array.from({ length: 8 - front.length - back.length }, () => "0");
-  const groups = [...front, ...gap, ...back];
+  const groups = ipv6Groups(address);
   return Buffer.from(groups.map((group) => group.padStart(4, "0")).join(""), "hex");
-}
-
-function groupsOf(text: string): string[] {
-  return text === "" ? [] : text.split(":");
 }

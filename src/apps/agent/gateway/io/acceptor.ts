@@ -1,5 +1,6 @@
 import type { Server, Socket } from "node:net";
 import { createServer } from "node:tls";
+import { withoutIpv4Mapping } from "../../../../core/model/ip-address.ts";
 import type { Acceptor } from "../../../../io/listener/listen.ts";
 import { HANDSHAKE_TIMEOUT_MS } from "../../../../io/listener/tls-options.ts";
 import { awaitProxyHeader } from "../../../../io/proxy/tcp/await-proxy-header.ts";
@@ -25,8 +26,10 @@ export function publicAcceptor({
     // By connection, since a TLS socket does not name the one beneath it.
     const clients = new Map<string, { readonly address: string | undefined }>();
     const accepted = (socket: Socket): void => {
-      const value = clients.size === 0 ? undefined : clients.get(connectionOf(socket))?.address;
-      if (value !== undefined) Object.defineProperty(socket, "remoteAddress", { value });
+      const announced = clients.size === 0 ? undefined : clients.get(connectionOf(socket))?.address;
+      // Forwarding headers, rules, limits and logs all read the client's address from the socket.
+      const value = announced ?? withoutIpv4Mapping(socket.remoteAddress ?? "");
+      if (value !== socket.remoteAddress) Object.defineProperty(socket, "remoteAddress", { value });
       accept(socket);
     };
     const enter = certificatesFor ? handshakes(certificatesFor, accepted) : accepted;

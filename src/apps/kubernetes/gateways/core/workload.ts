@@ -157,6 +157,8 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
     id: `$(POD_NAME).${namespace}`,
     namespace,
     probes: `0.0.0.0:${PROBE_PORT}`,
+    // An HTTPRoute without `timeouts` gets the same limit as a call within the mesh.
+    timeouts: { request: "15s" },
     listeners: ports,
   };
 }
