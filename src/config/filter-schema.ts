@@ -25,10 +25,14 @@ const MAX_NETWORKS = 1_000;
 
 const MAX_BODY_LENGTH = 65_536;
 
+/** A request looks for its token in the cache of each issuer. */
+const MAX_OTHER_ISSUERS = 15;
+
 /** Each doubles the spellings of a header that must be removed from a request. */
 const MAX_SEPARATORS = 5;
 
-function listOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
+/** A list with a limit on its length. */
+export function listOf<Item extends z.ZodType>(item: Item, max = MAX_LISTED) {
   return z
     .array(item, { error: "must be a list, like [a, b]" })
     .max(max, { error: `has more than the limit of ${max} entries` });
@@ -41,7 +45,7 @@ function span(minMs: number, maxMs: number) {
 const tokens = listOf(text.regex(TOKEN, { error: "must be one name, or *" })).optional();
 
 const origin = text.regex(
-  /^(\*|https?:\/\/(\*|(\*\.)?[\w-]+(\.[\w-]+)*|\[[\da-f:]+\])(:\d{1,5})?)$/i,
+  /^(\*|[a-z][a-z\d+.-]{0,63}:\/\/(\*|(\*\.)?[\w-]+(\.[\w-]+)*|\[[\da-f:]+\])(:\d{1,5})?)$/i,
   {
     error: "must be *, or a scheme and a host without a path, like https://*.example.com",
   },
@@ -97,20 +101,50 @@ const word = (example: string) =>
     .min(1)
     .max(2_048);
 
-const jwt = z.strictObject({
+const claimValue = z.union([word("admin"), z.number(), z.boolean()]);
+const claimValues = listOf(claimValue).min(1, { error: "needs at least one" }).optional();
+
+const claimRequirement = z.union(
+  [
+    ...claimValue.options,
+    z
+      .strictObject({ anyOf: claimValues, allOf: claimValues })
+      .refine(({ anyOf, allOf }) => (anyOf ?? allOf) !== undefined, {
+        error: "needs anyOf or allOf",
+      }),
+  ],
+  { error: "must be one value, { anyOf: [a, b] } or { allOf: [a, b] }" },
+);
+
+const issuer = z.strictObject({
   issuer: word("https://login.example.com/"),
   audiences: listOf(word("orders")).min(1, { error: "needs at least one" }),
   jwksUri: word("https://login.example.com/jwks.json").refine(isSafeSource, {
     error:
       "must be a URL with https, or with http for localhost or a service (http://SERVICE.weir/PATH), and without a password",
   }),
-  from: text
-    .regex(/^(header|cookie):[\w.-]{1,256}$/, { error: "must be header:NAME or cookie:NAME" })
-    .optional(),
+  requiredClaims: named(claimRequirement, (name) =>
+    name === "" ? "is not the name of a claim" : "",
+  ).optional(),
   claimHeaders: named(word("sub"), vouchedFault).optional(),
-  refresh: span(5_000, 3_600_000),
-  clockSkew: span(0, 600_000),
 });
+
+const jwt = z
+  .strictObject({
+    ...issuer.omit({ claimHeaders: true }).shape,
+    from: text
+      .regex(/^(header|cookie):[\w.-]{1,256}$/, { error: "must be header:NAME or cookie:NAME" })
+      .optional(),
+    claimHeaders: issuer.shape.claimHeaders,
+    otherIssuers: listOf(issuer.partial({ audiences: true }), MAX_OTHER_ISSUERS).optional(),
+    refresh: span(5_000, 3_600_000),
+    clockSkew: span(0, 600_000),
+  })
+  .refine(
+    ({ issuer: first, otherIssuers = [] }) =>
+      new Set([first, ...otherIssuers.map((other) => other.issuer)]).size > otherIssuers.length,
+    { error: "names the same issuer twice", path: ["otherIssuers"] },
+  );
 
 const externalAuth = z.strictObject({
   service: serviceField,
@@ -127,10 +161,15 @@ const externalAuth = z.strictObject({
   timeout: span(1, 60_000),
 });
 
+/** The body of a fixed response or an error page. */
+export const responseBody = text.max(MAX_BODY_LENGTH, {
+  error: `has more than ${MAX_BODY_LENGTH} characters`,
+});
+
 const response = z
   .strictObject({
     status: wholeNumber(200, 599),
-    body: text.max(MAX_BODY_LENGTH, { error: `has more than ${MAX_BODY_LENGTH} characters` }),
+    body: responseBody,
     contentType: headerValue,
   })
   .partial()
@@ -152,4 +191,7 @@ export const commonFilterShape = {
   }),
 };
 
-export const filterShape = { ...commonFilterShape, networks, jwt, externalAuth, response };
+/** The filters that both rules and guards can have. */
+export const accessFilterShape = { networks, jwt, externalAuth };
+
+export const filterShape = { ...commonFilterShape, ...accessFilterShape, response };

@@ -2,7 +2,13 @@ import { z } from "zod";
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServiceKey } from "../core/model/names.ts";
 import type { DeliveredResource } from "../core/resources/resource.ts";
-import { FILTERED_ROUTE_KIND, ROLLOUT_KIND, ROUTE_KIND } from "../core/routing/route-spec.ts";
+import {
+  FILTERED_ROUTE_KIND,
+  GUARDED_ROUTE_KIND,
+  ROLLOUT_KIND,
+  ROUTE_KIND,
+  type RouteSpec,
+} from "../core/routing/route-spec.ts";
 import { compileRules, type ServiceRules } from "../core/routing/service-rules.ts";
 import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
 
@@ -13,7 +19,7 @@ const rolloutTraffic = z.object({
   changedAtMs: z.number().optional(),
 });
 
-const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, ROLLOUT_KIND];
+const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, GUARDED_ROUTE_KIND, ROLLOUT_KIND];
 
 /** The resources among a service's that route its requests. */
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
@@ -44,10 +50,13 @@ export function readRules(
     if (error !== undefined) throw new Error(`${kind}: ${["spec", ...path].join(".")}: ${message}`);
     return data;
   };
+  const ifReadable = (kind: string): RouteSpec | undefined => {
+    const form = resources.find((one) => one.kind === kind);
+    return form && routeSchema.safeParse(JSON.parse(form.spec)).data;
+  };
   try {
     // One with a filter of a later release leaves the form in which its rule is closed.
-    const filtered = resources.find(({ kind }) => kind === FILTERED_ROUTE_KIND);
-    const whole = filtered && routeSchema.safeParse(JSON.parse(filtered.spec)).data;
+    const whole = ifReadable(GUARDED_ROUTE_KIND) ?? ifReadable(FILTERED_ROUTE_KIND);
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);
     if (route === undefined && rollout === undefined) return undefined;

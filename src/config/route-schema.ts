@@ -6,15 +6,22 @@ import { foreignSyntax } from "../core/routing/foreign-syntax.ts";
 import { FILTER_FIELDS, guardsOf } from "../core/routing/route-fields.ts";
 import {
   DEFAULT_RULE,
+  guardName,
   type RouteSpec,
   type RuleSpec,
   ruleName,
   type SpecReaders,
 } from "../core/routing/route-spec.ts";
 import { duration } from "./fields.ts";
-import { commonFilterShape, filterShape } from "./filter-schema.ts";
+import {
+  accessFilterShape,
+  commonFilterShape,
+  filterShape,
+  listOf,
+  responseBody,
+} from "./filter-schema.ts";
 import { linearRegExp } from "./linear-regexp.ts";
-import { headers, label, named, nameFault, portName, text } from "./rule-parts.ts";
+import { headers, headerValue, label, named, nameFault, portName, text } from "./rule-parts.ts";
 import { serviceField, wholeNumber } from "./word-fields.ts";
 
 /** The schema of a `Route`. It fills in no defaults, so that a thousand rules fit into one resource. */
@@ -96,10 +103,11 @@ const valueMatch = z.union(
 
 const grpcName = text.regex(/^[A-Za-z_][\w.]*$/, { error: "must be a name like shop.v1.Orders" });
 
+const locationShape = { host: hostPattern, path: exactlyOne({ exact: path, prefix, regex }) };
+
 const match = z
   .strictObject({
-    host: hostPattern,
-    path: exactlyOne({ exact: path, prefix, regex }),
+    ...locationShape,
     grpc: z.strictObject({ service: grpcName, method: grpcName.optional() }),
     method: text.regex(/^[A-Z][A-Z-]*$/, { error: "must be a method in capitals, like GET" }),
     headers: named(valueMatch, nameFault),
@@ -228,6 +236,40 @@ export const rulesField = z.array(rule).superRefine((rules, context) => {
   }
 });
 
+const location = z
+  .strictObject(locationShape)
+  .partial()
+  .superRefine((spec, context) => {
+    if ((spec.host ?? spec.path) === undefined) context.addIssue("needs a host or a path");
+    for (const why of foreignSyntax([spec])) context.addIssue(why);
+  });
+
+const NOT_EMPTY = { error: "is empty; add an entry, or leave the field out" };
+
+const locations = listOf(location).min(1, NOT_EMPTY);
+
+const guard = z
+  .strictObject({ name: label, matches: locations, except: locations, ...accessFilterShape })
+  .partial()
+  .refine((spec) => guardsOf(spec).length > 0, { error: "needs networks, jwt or externalAuth" });
+
+const errorPage = z.strictObject({
+  statuses: listOf(status).min(1, NOT_EMPTY).optional(),
+  matches: locations.optional(),
+  body: responseBody,
+  contentType: headerValue.optional(),
+});
+
+/** Logs and statistics refer to guards and rules by name alone. */
+function checkGuardNames({ rules = [], guards = [] }: RouteSpec, context: z.RefinementCtx): void {
+  const names = new Set([DEFAULT_RULE, ...rules.map(ruleName)]);
+  for (const [i, name] of guards.map(guardName).entries()) {
+    const message = `"${name}" is taken; give the guard another name`;
+    if (names.has(name)) context.addIssue({ code: "custom", path: ["guards", i, "name"], message });
+    names.add(name);
+  }
+}
+
 export const routeSchema: z.ZodType<RouteSpec> = z
   .strictObject({
     backends: backends(ownBackend).meta({
@@ -238,6 +280,14 @@ export const routeSchema: z.ZodType<RouteSpec> = z
     whenEmpty,
     rules: rulesField.meta({
       description: "Routing rules. The most specific rule that matches a request applies.",
+    }),
+    guards: listOf(guard).meta({
+      description:
+        "Access restrictions for hosts or paths. A request must pass every guard that matches it, whichever rule routes it.",
+    }),
+    errorPages: listOf(errorPage).meta({
+      description:
+        "Bodies for the error responses that a gateway generates. The first page that fits applies.",
     }),
     requestHeaders: headers.meta({
       description: "Request header changes that apply to all routing rules.",
@@ -255,7 +305,8 @@ export const routeSchema: z.ZodType<RouteSpec> = z
       .max(253)
       .meta({ description: "The name of the tool or controller that manages this resource." }),
   })
-  .partial();
+  .partial()
+  .superRefine(checkGuardNames);
 
 /** The fields of a `Rollout` that route requests. */
 export const rolloutTrafficShape = {

@@ -39,6 +39,8 @@ export interface MeshFacts {
   readonly ca?: CaFacts | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
+  /** Routes in which a rule takes requests from a guarded rule. */
+  readonly bypassedRoutes?: MeshFacts["failingRoutes"];
   readonly failingRoutes?: readonly {
     readonly name: string;
     readonly problems: readonly string[];

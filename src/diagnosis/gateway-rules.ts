@@ -1,12 +1,21 @@
 import { isOverdue } from "../core/model/gateway-report.ts";
 import { day } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
-import { type Found, type Rule, sentence } from "./rule.ts";
+import { type Found, type Rule, sentence, weir } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
 /** Longer than a first order takes. */
 const MISSING_FOR_MS = 300_000;
+
+/** Alarms travel between replicas and into notifications. `weir apply` prints the complete list. */
+const MAX_LIST_LENGTH = 3_000;
+
+function bypassList(problems: readonly string[]): string {
+  const all = problems.join("; ");
+  if (all.length <= MAX_LIST_LENGTH) return all;
+  return `${all.slice(0, MAX_LIST_LENGTH)}... (${problems.length} in all, which \`weir apply\` lists)`;
+}
 
 const isOrdered = ({ name }: GatewayCertificateFacts): boolean => name.startsWith("acme:");
 
@@ -63,5 +72,18 @@ export const GATEWAY_RULES: readonly Rule[] = [
         gatewayCertificates.filter(({ expiresAtMs }) => expiresAtMs <= wallMs),
         wallMs,
       ),
+  },
+  {
+    id: "route-guard-bypassed",
+    severity: "warning",
+    title: "A rule takes requests from a rule that restricts access",
+    why: "Only the rule that routes a request applies its filters, so these requests are served without the restriction.",
+    alarm: { forMs: 30_000 },
+    find: (facts) =>
+      (facts.bypassedRoutes ?? []).map(({ name, problems }) => ({
+        subject: name,
+        what: `In the Route, ${bypassList(problems)}.`,
+        fix: `${weir(facts, `get route ${name}`)}    # move the filters to the Route's guards, and list public paths under except`,
+      })),
   },
 ];

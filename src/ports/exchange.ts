@@ -2,6 +2,7 @@ import type { LoadReport, ServedReport } from "../core/balancing/load-report.ts"
 import type { Address, Protocol } from "../core/model/instance.ts";
 import type { EndpointTls } from "../core/model/mesh-tls.ts";
 import type { AttemptEnd } from "../core/resilience/outcome.ts";
+import type { ErrorPage } from "../core/routing/error-pages.ts";
 import type { HeaderList, MessageChanges } from "../core/routing/message-changes.ts";
 import type { Traffic } from "../core/routing/port-choice.ts";
 import type { MeteredConnection } from "../core/telemetry/connection-meter.ts";
@@ -193,6 +194,8 @@ export interface Exchange {
   readonly isOwn?: boolean;
   /** Added by `reject` and `respond`, unless the response has headers of these names. */
   ownHeaders?: HeaderList | undefined;
+  /** Sent by `reject` and `respond` in place of their message, except to gRPC clients. */
+  errorPage?: ErrorPage | undefined;
   /** What a filter has chosen in place of the client's. */
   requestId?: string;
 

@@ -239,15 +239,16 @@ test("state that uses no newer feature is written in the versions that 0.1 reads
   ]);
 });
 
-test("resources are written in version 3 only while a Route has a guard", async () => {
+test("resources are written in version 3 or 4 only while a Route needs that version", async () => {
   const folder = stateFolder("a461264/policies");
   const store = openFileStore(join(folder, "policies"), clock);
   const service = serviceKey("shop", "edge");
   const heads = [];
-  for (const rule of [{}, { networks: { allow: [] } }, { maxBody: 1 }]) {
-    const route = { key: resourceKey("Route", service), spec: JSON.stringify({ rules: [rule] }) };
+  const closed = { networks: { allow: [] } };
+  for (const spec of [{ rules: [{}] }, { rules: [closed] }, { guards: [closed] }, { maxBody: 1 }]) {
+    const route = { key: resourceKey("Route", service), spec: JSON.stringify(spec) };
     await store.write(policyChange(service, undefined, route));
     heads.push(contentOf(folder)["policies"]?.split(" ")[1]);
   }
-  expect(heads).toEqual(["2", "3", "2"]);
+  expect(heads).toEqual(["2", "3", "4", "2"]);
 });

@@ -1,9 +1,15 @@
 /** What a test needs of the machine. A test that cannot run is skipped, and the run lists it. */
 import { spawnSync } from "node:child_process";
+import { networkInterfaces } from "node:os";
 import { TestRunner } from "vitest";
 
 /** Only Linux lets processes share a port, and has /proc and loopback addresses other than 127.0.0.1. */
 export const IS_LINUX = process.platform === "linux";
+
+/** Some containers have no IPv6, not even on the loopback interface. */
+export const HAS_IPV6 = Object.values(networkInterfaces())
+  .flat()
+  .some((one) => one?.address === "::1");
 
 /** Whether a program is on PATH. */
 export function hasTool(name: string): boolean {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { claimText, whyNotValid } from "./token-claims.ts";
+import { claimText, hasRequiredClaim, whyNotValid } from "./token-claims.ts";
 
 const RULE = { issuer: "a", audiences: ["shop", "admin"] };
 const GOOD = { iss: "a", aud: "shop", exp: 1_000 };
@@ -11,6 +11,8 @@ test.each([
   [{ iss: "a/" }, "is from another issuer"],
   [{ aud: "shopping" }, "is for another audience"],
   [{ aud: undefined }, "is for another audience"],
+  [{ aud: undefined, client_id: "shop" }, ""],
+  [{ aud: "other", client_id: "shop" }, "is for another audience"],
   [{ exp: undefined }, "has no expiry"],
   [{ exp: "1000" }, "has no expiry"],
   [{ exp: 70 }, "has expired"],
@@ -27,7 +29,21 @@ test.each([
   ["groups", { groups: ["a,admin", 7] }, "a%2Cadmin,7"],
   ["realm.roles", { realm: { roles: ["a"] } }, "a"],
   ["https://a.example/id", { "https://a.example/id": true }, "true"],
+  ["a.b.c.d", { a: { b: {}, "b.c": { d: 1 } } }, "1"],
   ["constructor.name", {}, ""],
 ])("the claim %s of %o stays text in a header", (name, claims, text) => {
   expect(claimText(claims, name)).toBe(text);
+});
+
+test.each([
+  ["scope", "read write", { allOf: ["write", "read"] }, true],
+  ["scope", "read", { allOf: ["write", "read"] }, false],
+  ["scope", "read:all", "read", false],
+  ["group", "former admin", "admin", false],
+  ["roles", ["a", "b"], { anyOf: ["b", "c"] }, true],
+  ["roles", [["a"]], "a", false],
+  ["verified", true, "true", true],
+  ["verified", undefined, "undefined", false],
+])("the claim %s with the value %j meets %j: %s", (name, value, required, isMet) => {
+  expect(hasRequiredClaim({ [name]: value }, name, required)).toBe(isMet);
 });

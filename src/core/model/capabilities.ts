@@ -13,6 +13,8 @@ export const REPLICA_FEATURES = {
   "route-backends": "a Route with `managedBy`, or with a backend's `port` or `status`",
   "route-filters":
     "a Route with filters, headers for all rules or groups in a path, and a limit for each claim",
+  "route-guards":
+    "a Route with `guards`, `errorPages`, `requiredClaims`, `otherIssuers` or the origin of an app",
   "counted-guards": "the protection of Access, BackendTls and Rights from clients of NATS",
   "automatic-rollouts": "a Policy with `rollout`",
   tap: "tapping the agents of all replicas, and a grant of `tap`",
@@ -29,6 +31,7 @@ export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly Re
  * `routes`: it applies the kinds `Route` and `Rollout`.
  * `route-backends`: it reads `managedBy` in a `Route`, and a backend's `port` and `status`.
  * `route-filters`: it reads the kind `FilteredRoute`, fills in groups, and reads a rate for each claim.
+ * `route-guards`: it reads the kind `GuardedRoute`.
  * `tap`, which only `weir agent` and `weir gateway` add: it answers the questions of taps.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
@@ -38,6 +41,7 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   "limits",
   "route-backends",
   "route-filters",
+  "route-guards",
 ];
 
 /** Far more than any release has: a peer chooses the list, and it is kept. */

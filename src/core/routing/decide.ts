@@ -3,10 +3,15 @@ import type { ServiceKey } from "../model/names.ts";
 import type { Random } from "../model/random.ts";
 import { bothChanges, type MessageChanges, redirectLocation } from "./message-changes.ts";
 import type { RouteRequest } from "./request-match.ts";
-import { FILTER_FIELDS } from "./route-fields.ts";
 import type { RedirectSpec } from "./route-spec.ts";
 import { type ChoiceFacts, chooseRule, type RoutedTarget, type RuleChoice } from "./rule-choice.ts";
-import type { Handling, Rule, ServiceRules } from "./service-rules.ts";
+import {
+  bothFilters,
+  type Guard,
+  type Handling,
+  type Rule,
+  type ServiceRules,
+} from "./service-rules.ts";
 import { type Backend, chooseBackend, type Split, statusBackend } from "./split.ts";
 import { drawVisitorKey, visitorCookie } from "./visitor-key.ts";
 
@@ -105,7 +110,7 @@ function decideOne<Request extends RouteRequest>(
   const redirect = refusal ? undefined : redirectOf(wanted, request, given.strippedPrefix + path);
   const strippedPrefix =
     given.strippedPrefix + (rewrite?.prefix === "/" ? choice?.match?.path : "");
-  let handling = earlier === undefined ? rule.handling : joined(earlier.handling, rule.handling);
+  let handling = handlingOf(rule, choice?.guards, earlier);
   let key = stickyKeyOf(rule.split, request, facts);
   const { visitorField } = rule.split;
   if (key === "" && visitorField !== undefined && facts.takesCookies?.(request)) {
@@ -130,6 +135,16 @@ function decideOne<Request extends RouteRequest>(
   };
 }
 
+function handlingOf(
+  rule: Rule,
+  guards: readonly Guard[] | undefined,
+  earlier: Decision | undefined,
+): Handling {
+  const own =
+    guards?.reduceRight((inner, guard) => guard.protect(inner), rule.handling) ?? rule.handling;
+  return earlier === undefined ? own : joined(earlier.handling, own);
+}
+
 /** The backend of a request that its rule must not serve. */
 function refusalOf<Request>(
   { service }: ServiceRules,
@@ -140,8 +155,11 @@ function refusalOf<Request>(
 ): Backend | undefined {
   if (choice?.isAmbiguous === true)
     return { ...statusBackend(service, 400), why: "Servers resolve this path differently" };
-  if (!isGuarded || facts.appliesFilters?.(request) === true) return undefined;
-  const why = `The rule ${name} of ${service} has a filter that holds only for the clients of an agent or a gateway`;
+  const guard = choice?.guards?.[0];
+  if ((!isGuarded && guard === undefined) || facts.appliesFilters?.(request) === true)
+    return undefined;
+  const owner = guard === undefined ? `rule ${name}` : `guard ${guard.name}`;
+  const why = `The ${owner} of ${service} has a filter that holds only for the clients of an agent or a gateway`;
   return { ...statusBackend(service, 503), why };
 }
 
@@ -185,11 +203,4 @@ function joined(first: Handling, second: Handling): Handling {
     fault: second.fault ?? first.fault,
     filters: bothFilters(first.filters, second.filters),
   };
-}
-
-/** A request passes the filters of both rules. */
-function bothFilters(first: Handling["filters"], second: Handling["filters"]): Handling["filters"] {
-  if (first === undefined || second === undefined) return first ?? second;
-  const all = [...first, ...second];
-  return FILTER_FIELDS.flatMap((field) => all.filter((use) => use.field === field));
 }

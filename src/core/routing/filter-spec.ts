@@ -18,15 +18,35 @@ export interface NetworksSpec {
   readonly deny?: readonly string[] | undefined;
 }
 
-export interface JwtSpec {
+/** Claims are compared as text. */
+export type ClaimValue = string | number | boolean;
+
+/** What a claim must be, or what a list of values in the claim must contain. */
+export type ClaimRequirement =
+  | ClaimValue
+  | {
+      readonly anyOf?: readonly ClaimValue[] | undefined;
+      readonly allOf?: readonly ClaimValue[] | undefined;
+    };
+
+/** An identity provider, and what its tokens must contain. */
+export interface IssuerSpec {
   readonly issuer: string;
   /** The token must name one of them. */
-  readonly audiences: readonly string[];
+  readonly audiences?: readonly string[] | undefined;
   readonly jwksUri: string;
-  /** `header:NAME` or `cookie:NAME`. Default: the bearer token of Authorization. */
-  readonly from?: string | undefined;
+  /** By the name or path of the claim. */
+  readonly requiredClaims?: Readonly<Record<string, ClaimRequirement>> | undefined;
   /** The claim for each header of the request. */
   readonly claimHeaders?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface JwtSpec extends IssuerSpec {
+  readonly audiences: readonly string[];
+  /** Each inherits the fields that it does not set. */
+  readonly otherIssuers?: readonly IssuerSpec[] | undefined;
+  /** `header:NAME` or `cookie:NAME`. Default: the bearer token of Authorization. */
+  readonly from?: string | undefined;
   readonly refresh?: string | undefined;
   readonly clockSkew?: string | undefined;
 }
@@ -57,10 +77,14 @@ export interface CommonFilters {
   readonly maxBody?: number | undefined;
 }
 
-export interface FilterSpecs extends CommonFilters {
+/** The filters that decide which clients may send a request. */
+export interface AccessFilters {
   readonly networks?: NetworksSpec | undefined;
   readonly jwt?: JwtSpec | undefined;
   readonly externalAuth?: ExternalAuthSpec | undefined;
+}
+
+export interface FilterSpecs extends CommonFilters, AccessFilters {
   readonly response?: ResponseSpec | undefined;
 }
 

@@ -1,7 +1,9 @@
+import type { CorsSpec } from "./filter-spec.ts";
+import { rulesWithClosedGuards, unavailableRule } from "./guards-as-rules.ts";
 import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
 import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
 
-/** The forms of a Route for callers that apply no filters. None of them serves a guarded rule. */
+/** The forms of a Route for callers that lack some or all filters. None of them serves a request without its protection. */
 
 const CLOSED: readonly BackendSpec[] = [{ status: 503 }];
 
@@ -11,8 +13,45 @@ const CREDENTIALS = ["authorization", "cookie"];
 /** The fields of a document that came with filters. */
 const COMMON_FIELDS = [...FILTER_FIELDS, "requestHeaders", "responseHeaders", "mergeSlashes"];
 
-export function hasGuards({ rules = [] }: RouteSpec): boolean {
-  return rules.some((rule) => guardsOf(rule).length > 0);
+export function hasGuards({ rules = [], guards = [] }: RouteSpec): boolean {
+  return guards.length > 0 || rules.some((rule) => guardsOf(rule).length > 0);
+}
+
+/** Whether a release without the capability `route-guards` refuses the document. */
+export function hasGuardFields(route: RouteSpec): boolean {
+  const { guards, errorPages, rules = [] } = route;
+  const hasAppOrigin = [route, ...rules].some(({ cors }) => cors?.allowOrigins?.some(isAppOrigin));
+  return (
+    (guards ?? errorPages) !== undefined ||
+    hasAppOrigin ||
+    rules.some(({ jwt }) => jwt?.requiredClaims ?? jwt?.otherIssuers)
+  );
+}
+
+/** The form for such a release. It fails requests that need a guard or a required claim, and admits only the first issuer. */
+export function withoutGuardFields(route: RouteSpec): RouteSpec {
+  const rules = rulesWithClosedGuards(route)?.map((rule) => {
+    if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
+    return {
+      ...rule,
+      cors: withoutAppOrigins(rule.cors),
+      jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },
+    };
+  });
+  return {
+    ...without(route, ["guards", "errorPages"]),
+    cors: withoutAppOrigins(route.cors),
+    requestHeaders: commonRequestHeaders(route),
+    rules,
+  };
+}
+
+function isAppOrigin(origin: string): boolean {
+  return !/^(?:\*|https?:)/i.test(origin);
+}
+
+function withoutAppOrigins(cors: CorsSpec | undefined): CorsSpec | undefined {
+  return cors && { ...cors, allowOrigins: cors.allowOrigins.filter((one) => !isAppOrigin(one)) };
 }
 
 /** Whether a release without the capability `route-filters` refuses the document. */
@@ -37,9 +76,9 @@ export function spellingsOf(name: string): string[] {
 
 /** What all rules change in a request. Each removes the headers that any guard sets: an open rule may have the same backend. */
 export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
-  const { requestHeaders, rules = [] } = route;
-  const names = rules.flatMap(({ jwt, externalAuth }) => [
-    ...Object.keys(jwt?.claimHeaders ?? {}),
+  const { requestHeaders, rules = [], guards = [] } = route;
+  const names = [...guards, ...rules].flatMap(({ jwt, externalAuth }) => [
+    ...[jwt, ...(jwt?.otherIssuers ?? [])].flatMap((one) => Object.keys(one?.claimHeaders ?? {})),
     ...(externalAuth?.allowedResponseHeaders ?? []),
   ]);
   const vouched = [...new Set(names)].flatMap(spellingsOf);
@@ -57,8 +96,14 @@ export function withoutGuards(route: RouteSpec): RouteSpec {
     backends: CLOSED,
     whenEmpty: "fail",
   });
-  const rules = route.rules?.map((rule) => (guardsOf(rule).length > 0 ? close(rule) : rule));
-  return { ...route, requestHeaders: commonRequestHeaders(route), rules };
+  const rules = rulesWithClosedGuards(route)?.map((rule) =>
+    guardsOf(rule).length > 0 ? close(rule) : rule,
+  );
+  return {
+    ...without(route, ["guards", "errorPages"]),
+    requestHeaders: commonRequestHeaders(route),
+    rules,
+  };
 }
 
 /** For a release that would refuse the document, and go on with the rules that it had before the guard. */

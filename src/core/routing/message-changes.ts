@@ -1,3 +1,4 @@
+import { isCacheProtection, withoutSharing } from "./cache-protection.ts";
 import { hostName } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
@@ -49,11 +50,13 @@ export function inTurn(
   second: HeaderChanges | undefined,
 ): HeaderChanges | undefined {
   if (first === undefined || second === undefined) return first ?? second;
-  const kept = first.added.filter(([name]) => !second.removed.has(name));
+  const kept = first.added.filter(
+    (header) => !second.removed.has(header[0]) || isCacheProtection(header),
+  );
   const more = [...second.removed].filter((name) => !first.removed.has(name));
   const removed = more.length === 0 ? first.removed : new Set([...first.removed, ...more]);
   if (kept.length === 0) return { ...second, removed };
-  return changesOf(removed, [...kept, ...second.added]);
+  return changesOf(removed, withoutSharing([...kept, ...second.added]));
 }
 
 export function changesOf(removed: ReadonlySet<string>, added: HeaderList): HeaderChanges {
@@ -64,9 +67,13 @@ export function headerLines(headers: HeaderList): string {
   return headers.map(([name, value]) => `${name}: ${value}\r\n`).join("");
 }
 
-/** `headers`, and those of `defaults` whose names they lack. */
+/** `headers`, and those of `defaults` whose names they lack or that protect against shared caches. */
 export function withDefaults(headers: HeaderList, defaults: HeaderList = []): HeaderList {
-  return [...headers, ...defaults.filter(([name]) => headers.every(([own]) => own !== name))];
+  const isMissing = (header: HeaderList[number]): boolean =>
+    isCacheProtection(header)
+      ? !headers.includes(header)
+      : headers.every(([name]) => name !== header[0]);
+  return withoutSharing([...headers, ...defaults.filter(isMissing)]);
 }
 
 /** @param target a path with its query, which stays. @param prefix that matched, without a slash at its end */

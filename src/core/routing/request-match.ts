@@ -70,7 +70,8 @@ export function prefixMatch<Target>(target: Target, prefix: string, host = "*"):
   return { target, host, pathKind: "prefix", path, pattern: undefined, conditions: [] };
 }
 
-function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
+/** The path condition of a match, which a gRPC method also is. */
+export function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
   if (grpc === undefined) return path;
   const { service, method } = grpc;
   return method === undefined ? { prefix: `/${service}` } : { exact: `/${service}/${method}` };
@@ -157,6 +158,17 @@ function decoded(text: string): string {
 /** Whether `pattern` matches every host that `other` does. Both are names, `*.example.com` or `*`. */
 export function coversHost(pattern: string, other: string): boolean {
   return pattern === other || (pattern.startsWith("*") && other.endsWith(pattern.slice(1)));
+}
+
+/** The hosts that both patterns match, as a pattern; `undefined` if there are none. */
+export function commonHost(one: string, other: string): string | undefined {
+  if (coversHost(one, other)) return other;
+  return coversHost(other, one) ? one : undefined;
+}
+
+/** Whether a path is at or below a prefix. @param prefix without a slash at its end */
+export function isUnderPrefix(prefix: string, path: string): boolean {
+  return path.startsWith(prefix) && (path.length === prefix.length || path[prefix.length] === "/");
 }
 
 /** Sorts names before wildcards, and longer wildcards before shorter ones. */

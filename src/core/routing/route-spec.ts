@@ -1,10 +1,12 @@
-import type { CommonFilters, FilterSpecs } from "./filter-spec.ts";
+import type { AccessFilters, CommonFilters, FilterSpecs } from "./filter-spec.ts";
 
 /** The documents that say how a service's requests are routed, as they are stored. docs/tasks/routes.md describes the fields. */
 
 export const ROUTE_KIND = "Route";
 /** In a service's record, a Route with filters has this kind, and `Route` is its form for earlier releases. */
 export const FILTERED_ROUTE_KIND = "FilteredRoute";
+/** Likewise for a Route that needs the capability `route-guards`. The other two kinds are then its forms for earlier releases. */
+export const GUARDED_ROUTE_KIND = "GuardedRoute";
 export const ROLLOUT_KIND = "Rollout";
 
 /** Stands for the requests that no rule matches. */
@@ -102,6 +104,27 @@ export interface RuleSpec extends SplitSpec, FilterSpecs {
   readonly fault?: FaultSpec | undefined;
 }
 
+/** Selects requests by their URL alone. */
+export type LocationSpec = Pick<MatchSpec, "host" | "path">;
+
+/** Protects hosts or paths, whichever rule routes their requests. */
+export interface GuardSpec extends AccessFilters {
+  readonly name?: string | undefined;
+  /** Default: every request. */
+  readonly matches?: readonly LocationSpec[] | undefined;
+  readonly except?: readonly LocationSpec[] | undefined;
+}
+
+/** Replaces the body of errors that a gateway generates. */
+export interface ErrorPageSpec {
+  /** Default: every error status. */
+  readonly statuses?: readonly number[] | undefined;
+  /** Default: every request. */
+  readonly matches?: readonly LocationSpec[] | undefined;
+  readonly body: string;
+  readonly contentType?: string | undefined;
+}
+
 /** Its own `backends` are subsets of the service, and take every request for which no rule names others. */
 export interface RouteSpec extends SplitSpec, CommonFilters {
   /** For all rules, before their own changes. */
@@ -111,6 +134,10 @@ export interface RouteSpec extends SplitSpec, CommonFilters {
   /** Services get no repeated slashes in a path that is normalised. */
   readonly mergeSlashes?: boolean | undefined;
   readonly rules?: readonly RuleSpec[] | undefined;
+  /** A request must pass every guard that matches it. */
+  readonly guards?: readonly GuardSpec[] | undefined;
+  /** The first page that fits applies. */
+  readonly errorPages?: readonly ErrorPageSpec[] | undefined;
   /** The program that writes the document, and replaces or deletes it. */
   readonly managedBy?: string | undefined;
 }
@@ -139,4 +166,9 @@ export interface SpecReaders {
 /** `rule-1` for the first rule, unless it has a name. */
 export function ruleName({ name }: RuleSpec, index: number): string {
   return name ?? `rule-${index + 1}`;
+}
+
+/** `guard-1` for the first guard, unless it has a name. */
+export function guardName({ name }: GuardSpec, index: number): string {
+  return name ?? `guard-${index + 1}`;
 }

@@ -3,7 +3,7 @@ import { rewrittenPath } from "./message-changes.ts";
 import { inPrecedence, type Match, type RouteRequest } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import { hasDotSegment, loosePath, withGroups, withOneRoot, withOwnSlashes } from "./rule-path.ts";
-import type { Rule, ServiceRules } from "./service-rules.ts";
+import type { Guard, Rule, ServiceRules } from "./service-rules.ts";
 
 /** A path with its query, and the prefix that earlier routes removed from it. */
 export interface RoutedTarget {
@@ -20,6 +20,8 @@ export interface RuleChoice {
   readonly path: string;
   /** The service might resolve the path to another one than the rule means. */
   readonly isAmbiguous: boolean;
+  /** The guards that apply to the request, in the order of the Route. */
+  readonly guards?: readonly Guard[];
 }
 
 const ANY_PATH = { pathKind: "prefix", path: "", pattern: undefined } as const;
@@ -39,7 +41,7 @@ export function chooseRule<Request extends RouteRequest>(
   { path: target, isPublic }: RoutedTarget,
   facts: ChoiceFacts<Request>,
 ): RuleChoice {
-  const isGuarded = rules.guardIndex !== undefined;
+  const { isGuarded } = rules;
   const sent = isPublic === true || isGuarded ? withoutQuery(target) : "";
   const kept = normalPathWithSlashes(sent);
   if (kept === undefined) {
@@ -53,7 +55,9 @@ export function chooseRule<Request extends RouteRequest>(
     return { match: undefined, path: target, isAmbiguous: true };
   const isMerged = kept === merged || rules.spec.mergeSlashes === true;
   const path = isMerged ? merged : withOwnSlashes(match ?? ANY_PATH, kept, merged);
-  return rewritten(match, path + query, true);
+  const choice = rewritten(match, path + query, true);
+  if (rules.guards.length === 0) return choice;
+  return { ...choice, guards: rules.guards.filter(({ appliesTo }) => appliesTo(request, merged)) };
 }
 
 /** Whether a lenient server would take the request for one of this guarded match: `/ADMIN`, `/admin;a`. */

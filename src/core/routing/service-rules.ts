@@ -1,14 +1,18 @@
 import type { ServiceKey } from "../model/names.ts";
+import { compileErrorPages, type ErrorPages } from "./error-pages.ts";
 import type { Fault } from "./fault.ts";
 import type { FilterField, FilterSpecs } from "./filter-spec.ts";
-import { commonRequestHeaders } from "./guarded-route.ts";
+import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
 import type { LabelSubset } from "./label-subset.ts";
+import { guardScope, type LocationTest } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
 import { type HeaderList, headerChanges, inTurn, type MessageChanges } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
 import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
 import {
   DEFAULT_RULE,
+  type GuardSpec,
+  guardName,
   type Labels,
   type MatchSpec,
   type RetrySpec,
@@ -29,7 +33,9 @@ export interface FilterUse<Field extends FilterField = FilterField> {
   readonly spec: NonNullable<FilterSpecs[Field]>;
   /** Of the document. */
   readonly service: ServiceKey;
+  /** The name of the rule or guard. */
   readonly rule: string;
+  readonly owner: "rule" | "guard";
 }
 
 /** How a rule's requests are sent. What is `undefined` is left to the caller's own settings. */
@@ -53,6 +59,15 @@ export interface Rule {
   readonly isGuarded: boolean;
 }
 
+/** One of a Route's `guards`. */
+export interface Guard {
+  readonly name: string;
+  readonly spec: GuardSpec;
+  readonly appliesTo: LocationTest;
+  /** Adds the guard's filters to those of a rule. The result is cached. */
+  protect(handling: Handling): Handling;
+}
+
 /** The documents of one service, prepared for requests. */
 export interface ServiceRules {
   readonly service: ServiceKey;
@@ -65,6 +80,10 @@ export interface ServiceRules {
   readonly normalIndex: MatchIndex<Rule>;
   /** The matches of the guarded rules, for paths as `loosePath` reads them; `undefined` without any. */
   readonly guardIndex: MatchIndex<Rule> | undefined;
+  readonly guards: readonly Guard[];
+  /** Whether the Route has guards or guarded rules. */
+  readonly isGuarded: boolean;
+  readonly errorPages: ErrorPages | undefined;
   readonly hasFilters: boolean;
   /** For the responses that the caller gives itself. */
   readonly ownHeaders: HeaderList | undefined;
@@ -124,7 +143,7 @@ export function compileRules(
     ),
     handling: {
       ...handlingOf(spec, common, builder, readers),
-      filters: filtersOf(service, name, spec, route),
+      filters: filtersOf({ service, rule: name, owner: "rule" }, spec, route),
     },
     isGuarded: guardsOf(spec).length > 0,
   });
@@ -133,27 +152,61 @@ export function compileRules(
   return {
     ...{ service, spec: route, rollout, rules, fallback, whole },
     ...indexesOf(service, rules, readers),
-    ...servicesOf(service, rules),
+    ...servicesOf(service, rules, route),
+    guards: (route.guards ?? []).map((spec, i) =>
+      guardOf(guardName(spec, i), spec, service, readers),
+    ),
+    isGuarded: hasGuards(route),
+    errorPages: route.errorPages && compileErrorPages(route.errorPages, service, readers),
     hasFilters: [fallback, ...rules].some(({ handling }) => handling.filters !== undefined),
     ownHeaders: common.response?.added,
     within: narrowing(service, route, rollout, readers),
   };
 }
 
-function servicesOf(own: ServiceKey, rules: readonly Rule[]) {
+function guardOf(name: string, spec: GuardSpec, service: ServiceKey, readers: SpecReaders): Guard {
+  const filters = filtersOf({ service, rule: name, owner: "guard" }, spec, {});
+  const cache = new WeakMap<Handling, Handling>();
+  const protect = (handling: Handling): Handling => {
+    const known = cache.get(handling);
+    if (known !== undefined) return known;
+    const guarded = { ...handling, filters: bothFilters(filters, handling.filters) };
+    cache.set(handling, guarded);
+    return guarded;
+  };
+  return { name, spec, appliesTo: guardScope(spec, service, readers), protect };
+}
+
+/** Merges two lists of filters that a request must both pass. */
+export function bothFilters(
+  first: Handling["filters"],
+  second: Handling["filters"],
+): Handling["filters"] {
+  if (first === undefined || second === undefined) return first ?? second;
+  const all = [...first, ...second];
+  return FILTER_FIELDS.flatMap((field) => all.filter((use) => use.field === field));
+}
+
+function servicesOf(own: ServiceKey, rules: readonly Rule[], route: RouteSpec) {
   const named = rules.flatMap(({ split, handling }) => [
     ...split.backends.map(({ service }) => service),
     handling.mirror?.backend.service ?? own,
   ]);
-  const asked = rules.map(({ spec }) => serviceNamed(spec.externalAuth?.service, own));
+  const asked = [...(route.guards ?? []), ...(route.rules ?? [])].map((spec) =>
+    serviceNamed(spec.externalAuth?.service, own),
+  );
   const othersIn = (keys: ServiceKey[]) => [...new Set(keys)].filter((key) => key !== own);
   return { others: othersIn(named), needed: othersIn([...named, ...asked]) };
 }
 
-function filtersOf(service: ServiceKey, rule: string, own: FilterSpecs, common: FilterSpecs) {
+function filtersOf(
+  origin: Omit<FilterUse, "field" | "spec">,
+  own: FilterSpecs,
+  common: FilterSpecs,
+) {
   const uses = FILTER_FIELDS.flatMap((field): FilterUse[] => {
     const spec = own[field] ?? common[field] ?? false;
-    return spec === false ? [] : [{ field, spec, service, rule }];
+    return spec === false ? [] : [{ field, spec, ...origin }];
   });
   return uses.length === 0 ? undefined : uses;
 }

@@ -1,6 +1,7 @@
 import { hash32 } from "../model/hash.ts";
 import type { ServiceKey } from "../model/names.ts";
 import type { Random } from "../model/random.ts";
+import { PRIVATE_COOKIE } from "./cache-protection.ts";
 import { changesOf, type MessageChanges } from "./message-changes.ts";
 import { serviceCookie } from "./session-cookie.ts";
 import { type Backend, chooseBackend, type Split } from "./split.ts";
@@ -14,9 +15,6 @@ const COOKIE = "cookie:";
 
 /** Bounds the work for one request. The draws almost always find a backend that has at least 5 % of the weight. */
 const MAX_DRAWS = 100;
-
-/** A shared cache may otherwise store the cookie, and give every visitor the same key. Source: RFC 9111, 5.2.2.7 and 7.3. */
-const NOT_SHARED = ["cache-control", 'private="set-cookie"'] as const;
 
 const NO_HEADERS: ReadonlySet<string> = new Set();
 
@@ -45,6 +43,6 @@ export function drawVisitorKey(
 /** The change that sends a visitor key to the client. @param field from `visitorFieldOf` */
 export function visitorCookie(field: string, key: string): MessageChanges {
   const cookie = `${field.slice(COOKIE.length)}=${key}; Path=/; HttpOnly`;
-  const response = changesOf(NO_HEADERS, [["set-cookie", cookie], NOT_SHARED]);
+  const response = changesOf(NO_HEADERS, [["set-cookie", cookie], PRIVATE_COOKIE]);
   return { host: undefined, request: undefined, response };
 }

@@ -1,3 +1,4 @@
+import { VARY_ORIGIN } from "../../core/routing/cache-protection.ts";
 import type { CorsSpec } from "../../core/routing/filter-spec.ts";
 import { changesOf, type HeaderList } from "../../core/routing/message-changes.ts";
 import { preflightMethod } from "../../core/routing/rule-choice.ts";
@@ -11,10 +12,14 @@ const EXPOSE_HEADERS = "access-control-expose-headers";
 /** The rule decides, whatever the service says. */
 const REMOVED: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS, EXPOSE_HEADERS]);
 
-/** On every response, or a cache would give one without permission to a page that has it. */
-const VARY = ["vary", "origin"] as const;
+/** With credentials, browsers read `*` as the name of a header, so the service's own list is all that they can use. */
+const REMOVED_WITH_STAR: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS]);
 
-const NO_PERMISSION = { host: undefined, request: undefined, response: changesOf(REMOVED, [VARY]) };
+const NO_PERMISSION = {
+  host: undefined,
+  request: undefined,
+  response: changesOf(REMOVED, [VARY_ORIGIN]),
+};
 
 /** Source: Gateway API, HTTPCORSFilter. */
 const DEFAULT_MAX_AGE_SECONDS = 5;
@@ -24,6 +29,7 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
   const { allowOrigins, allowCredentials = false, exposeHeaders = [] } = spec;
   const allowed = new RegExp(`^(?:${allowOrigins.map(patternOf).join("|")})$`, "i");
   const isForAll = allowOrigins.includes("*") && !allowCredentials;
+  const removed = allowCredentials && exposeHeaders.includes("*") ? REMOVED_WITH_STAR : REMOVED;
   const common = present([
     [ALLOW_CREDENTIALS, allowCredentials ? "true" : ""],
     [EXPOSE_HEADERS, exposeHeaders.join(", ")],
@@ -37,7 +43,9 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
       return preflight(
         isAllowed ? [...permission, ...grants(spec, filterContext.exchange, method)] : [],
       );
-    const response = isAllowed ? changesOf(REMOVED, [...permission, VARY]) : NO_PERMISSION.response;
+    const response = isAllowed
+      ? changesOf(removed, [...permission, VARY_ORIGIN])
+      : NO_PERMISSION.response;
     filterContext.change({ ...NO_PERMISSION, response });
     return undefined;
   };
@@ -48,7 +56,7 @@ function patternOf(origin: string): string {
   if (origin === "*") return "[a-z][a-z\\d+.-]*://[^\\s,/]+";
   // Browsers leave the default port out.
   const plain = origin.replace(/^(http:.*):80$|^(https:.*):443$/i, "$1$2");
-  return plain.replace(/[.[\]]/g, "\\$&").replace("*", "[\\w.-]+");
+  return plain.replace(/[.+[\]]/g, "\\$&").replace("*", "[\\w.-]+");
 }
 
 /** Browsers do not take `*` for credentials or for Authorization, so it repeats what they ask for. */

@@ -4,9 +4,11 @@ import { normalPath } from "../../core/model/normal-path.ts";
 import { PUBLIC_HEADER } from "../../core/model/public-request.ts";
 import { TokenBucket } from "../../core/model/token-bucket.ts";
 import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
+import { CDN_HEADERS, PRIVATE } from "../../core/routing/cache-protection.ts";
 import { spellingsOf } from "../../core/routing/guarded-route.ts";
 import { changesOf, type HeaderList, withDefaults } from "../../core/routing/message-changes.ts";
 import { withoutQuery } from "../../core/routing/request-target.ts";
+import type { FilterUse } from "../../core/routing/service-rules.ts";
 import { serviceNamed } from "../../core/routing/split.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 import type { CallResponse } from "../../ports/filter-dependencies.ts";
@@ -23,13 +25,9 @@ const ALWAYS_SENT = ["authorization", "cookie", "accept"];
 
 const WARNINGS_PER_SECOND = 0.1;
 
-/** The service does not know of the session's cookie, and may allow shared caches to store its response. */
-const PRIVATE = ["cache-control", "private"] as const;
-
-const NONE: ReadonlySet<string> = new Set();
-
 /** Asks a service of the mesh about each request, without its body. Only 2xx lets it in. */
-export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, context) => {
+export const open: OpenFilter<"externalAuth"> = (use, context) => {
+  const { spec, service: own, rule } = use;
   const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
   const service = serviceNamed(spec.service, own);
   const to = { ...splitServiceKey(service), port };
@@ -58,7 +56,7 @@ export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, c
         );
       return UNDECIDED;
     }
-    if (result.status >= 300) return refusal(result, rule);
+    if (result.status >= 300) return refusal(result, use);
     const cookies = result.headers.filter(([name]) => name === "set-cookie");
     filterContext.change({
       host: undefined,
@@ -66,7 +64,7 @@ export const open: OpenFilter<"externalAuth"> = ({ spec, service: own, rule }, c
         removed,
         result.headers.filter(([name]) => copied.has(name)),
       ),
-      response: cookies.length === 0 ? undefined : changesOf(NONE, [...cookies, PRIVATE]),
+      response: cookies.length === 0 ? undefined : changesOf(CDN_HEADERS, [...cookies, PRIVATE]),
     });
     return undefined;
   };
@@ -90,8 +88,12 @@ function question({ exchange, clientAddress }: FilterContext, sent: readonly str
 }
 
 /** The client gets the service's response, such as a redirect to its login. */
-function refusal({ status, headers, body }: CallResponse, rule: string): OwnResponse {
+function refusal(
+  { status, headers: given, body }: CallResponse,
+  { rule, owner }: FilterUse,
+): OwnResponse {
+  const headers = given.some(([name]) => name === "set-cookie") ? [...given, PRIVATE] : given;
   const grpcCode = grpcCodeOfAnswer(status < 400 ? 401 : status);
-  const message = `${status}: the authentication service of the rule ${rule} does not admit the request.`;
+  const message = `${status}: the authentication service of the ${owner} ${rule} does not admit the request.`;
   return { status, reason: "AD", message, headers, body, by: `rule:${rule}`, grpcCode };
 }

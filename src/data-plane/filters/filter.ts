@@ -71,12 +71,12 @@ export class FilterContext {
 
 /** @param why the rest of a sentence that begins with the rule */
 export function denial(
-  { rule }: FilterUse,
+  { rule, owner }: FilterUse,
   status: 401 | 403,
   why: string,
   headers: HeaderList = [],
 ): OwnResponse {
-  const message = `${status}: the rule ${rule} ${why}.`;
+  const message = `${status}: the ${owner} ${rule} ${why}.`;
   return {
     status,
     reason: "AD",

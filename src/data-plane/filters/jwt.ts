@@ -1,5 +1,10 @@
 import { SPEC_READERS } from "../../config/route-schema.ts";
-import { type Claims, claimText, whyNotValid } from "../../core/identity/token-claims.ts";
+import {
+  type Claims,
+  claimText,
+  hasRequiredClaim,
+  whyNotValid,
+} from "../../core/identity/token-claims.ts";
 import { splitServiceKey } from "../../core/model/names.ts";
 import { spellingsOf } from "../../core/routing/guarded-route.ts";
 import { MESH_DOMAIN, meshServiceOf } from "../../core/routing/match.ts";
@@ -34,36 +39,94 @@ const FAULTS: Readonly<Record<SignatureFault, string>> = {
   "bad-signature": "has a wrong signature",
 };
 
+/** Checks the tokens of one issuer. */
+interface Verifier {
+  readonly issuer: string;
+  /** The claims of a token that this issuer's keys have verified before. */
+  known(token: string): Claims | undefined;
+  judge(filterContext: FilterContext, claims: Claims): Verdict;
+  verify(filterContext: FilterContext, token: string): Promise<Verdict>;
+}
+
 /** Admits requests with a valid JSON Web Token. Source: RFC 6750, 3. */
 export const open: OpenFilter<"jwt"> = (use, context) => {
+  const { spec } = use;
+  const first = verifierOf(use, context);
+  const others = (spec.otherIssuers ?? []).map(({ audiences = spec.audiences, ...other }) =>
+    verifierOf({ ...use, spec: { ...spec, ...other, audiences } }, context),
+  );
+  const all = [first, ...others];
+  const missing = denial(use, 401, "needs a token", [["www-authenticate", "Bearer"]]);
+  return (filterContext) => {
+    const token = tokenOf(filterContext.exchange, spec.from);
+    if (token === "") return missing;
+    for (const verifier of all) {
+      const claims = verifier.known(token);
+      // Issuers may share their keys, as the tenants of one provider do.
+      if (claims?.["iss"] === verifier.issuer) return verifier.judge(filterContext, claims);
+    }
+    if (others.length === 0) return first.verify(filterContext, token);
+    const claimed = unverifiedIssuer(token);
+    const verifier = all.find(({ issuer }) => issuer === claimed);
+    if (verifier !== undefined) return verifier.verify(filterContext, token);
+    return invalid(use, claimed === undefined ? FAULTS.malformed : "is from another issuer");
+  };
+};
+
+function verifierOf(use: FilterUse<"jwt">, context: FilterRuntime): Verifier {
   const { spec } = use;
   const keys = keySetOf(use, context);
   const refreshMs = SPEC_READERS.durationMs(spec.refresh ?? DEFAULT_REFRESH);
   const skewMs = SPEC_READERS.durationMs(spec.clockSkew ?? DEFAULT_SKEW);
   const changesFor = claimChanges(spec.claimHeaders);
-  const missing = denial(use, 401, "needs a token", [["www-authenticate", "Bearer"]]);
-  const invalid = (why: string) =>
-    denial(use, 401, `refuses the token, which ${why}`, [
-      ["www-authenticate", `Bearer error="invalid_token", error_description="The token ${why}"`],
-    ]);
-  const judge = (filterContext: FilterContext, claims: Claims): Verdict => {
+  const required = Object.entries(spec.requiredClaims ?? {});
+  const judge: Verifier["judge"] = (filterContext, claims) => {
     const why = whyNotValid(claims, spec, keys.wallMs(), skewMs);
-    if (why !== "") return invalid(why);
+    if (why !== "") return invalid(use, why);
+    for (const [name, requirement] of required)
+      if (!hasRequiredClaim(claims, name, requirement)) return insufficient(use, name);
     filterContext.claims = claims;
     if (changesFor !== undefined) filterContext.change(changesFor(claims));
     return undefined;
   };
-  return (filterContext) => {
-    const token = tokenOf(filterContext.exchange, spec.from);
-    if (token === "") return missing;
-    const known = keys.known(token, refreshMs);
-    if (known !== undefined) return judge(filterContext, known);
-    return keys.verify(token, refreshMs).then((result) => {
+  return {
+    issuer: spec.issuer,
+    known: (token) => keys.known(token, refreshMs),
+    judge,
+    async verify(filterContext, token) {
+      const result = await keys.verify(token, refreshMs);
       if (result === undefined) return UNDECIDED;
-      return typeof result === "string" ? invalid(FAULTS[result]) : judge(filterContext, result);
-    });
+      return typeof result === "string"
+        ? invalid(use, FAULTS[result])
+        : judge(filterContext, result);
+    },
   };
-};
+}
+
+function invalid(use: FilterUse, why: string): Verdict {
+  return refusal(use, 401, "invalid_token", why);
+}
+
+function insufficient(use: FilterUse, claim: string): Verdict {
+  // The description allows only printable ASCII without quotes and backslashes.
+  const name = claim.replace(/[^ !#-[\]-~]/g, "?");
+  return refusal(use, 403, "insufficient_scope", `lacks a required value of the claim ${name}`);
+}
+
+function refusal(use: FilterUse, status: 401 | 403, error: string, why: string): Verdict {
+  return denial(use, status, `refuses the token, which ${why}`, [
+    ["www-authenticate", `Bearer error="${error}", error_description="The token ${why}"`],
+  ]);
+}
+
+/** This only selects the keys. The issuer is compared again after the signature has been verified. */
+function unverifiedIssuer(token: string): unknown {
+  try {
+    return JSON.parse(Buffer.from(token.split(".", 2)[1] ?? "", "base64url").toString()).iss ?? "";
+  } catch {
+    return undefined;
+  }
+}
 
 function tokenOf(exchange: Exchange, from: string | undefined): string {
   const text = from === undefined ? exchange.header("authorization") : fieldOf(exchange, from);

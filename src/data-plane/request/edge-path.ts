@@ -15,7 +15,11 @@ export function edgeOf(path: RequestPath): Edge {
     handler: (route, httpsPort) => ({
       handle(exchange) {
         const decided = decideAtEdge(exchange, route, httpsPort);
-        if ("status" in decided) exchange.ownHeaders = path.ownHeadersOf(route);
+        if ("status" in decided) {
+          const rules = path.rulesOf(route);
+          exchange.ownHeaders = rules?.ownHeaders;
+          exchange.errorPage = rules?.errorPages?.(exchange, decided.status, decided.reason);
+        }
         path.handleAtEdge(exchange, decided);
       },
       rejected: (request) => path.rejected(request),

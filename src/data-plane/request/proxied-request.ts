@@ -221,6 +221,7 @@ export class ProxiedRequest implements AttemptListener {
 
   /** Ends the request with an error response from the agent. */
   fail(status: number, reason: ReasonFlag, message: string, known?: RequestResult): void {
+    this.#chooseErrorPage(status, reason);
     this.#exchange.reject(status, reason, this.isPublic ? publicMessage(status, reason) : message);
     this.#finish(status, reason, this.#context.clock.nowMs(), known);
   }
@@ -230,11 +231,17 @@ export class ProxiedRequest implements AttemptListener {
     const { status, reason, by } = response;
     // It names a rule or a limit of the mesh.
     const message = this.isPublic && by ? publicMessage(status, reason) : response.message;
+    this.#chooseErrorPage(status, reason);
     if (this.#exchange.respond === undefined) this.#exchange.reject(status, reason, message);
     else this.#exchange.respond({ ...response, message });
     const nowMs = this.#context.clock.nowMs();
     if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
     else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);
+  }
+
+  #chooseErrorPage(status: number, reason: ReasonFlag): void {
+    const pages = this.isPublic ? this.called?.rules?.errorPages : undefined;
+    if (pages !== undefined) this.#exchange.errorPage = pages(this.#exchange, status, reason);
   }
 
   #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {

@@ -186,9 +186,9 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
   }
 
-  /** What the Route of a public port adds to the responses that a gateway gives itself. */
-  ownHeadersOf({ namespace, service }: NamedService): Exchange["ownHeaders"] {
-    return this.#table.lookup(namespace, service)?.rules?.ownHeaders;
+  /** The Route of a public port, which also shapes the responses that a gateway gives before routing. */
+  rulesOf({ namespace, service }: NamedService): UpstreamService["rules"] {
+    return this.#table.lookup(namespace, service)?.rules;
   }
 
   /** For a public port, whose requests go only where a rule of the route's service sends them. @param route or the response */

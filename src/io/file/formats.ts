@@ -18,8 +18,8 @@ export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
 /** The instances of other replicas: the time of writing, then messages of the replication protocol, each with its length. */
 export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
-/** Resources with their latest revisions, as JSON. Version 1 has only policies with a `balancing`, and 2 no guards of Routes. */
-export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 3 };
+/** Resources with their latest revisions, as JSON. Version 1 has only policies with a `balancing`, 2 no guarded rules, and 3 nothing of `route-guards`. */
+export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 4 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
 /** The CA's state as JSON, signed by its root, whose key it holds only sealed. */

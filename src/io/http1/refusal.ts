@@ -1,3 +1,4 @@
+import type { ErrorPage } from "../../core/routing/error-pages.ts";
 import { type HeaderList, headerLines, withDefaults } from "../../core/routing/message-changes.ts";
 import type { ReasonFlag } from "../../ports/exchange.ts";
 import { STATUS_CODES } from "../node-http.ts";
@@ -15,6 +16,8 @@ export interface Refusal {
   /** As in `OwnResponse`. */
   readonly headers?: HeaderList;
   readonly body?: Uint8Array;
+  /** Replaces `message`. */
+  readonly page?: ErrorPage | undefined;
 }
 
 const NOT_CACHED: HeaderList = [["cache-control", "no-store"]];
@@ -22,16 +25,16 @@ const NOT_CACHED: HeaderList = [["cache-control", "no-store"]];
 const NOTHING = new Uint8Array();
 
 /** The headers and the body of a response of the agent itself, in any version of HTTP. */
-export function contentOf({ status, reason, message, headers = [], body }: Refusal) {
+export function contentOf({ status, reason, message, headers = [], body, page }: Refusal) {
   if (body !== undefined) {
     const hasNone = status === 204 || status === 304;
     const length: HeaderList = hasNone ? [] : [["content-length", String(body.length)]];
     return { headers: [...length, ...headers], body: hasNone ? NOTHING : body };
   }
-  const text = Buffer.from(`${message.slice(0, MAX_MESSAGE_LENGTH)}\n`);
+  const text = Buffer.from(page?.text ?? `${message.slice(0, MAX_MESSAGE_LENGTH)}\n`);
   // The message may quote the request, so browsers must not interpret it as HTML.
   const own: HeaderList = [
-    ["content-type", "text/plain; charset=utf-8"],
+    ["content-type", page?.contentType ?? "text/plain; charset=utf-8"],
     ["x-content-type-options", "nosniff"],
     ["x-weir-reason", reason],
     ["content-length", String(text.length)],

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/free-port.ts";
 import { aMesh, aServer } from "../../support/mesh.ts";
+import { HAS_IPV6 } from "../../support/requirements.ts";
 import { aPlainGateway } from "../../support/routed-gateway.ts";
 import { type Asked, aRoutedMesh, askHttp1, askHttp2 } from "../../support/routed-mesh.ts";
 import { scratchFolder } from "../../support/scratch-folder.ts";
@@ -235,3 +236,166 @@ test("a retry does not lead past the guard of another backend, nor does the libr
   expect((await library.fetch("http://vault.weir/")).status).toBe(503);
   await expect(library.pick("vault", { timeoutMs: 1 })).rejects.toThrow(/has a filter/);
 });
+
+test("a request passes every guard of its path and the filters of its rule", async () => {
+  const key = await aSigningKey("k1");
+  const keys = await aKeyServer([key.jwk]);
+  onTestFinished(keys.stop);
+  const origin = "capacitor://localhost";
+  const { ask, last } = await aSite({
+    guards: [
+      {
+        except: [{ path: { prefix: "/open" } }],
+        jwt: { ...keys.jwt, claimHeaders: { user: "sub" } },
+      },
+      { matches: [{ path: { prefix: "/admin" } }], networks: { allow: ["10.0.0.0/8"] } },
+    ],
+    rules: [
+      at("/", {
+        matches: [{ host: "shop.example.com" }],
+        cors: { allowOrigins: [origin] },
+        responseHeaders: { set: { vary: "accept" } },
+      }),
+    ],
+  });
+  const headers = bearer(await key.sign());
+  expect([
+    await ask("/"),
+    await ask("/admin", { headers }),
+    await ask("/", { headers }),
+  ]).toMatchObject([{ status: 401 }, { status: 403 }, { status: 200 }]);
+  expect(last()["user"]).toBe("ann");
+  expect(await ask("/open", { headers: { user: "root", origin } })).toMatchObject({
+    status: 200,
+    headers: { "access-control-allow-origin": origin, vary: "origin, accept" },
+  });
+  expect(last()["user"]).toBeUndefined();
+  expect(
+    (
+      await ask("/", {
+        method: "OPTIONS",
+        headers: { origin, "access-control-request-method": "GET" },
+      })
+    ).status,
+  ).toBe(204);
+});
+
+test("no header of a Route makes a response with a session cookie public", async () => {
+  const { mesh, ask } = await aSite({
+    responseHeaders: {
+      set: {
+        "cache-control": "public, max-age=60, s-maxage=600",
+        "cdn-cache-control": "max-age=600",
+      },
+    },
+    guards: [{ externalAuth: { service: "login" } }],
+    rules: [
+      at("/", {}),
+      at("/fixed", { backends: undefined, response: {} }),
+      at("/moved", { backends: undefined, redirect: { path: "/" } }),
+    ],
+  });
+  const login = await aServer(({ headers }, response) =>
+    response
+      .writeHead(headers["x-forwarded-uri"] === "/denied" ? 302 : 200, { "set-cookie": "s=new" })
+      .end(),
+  );
+  await mesh.register("login", login.port, {}, "login");
+  for (const path of ["/", "/fixed", "/moved", "/denied"]) {
+    const { headers } = await ask(path);
+    const directives = String(headers["cache-control"])
+      .split(", ")
+      .filter((one) => one !== "max-age=60");
+    expect([headers["set-cookie"], directives, headers["cdn-cache-control"]], path).toEqual([
+      ["s=new"],
+      ["private"],
+      undefined,
+    ]);
+  }
+});
+
+test("error pages replace the gateway's own errors, and nothing else", async () => {
+  const { mesh, ask } = await aSite({
+    errorPages: [
+      {
+        matches: [{ host: "api.example.com" }],
+        contentType: "application/json",
+        body: "[{{status}}]",
+      },
+      { statuses: [400, 403, 404], body: "<p>Désolé: {{status}} {{reason}}" },
+    ],
+    rules: [at("/a", { maxBody: 1 }), at("/office", { networks: { allow: [] } })],
+  });
+  for (const client of [askHttp1, askHttp2]) {
+    const bodyOf = async (path: string, asked: Asked = {}): Promise<string> =>
+      (await ask(path, asked, client)).body;
+    expect(await ask("/none", {}, client)).toMatchObject({
+      status: 404,
+      body: "<p>Désolé: 404 NR",
+      headers: { "content-type": "text/html; charset=utf-8", "cache-control": "no-store" },
+    });
+    expect([await bodyOf("/office"), await bodyOf("/a/..%2Fb")]).toEqual([
+      "<p>Désolé: 403 AD",
+      "<p>Désolé: 400 BR",
+    ]);
+    expect(await bodyOf("/none", { host: "api.example.com" })).toBe("[404]");
+    expect(await bodyOf("/a", { method: "POST", body: "long" })).toBe("Error 413 (BR).\n");
+    mesh.statuses.push(404);
+    expect(await bodyOf("/a")).toBe("v1");
+  }
+  const call = { method: "POST", headers: { "content-type": "application/grpc" } };
+  expect(await ask("/office", call, askHttp2)).toMatchObject({
+    body: "",
+    headers: { "grpc-status": "7" },
+  });
+});
+
+test.each([[[]], [["127.0.0.1"]]])(
+  "a gateway that trusts %j removes a visitor's internal headers",
+  async (trustForwardedFor) => {
+    const { ask, last } = await aSite({ rules: [at("/", {})] }, { trustForwardedFor });
+    const headers = {
+      "X-Weir-Shadow": "true",
+      x_weir_shadow: "true",
+      "x-weir-public": "0",
+      "x-weird": "1",
+    };
+    for (const client of [askHttp1, askHttp2]) {
+      await ask("/", { headers }, client);
+      expect(Object.entries(last()).filter(([name]) => name.includes("weir"))).toEqual([
+        ["x-weird", "1"],
+        ["x-weir-public", "1"],
+      ]);
+    }
+  },
+);
+
+test("a limit per address counts an IPv6 network, and both spellings of an IPv4 address, as one visitor", async () => {
+  const { mesh, ask } = await aSite({ rules: [at("/", {})] }, { trustForwardedFor: ["127.0.0.1"] });
+  await ask("/");
+  await mesh.route({ rates: [{ name: "once", per: "ip", perSecond: 0.001 }] }, "edge", "Limits");
+  const statuses = [];
+  for (const address of [
+    "2001:db8::1",
+    "2001:db8::2",
+    "2001:db8:0:1::1",
+    "::ffff:192.0.2.1",
+    "192.0.2.1",
+  ])
+    statuses.push((await ask("/", { headers: { "x-forwarded-for": address } })).status);
+  expect(statuses).toEqual([200, 429, 200, 200, 429]);
+});
+
+test.skipIf(!HAS_IPV6)(
+  "a dual-stack port reports an IPv4 visitor by the plain address",
+  async () => {
+    const { gateway, last } = await aSite(
+      { rules: [at("/", {})] },
+      { http: "[::ffff:127.0.0.1]:0" },
+    );
+    for (const client of [askHttp1, askHttp2]) {
+      await client(gateway.address.replace(/\[.*\]/, "127.0.0.1"), "/", { host: "a" });
+      expect(last()["x-forwarded-for"]).toBe("127.0.0.1");
+    }
+  },
+);

@@ -47,6 +47,7 @@ export const ALARM_FAULTS: readonly Fault[] = [
     "rollout-stalled",
     "gateway-certificate-expires",
     "gateway-certificate-unusable",
+    "route-guard-bypassed",
   ].map((id) => ({
     id,
     change: alarms({

@@ -1,5 +1,6 @@
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { RegisteredService } from "../../../core/registry/record.ts";
+import type { ServiceRules } from "../../../core/routing/service-rules.ts";
 import { OTHER_NAMES } from "../../../core/telemetry/unknown-services.ts";
 import type {
   GatewayCertificateFacts,
@@ -12,6 +13,7 @@ import { type JudgedPlane, meshFacts } from "../admin/mesh-facts.ts";
 import { rulesOf } from "../discovery/view-rules.ts";
 import { statusOf } from "../rollouts/rollout-status.ts";
 import type { Rollouts } from "../rollouts/rollouts.ts";
+import { bypassedGuards } from "../routes/core/bypassed-guards.ts";
 import { failingBackends, unknownBackends } from "../routes/core/review.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
@@ -55,6 +57,7 @@ export class AlarmCollector {
       rollouts: this.#rollouts(),
       gatewayCertificates: this.#plane.features.open.gateways.reports.certificates(),
       failingRoutes: this.#failingRoutes(),
+      bypassedRoutes: this.#routeProblems(bypassedGuards),
       routedOnly: traffic.routedOnly().map((key) => {
         const { namespace, service: name } = splitServiceKey(key);
         const refused = traffic.of(key)?.badRequests(["refused"], nowMs);
@@ -81,13 +84,19 @@ export class AlarmCollector {
   #failingRoutes(): NonNullable<MeshFacts["failingRoutes"]> {
     const { discovery } = this.#plane;
     if (!discovery.isSettled) return [];
-    return discovery.views().flatMap((view) => {
+    return this.#routeProblems((rules) => [
+      ...failingBackends(rules, (key) => discovery.find(key)?.endpoints()),
+      ...unknownBackends(rules, (key) => discovery.find(key)?.exists === true),
+    ]);
+  }
+
+  #routeProblems(
+    find: (rules: ServiceRules) => readonly string[],
+  ): NonNullable<MeshFacts["failingRoutes"]> {
+    return this.#plane.discovery.views().flatMap((view) => {
       const { rules } = rulesOf(view);
       if (rules === undefined) return [];
-      const problems = [
-        ...failingBackends(rules, (key) => discovery.find(key)?.endpoints()),
-        ...unknownBackends(rules, (key) => discovery.find(key)?.exists === true),
-      ];
+      const problems = find(rules);
       const { namespace, service: name } = splitServiceKey(view.key);
       return problems.length === 0 ? [] : { name: nameOf({ namespace, name }), problems };
     });

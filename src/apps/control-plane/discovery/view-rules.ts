@@ -29,7 +29,7 @@ const guardless = new WeakMap<ServiceRules, ServiceRules>();
 /** The rules for clients that apply no filters. */
 export function guardlessRulesOf(view: ServiceView): ServiceRules | undefined {
   const { rules } = rulesOf(view);
-  if (rules?.guardIndex === undefined) return rules;
+  if (rules?.isGuarded !== true) return rules;
   const closed =
     guardless.get(rules) ??
     compileRules(rules.service, withoutGuards(rules.spec), rules.rollout, SPEC_READERS);

@@ -7,6 +7,7 @@ import { pinnedRules } from "../../../core/routing/pinned-versions.ts";
 import { fieldOf, type RouteRequest } from "../../../core/routing/request-match.ts";
 import { withoutQuery } from "../../../core/routing/request-target.ts";
 import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
+import type { ServiceRules } from "../../../core/routing/service-rules.ts";
 import { serviceNamed } from "../../../core/routing/split.ts";
 import type {
   ExplainRouteRequest,
@@ -19,12 +20,14 @@ import { checkSpec } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
+import { bypassedGuards } from "./core/bypassed-guards.ts";
 import {
   type EndpointsOf,
   emptyBackends,
   extendedTimeouts,
   healthyCount,
   ignoredParts,
+  ineffectiveFields,
   isTcpOnly,
   looseGuards,
   missingPorts,
@@ -87,6 +90,7 @@ export function routeAccess(
         }),
         ...mistakenSyntax(rules),
         ...looseGuards(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
+        ...ineffectiveFields(rules, (key) => viewOf(key)?.endpoints()),
         ...unreachable(rules),
         ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),
@@ -100,11 +104,19 @@ export function routeAccess(
         warnings.length > MAX_WARNINGS ? [`${warnings.length - MAX_WARNINGS} more warnings`] : [];
       const others = watches.peers().filter((peer) => peer.replicaId !== replicaId);
       return {
-        warnings: [...warnings.slice(0, MAX_WARNINGS), ...more],
+        warnings: [...bypassWarnings(rules), ...warnings.slice(0, MAX_WARNINGS), ...more],
         otherReplicas: others.map(({ address }) => address),
       };
     },
   };
+}
+
+/** These are never shortened, because each one may be an unprotected path. */
+function bypassWarnings(rules: ServiceRules): string[] {
+  const lines = bypassedGuards(rules);
+  const advice =
+    "to protect a host or path whichever rule routes it, move the filters to `guards`, and list public paths under `except`";
+  return lines.length === 0 ? [] : [...lines, advice];
 }
 
 function explained(
@@ -158,7 +170,7 @@ function explained(
 }
 
 function stepOf(
-  { rules, rule, backend: chosen, redirect }: Decision,
+  { rules, rule, backend: chosen, redirect, handling }: Decision,
   isSticky: boolean,
   endpointsOf: EndpointsOf,
 ): RouteStep {
@@ -171,10 +183,15 @@ function stepOf(
   }));
   const servingCount = backends.filter((one) => failsWhenEmpty || one.healthyCount > 0).length;
   const isCertain = redirect === undefined && (isSticky || servingCount <= 1);
+  const guards = rules.guards
+    .map(({ name }) => name)
+    .filter((name) =>
+      handling.filters?.some((use) => use.rule === name && use.service === rules.service),
+    );
   return {
     service: rules.service,
     rule: rule.name,
-    spec: JSON.stringify(rule.spec),
+    spec: JSON.stringify(guards.length === 0 ? rule.spec : { ...rule.spec, guards }),
     backends,
     chosen: isCertain ? chosen.name : "",
   };

@@ -1,7 +1,13 @@
 import { routeSchema } from "../../../config/route-schema.ts";
-import { hasFilterFields, withoutFilterFields } from "../../../core/routing/guarded-route.ts";
+import {
+  hasFilterFields,
+  hasGuardFields,
+  withoutFilterFields,
+  withoutGuardFields,
+} from "../../../core/routing/guarded-route.ts";
 import {
   FILTERED_ROUTE_KIND,
+  GUARDED_ROUTE_KIND,
   ROUTE_KIND,
   type RouteSpec,
 } from "../../../core/routing/route-spec.ts";
@@ -17,14 +23,18 @@ export const ROUTE: ResourceKind<RouteSpec> = {
   capability: "routes",
   capabilityOf(json) {
     const spec: RouteSpec = JSON.parse(json);
+    if (hasGuardFields(spec)) return "route-guards";
     if (hasFilterFields(spec) || usesGroups(spec)) return "route-filters";
     return hasLaterFields(spec) ? "route-backends" : undefined;
   },
-  // Agents save both forms, so that an earlier release also finds the guarded rules closed when it starts from that file.
+  // Agents save all forms, so that an earlier release also finds the guarded rules closed when it starts from that file.
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
-    if (data === undefined || !hasFilterFields(data)) return undefined;
-    return { [ROUTE_KIND]: JSON.stringify(withoutFilterFields(data)), [FILTERED_ROUTE_KIND]: json };
+    if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;
+    const plain = { [ROUTE_KIND]: JSON.stringify(withoutFilterFields(data)) };
+    if (!hasGuardFields(data)) return { ...plain, [FILTERED_ROUTE_KIND]: json };
+    const filtered = JSON.stringify(withoutGuardFields(data));
+    return { ...plain, [FILTERED_ROUTE_KIND]: filtered, [GUARDED_ROUTE_KIND]: json };
   },
   needsNoInstances: ({ rules = [] }) =>
     rules.some(

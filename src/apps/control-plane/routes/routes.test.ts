@@ -8,6 +8,7 @@ import { fencesIn } from "../../../../test/support/text-fences.ts";
 import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
+import { guardlessRulesOf } from "../discovery/view-rules.ts";
 import { DEFAULT_PLAN } from "../rollouts/core/rollout-spec.ts";
 import type { ControlPlane } from "../start.ts";
 
@@ -149,6 +150,9 @@ test("only a Route with later fields waits for a replica that does not know them
   const groups = { matches: [{ path: { regex: "/a(.*)" } }], rewrite: { path: "/$1" } };
   for (const spec of [{ requestId: true }, { rules: [{ response: {} }] }, { rules: [groups] }])
     await expect(apply(plane, spec)).rejects.toThrow(/\(route-filters\) waits .*: old$/);
+  await expect(apply(plane, { guards: [{ networks: { allow: [] } }] })).rejects.toThrow(
+    /\(route-guards\) waits .*: old$/,
+  );
 });
 
 test("agents also get a guarded Route in a form that an earlier release reads, and fails", async () => {
@@ -165,12 +169,33 @@ test("agents also get a guarded Route in a form that an earlier release reads, a
   ]);
 });
 
-const EXAMPLES = ["routes", "timeouts", "gateway-rules"].flatMap((page) => [
-  ...fencesIn(`docs/tasks/${page}.md`, "route"),
-]);
+test("xDS clients get a guard as a closed rule, and an explanation names the guard", async () => {
+  const { plane } = withOrders("v1");
+  await apply(plane, { guards: [{ name: "office", networks: { allow: [] } }] });
+  expect(guardlessRulesOf(plane.replica.resolve(ORDERS))?.spec.rules).toMatchObject([
+    { name: "office", backends: [{ status: 503 }] },
+  ]);
+  const asked = { headers: new Map(), caller: "" } as never;
+  expect(plane.access.routes.explain(ME, ORDERS, asked).steps).toMatchObject([
+    { spec: '{"guards":["office"]}' },
+  ]);
+});
+
+test("a review names fields that have less effect than they seem to", () => {
+  const cors = { allowOrigins: [], allowCredentials: true, exposeHeaders: ["*"] };
+  expect(withOrders("v1").warnings({ cors, errorPages: [{ body: "" }] })).toEqual([
+    expect.stringContaining("exposeHeaders"),
+    expect.stringContaining("errorPages"),
+  ]);
+});
+
+const EXAMPLES = ["routes", "timeouts", "gateway", "gateway-rules", "gateway-tokens"].flatMap(
+  (page) => [...fencesIn(`docs/tasks/${page}.md`, "route")],
+);
 
 test.each(EXAMPLES)("the example %s is valid", async (_, text) => {
   await expect(apply(withOrders().plane, parse(text).spec)).resolves.toHaveLength(1);
+  expect(withOrders().warnings(parse(text).spec).join()).not.toContain("requests from rule");
 });
 
 test("rules of a service that takes only TCP get a warning, and explain no connection", async () => {

@@ -1,3 +1,4 @@
+import type { ErrorPage } from "../../../core/routing/error-pages.ts";
 import { type HeaderList, withDefaults } from "../../../core/routing/message-changes.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
 import type { ConnectionMeter } from "../../../core/telemetry/connection-meter.ts";
@@ -48,6 +49,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   isHalfClosed = false;
   addedLines = "";
   ownHeaders: HeaderList | undefined;
+  errorPage: ErrorPage | undefined;
   readonly #pools: EndpointPools;
   #attempt: Attempt | undefined;
   #tunnel: Tunnel | undefined;
@@ -192,7 +194,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     // Closes the connection rather than read the rest of the body.
     const isLast = !this.upload.isComplete;
     const headers = withDefaults(refusal.headers ?? [], this.ownHeaders);
-    client.refuse({ ...refusal, headers }, isLast, this.head.isHead);
+    client.refuse({ ...refusal, headers, page: this.errorPage }, isLast, this.head.isHead);
     if (isLast) client.close();
     else client.answered();
   }

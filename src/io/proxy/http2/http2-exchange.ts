@@ -1,4 +1,5 @@
 import { grpcCodeOfStatus } from "../../../core/resilience/grpc-status.ts";
+import type { ErrorPage } from "../../../core/routing/error-pages.ts";
 import { type HeaderList, withDefaults } from "../../../core/routing/message-changes.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { RequestTarget } from "../../../core/routing/request-target.ts";
@@ -46,6 +47,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   added: AddedHeader | undefined;
   grpcStatus: number | undefined;
   ownHeaders: HeaderList | undefined;
+  errorPage: ErrorPage | undefined;
   hasLength = false;
   webStatus: number | undefined;
   canReplay = true;
@@ -164,6 +166,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
         reason,
         message,
         headers: this.ownHeaders ?? [],
+        page: this.errorPage,
       });
   }
 
@@ -178,7 +181,12 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.grpcStatus = response.grpcCode ?? grpcCodeOfStatus(response.status);
     if (this.stream.isClosed) return;
     const headers = withDefaults(response.headers, this.ownHeaders);
-    refuseStream(this.stream, this.request, { ...response, headers }, this.grpcStatus);
+    refuseStream(
+      this.stream,
+      this.request,
+      { ...response, headers, page: this.errorPage },
+      this.grpcStatus,
+    );
   }
 
   limitBody(maxBytes: number): boolean {

@@ -1,6 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
-import { BoulderMock, ORDER_STEPS, problem } from "../../../../../test/support/boulder-mock.ts";
+import {
+  BoulderMock,
+  ORDER_STEPS,
+  problem,
+  type Reply,
+} from "../../../../../test/support/boulder-mock.ts";
 import { quietLog as log } from "../../../../../test/support/control-plane.ts";
 import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
 import type { Clock } from "../../../../ports/clock.ts";
@@ -62,7 +67,7 @@ test.each(
   ]),
 )("an order continues after the %s of the step %s is lost", async (lost, step) => {
   const { mock, attempt, counts } = await aCustomer();
-  let failure: ReturnType<typeof problem> | undefined = problem(503, "rateLimited");
+  let failure: Reply | undefined = problem(503, "rateLimited");
   if (lost === "request") mock.before = (one) => (one === step ? failure : undefined);
   else mock.after = async (one, reply) => (one === step && failure) || reply;
   expect(await attempt()).toMatchObject({ kind: "away" });
@@ -89,10 +94,10 @@ test("a conflict means that the validation is already running", async () => {
   expect(await attempt()).toMatchObject(ISSUED);
 });
 
-test.each([
+test.each<Reply>([
   problem(404, "malformed"),
   problem(403, "unauthorized"),
-  [200, "<p>Maintenance"] as const,
+  [200, "<p>Maintenance"],
 ])("an issued certificate outlasts downloads that get %d", async (...reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "certificate" ? reply : undefined);

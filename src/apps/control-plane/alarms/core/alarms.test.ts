@@ -106,6 +106,11 @@ test.each<[string, Partial<MeshFacts>, string]>([
     { failingRoutes: [{ name: "web", problems: [""] }] },
     "30 +service-route-fails web",
   ],
+  [
+    "a bypassed guard",
+    { bypassedRoutes: [{ name: "edge", problems: [""] }] },
+    "30 +route-guard-bypassed edge",
+  ],
   ["refusals", withService({ refused: ofThousand(101) }), "60 +service-refused orders"],
   [
     "refusals at a gateway",

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
 import { splitResourceKey } from "../../../../core/resources/resource.ts";
-import { hasGuards } from "../../../../core/routing/guarded-route.ts";
+import { hasGuardFields, hasGuards } from "../../../../core/routing/guarded-route.ts";
 import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
 import {
   checksummedBytes,
@@ -154,15 +154,16 @@ export function fileBytes(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }
 
-/** Version 1 keeps the way back to release 0.1 open. Version 3 stops a server that would route without a guard. */
+/** Version 1 keeps the way back to release 0.1 open. Versions 3 and 4 stop a server that would route without a guard. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isPlainPolicy)) return { ...POLICY_FILE, version: 1 };
   const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);
   const latest = new Map(
     routes.toSorted((a, b) => a.revision - b.revision).map((one) => [one.key, one]),
   );
-  const isGuarded = [...latest.values()].some(({ spec = "{}" }) => hasGuards(JSON.parse(spec)));
-  return isGuarded ? POLICY_FILE : { ...POLICY_FILE, version: 2 };
+  const specs = Array.from(latest.values(), ({ spec = "{}" }) => JSON.parse(spec));
+  if (specs.some(hasGuardFields)) return POLICY_FILE;
+  return { ...POLICY_FILE, version: specs.some(hasGuards) ? 3 : 2 };
 }
 
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {

@@ -3,12 +3,13 @@ import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import { foreignSyntax } from "../../../../core/routing/foreign-syntax.ts";
 import { isInSubset } from "../../../../core/routing/label-subset.ts";
-import type { Condition, Match } from "../../../../core/routing/request-match.ts";
+import type { Match } from "../../../../core/routing/request-match.ts";
 import { groupCount, namedGroups } from "../../../../core/routing/rule-path.ts";
 import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
 import { type Backend, serviceNamed } from "../../../../core/routing/split.ts";
 import type { XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { ignoredBy, type RoutedClient } from "../../xds/core/client-routes.ts";
+import { implies } from "./match-overlap.ts";
 
 /** What is valid in a Route, but probably not meant. */
 
@@ -62,7 +63,9 @@ export function looseGuards(
   judged: EndpointsOf,
 ): string[] {
   const { service: own, spec: route } = rules;
-  const guarded = rules.rules.filter(({ spec }) => spec.jwt ?? spec.externalAuth ?? spec.networks);
+  const guarded = [...rules.guards, ...rules.rules].filter(
+    ({ spec }) => spec.jwt ?? spec.externalAuth ?? spec.networks,
+  );
   const isReachable = guarded.length > 0 && (known(own) ?? []).length > 0;
   const lines = guarded.flatMap(({ name, spec: { externalAuth } }) => {
     if (externalAuth === undefined) return [];
@@ -85,6 +88,27 @@ export function looseGuards(
   return lines;
 }
 
+/** Fields that have less effect than they seem to. */
+export function ineffectiveFields(
+  { service, spec: route }: ServiceRules,
+  known: EndpointsOf,
+): string[] {
+  const lines: string[] = [];
+  if (
+    [route, ...(route.rules ?? [])].some(
+      ({ cors }) => cors?.allowCredentials && cors.exposeHeaders?.includes("*"),
+    )
+  )
+    lines.push(
+      "browsers ignore * in exposeHeaders for requests with credentials, and read only the headers that are listed or that the service exposes; list the names",
+    );
+  if (route.errorPages !== undefined && (known(service) ?? []).length > 0)
+    lines.push(
+      "errorPages apply only at a gateway that names this Route in its settings, and not to other callers of the service",
+    );
+  return lines;
+}
+
 /** Whether all that reaches these instances is connections, which no rule takes. */
 export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   return (
@@ -93,20 +117,14 @@ export function isTcpOnly(endpoints: readonly Endpoint[] = []): boolean {
   );
 }
 
-export function skippedByTcp({ index, service }: ServiceRules, endpointsOf: EndpointsOf): string[] {
-  if (index.matches.length === 0 || !isTcpOnly(endpointsOf(service))) return [];
+export function skippedByTcp(
+  { index, guards, service }: ServiceRules,
+  endpointsOf: EndpointsOf,
+): string[] {
+  if (index.matches.length + guards.length === 0 || !isTcpOnly(endpointsOf(service))) return [];
   return [
     "its rules do not apply to TCP connections, and all its instances have the protocol tcp; only `backends` beside them count",
   ];
-}
-
-function implies(narrow: Condition, wide: Condition): boolean {
-  if (narrow.source !== wide.source || narrow.name !== wide.name) return false;
-  const { exact, prefix, regex, present } = narrow.text;
-  if (exact !== undefined) return wide.holds(exact);
-  if (wide.text.present !== undefined) return wide.text.present === (present ?? true);
-  if (wide.text.prefix !== undefined) return prefix?.startsWith(wide.text.prefix) === true;
-  return regex !== undefined && regex === wide.text.regex;
 }
 
 export function healthyCount({ subset }: Backend, endpoints: readonly Endpoint[]): number {

@@ -114,6 +114,10 @@ export function ignoredBy(
     const parts = [...(inherits ? [] : ofSplit(rule, rules)), ...ofHandling(client, rule, rules)];
     return [rule.name, [...new Set([...matches, ...parts])]];
   });
+  const effect = takesRoutes
+    ? "and so fails the requests that it may cover"
+    : "because the proxy has routes of its own";
+  for (const { name } of rules.guards) all.push([name, [`the guard, ${effect}`]]);
   return new Map(all.filter(([, parts]) => parts.length > 0));
 }
 

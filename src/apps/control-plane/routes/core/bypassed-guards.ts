@@ -1,0 +1,95 @@
+import type { FilterField } from "../../../../core/routing/filter-spec.ts";
+import type { Match } from "../../../../core/routing/request-match.ts";
+import { guardsOf } from "../../../../core/routing/route-fields.ts";
+import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { coversOverlap, examplesOf, mayOverlap } from "./match-overlap.ts";
+
+/** The number of pairs grows with the square of the rules, and the search runs on the replica's main thread. */
+const MAX_COMPARED_PAIRS = 1_000_000;
+const MAX_OVERLAPS = 1_000;
+
+const INCOMPLETE =
+  "the Route has too many guarded rules to check whether other rules take their requests";
+
+interface Overlap {
+  readonly guarded: Match<Rule>;
+  /** It takes precedence. */
+  readonly rival: Match<Rule>;
+  readonly lost: readonly FilterField[];
+}
+
+/** The alarms ask for every Route at each evaluation. */
+const cache = new WeakMap<ServiceRules, readonly string[]>();
+
+/**
+ * Names each rule that takes requests from a guarded rule without having the same protection, with an example request.
+ * If the overlap can be neither shown nor ruled out, the rule is named without an example.
+ */
+export function bypassedGuards(rules: ServiceRules): readonly string[] {
+  const lines = cache.get(rules) ?? describeAll(rules);
+  cache.set(rules, lines);
+  return lines;
+}
+
+function describeAll({ normalIndex: index }: ServiceRules): string[] {
+  const { overlaps, isComplete } = overlapsIn(index.matches);
+  const byRules = Map.groupBy(
+    overlaps,
+    ({ guarded, rival }) => `${rival.target.name} ${guarded.target.name}`,
+  );
+  const lines = [...byRules.values()].flatMap((those) => describe(those, index) ?? []);
+  return isComplete ? lines : [...lines, INCOMPLETE];
+}
+
+/** @param matches in the order of precedence */
+function overlapsIn(matches: readonly Match<Rule>[]): { overlaps: Overlap[]; isComplete: boolean } {
+  const overlaps: Overlap[] = [];
+  const rules = new Set(matches.map(({ target }) => target));
+  const protections = new Map(Array.from(rules, (rule) => [rule, protectionOf(rule)]));
+  let comparedCount = 0;
+  for (const [rank, guarded] of matches.entries()) {
+    const needed = [...(protections.get(guarded.target) ?? [])].filter(
+      ([field]) => field !== "response" || !isCatchAll(guarded),
+    );
+    if (needed.length === 0) continue;
+    for (const rival of matches.slice(0, rank).filter((one) => mayOverlap(guarded, one))) {
+      const lost = needed.flatMap(([field, text]) =>
+        protections.get(rival.target)?.get(field) === text ? [] : field,
+      );
+      if (lost.length > 0) overlaps.push({ guarded, rival, lost });
+    }
+    comparedCount += rank;
+    if (comparedCount > MAX_COMPARED_PAIRS || overlaps.length > MAX_OVERLAPS)
+      return { overlaps: overlaps.slice(0, MAX_OVERLAPS), isComplete: false };
+  }
+  return { overlaps, isComplete: true };
+}
+
+/** The guarding fields of a rule, as comparable text. Any fixed response keeps requests from the backends as well as another. */
+function protectionOf({ spec }: Rule): Map<FilterField, string> {
+  return new Map(
+    guardsOf(spec).map((field) => [field, field === "response" ? "" : JSON.stringify(spec[field])]),
+  );
+}
+
+/** A fixed response for all paths, such as a 404 page, is meant for the requests that no other rule takes. */
+function isCatchAll({ path, conditions }: Match<Rule>): boolean {
+  return path === "" && conditions.length === 0;
+}
+
+/** @param overlaps of the same two rules. @returns `undefined` if other rules take all the requests in question */
+function describe(overlaps: readonly Overlap[], index: ServiceRules["index"]): string | undefined {
+  let doubt: string | undefined;
+  for (const { guarded, rival, lost } of overlaps) {
+    const loss = `requests from rule ${guarded.target.name} without its ${lost.join(" and ")}`;
+    let isCovered = false;
+    for (const example of examplesOf(guarded, rival)) {
+      const winner = index.find(example, example.path, () => example.caller);
+      if (winner?.target === rival.target)
+        return `rule ${rival.target.name} takes ${loss}, for example ${example.text}`;
+      isCovered ||= winner !== undefined && coversOverlap(winner, [guarded, rival]);
+    }
+    if (!isCovered) doubt = `rule ${rival.target.name} may take ${loss}`;
+  }
+  return doubt;
+}

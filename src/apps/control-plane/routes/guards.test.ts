@@ -1,0 +1,195 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { aControlPlane } from "../../../../test/support/control-plane.ts";
+import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  compiled,
+  decisionFor,
+  SAMPLE_REQUESTS,
+  type SampleRequest,
+  someLocations,
+  someMatches,
+} from "../../../../test/support/generated-routes.ts";
+import { serviceKey } from "../../../core/model/names.ts";
+import { hasFilterFields, hasGuardFields } from "../../../core/routing/guarded-route.ts";
+import type { MatchSpec, RouteSpec } from "../../../core/routing/route-spec.ts";
+import type { ServiceRules } from "../../../core/routing/service-rules.ts";
+import { bypassedGuards } from "./core/bypassed-guards.ts";
+import { ROUTE } from "./route-kind.ts";
+
+const SEEDED = { seed: 1, numRuns: 150 };
+const networks = { allow: ["10.0.0.0/8"] };
+const jwt = { issuer: "a", audiences: ["b"], jwksUri: "https://a.example/keys" };
+const ADMIN = { path: { prefix: "/admin" } };
+
+function requestsOf(matches: readonly MatchSpec[]): SampleRequest[] {
+  const alone = compiled({ rules: [{ matches }] });
+  return SAMPLE_REQUESTS.filter((request) => decisionFor(alone, request).rule !== alone.fallback);
+}
+
+function guardsFor(rules: ServiceRules, request: SampleRequest): string[] {
+  return decisionFor(rules, request).handling.filters?.map(({ rule }) => rule) ?? [];
+}
+
+function formOf(kind: string, route: RouteSpec): RouteSpec {
+  return JSON.parse(ROUTE.deliveredAs?.(JSON.stringify(route))?.[kind] ?? "");
+}
+
+test("whenever a request matches a guarded rule and is served without its guard, `weir apply` has warned", () => {
+  const { routes } = aControlPlane(new FakeClock()).access;
+  const rule = fc.record({
+    matches: someMatches,
+    networks: fc.constantFrom(undefined, networks, { allow: [] }),
+  });
+  let bypassCount = 0;
+  const property = fc.property(fc.array(rule, { minLength: 2, maxLength: 5 }), (specs) => {
+    const rules = compiled({ rules: specs });
+    const { warnings } = routes.review(
+      { name: "ann", peer: "" },
+      serviceKey("default", "edge"),
+      JSON.stringify({ rules: specs }),
+    );
+    for (const { name, spec } of rules.rules.filter(({ isGuarded }) => isGuarded)) {
+      const served = requestsOf(spec.matches ?? [])
+        .map((one) => decisionFor(rules, one))
+        .filter(({ backend }) => backend.status === undefined);
+      for (const taker of new Set(served.map((decision) => decision.rule))) {
+        if (JSON.stringify(taker.spec.networks) === JSON.stringify(spec.networks)) continue;
+        bypassCount++;
+        expect(warnings.join("\n")).toMatch(
+          new RegExp(`rule ${taker.name} (takes|may take) requests from rule ${name} `),
+        );
+      }
+    }
+  });
+  fc.assert(property, SEEDED);
+  expect(bypassCount).toBeGreaterThan(50);
+});
+
+test("a guard applies whichever rule routes a request, and clients that cannot apply it fail the request", () => {
+  const someRules = fc.array(fc.record({ matches: someMatches }), { maxLength: 4 });
+  const property = fc.property(someLocations, someRules, (matches, specs) => {
+    const route = { guards: [{ matches, networks }], rules: specs };
+    const [rules, earlier, earliest] = [
+      compiled(route),
+      compiled(formOf("FilteredRoute", route)),
+      compiled(formOf("Route", route)),
+    ];
+    const servedBy = (
+      form: ServiceRules,
+      requests: SampleRequest[],
+      appliesFilters = true,
+    ): SampleRequest[] =>
+      requests.filter((one) => decisionFor(form, one, appliesFilters).backend.status === undefined);
+    const guarded = SAMPLE_REQUESTS.filter((one) => guardsFor(rules, one).length > 0);
+    const matching = requestsOf(matches);
+    expect(matching.filter((one) => !guarded.includes(one))).toEqual([]);
+    expect([
+      servedBy(rules, guarded, false),
+      servedBy(earlier, guarded),
+      servedBy(earliest, matching),
+    ]).toEqual([[], [], []]);
+    expect([
+      hasGuardFields(earlier.spec),
+      hasGuardFields(earliest.spec),
+      hasFilterFields(earliest.spec),
+    ]).toEqual([false, false, false]);
+  });
+  fc.assert(property, SEEDED);
+});
+
+test.each([
+  ["/admin", true],
+  ["/ADMIN/a", true],
+  ["/admin;a", true],
+  ["/admin%2fa", true],
+  ["//%61dmin", true],
+  ["/admin/login/../users", true],
+  ["/admin/LOGIN", true],
+  ["/admin/users;.css", true],
+  ["/admin/login", false],
+  ["/admin/Main.css", false],
+  ["/administrator", false],
+])("a guard for /admin with two exceptions applies to %s: %s", (path, isGuarded) => {
+  const except = [{ path: { prefix: "/admin/login" } }, { path: { regex: ".*\\.css" } }];
+  const rules = compiled({
+    guards: [{ matches: [{ ...ADMIN, host: "a.test" }], except, networks }],
+  });
+  expect(guardsFor(rules, { host: "A.test.:443", path })).toEqual(isGuarded ? ["guard-1"] : []);
+});
+
+test.each<[MatchSpec, string | undefined]>([
+  [{ host: "shop.test" }, "GET shop.test/admin"],
+  [{ host: "*.test", method: "PUT", query: { a: "b c" } }, "PUT any.test/admin?a=b%20c"],
+  [{ path: { regex: ".*\\.(css|js)" } }, "GET any.example/admin/a.css"],
+  [
+    { ...ADMIN, headers: { v: { regex: "v\\d{2}" } }, caller: "web" },
+    'GET any.example/admin with v: "v11" from default/web',
+  ],
+  [{ path: { regex: "/api/(a|b)" } }, undefined],
+  [{ host: "shop.test", path: { prefix: "/administrator" } }, undefined],
+  [{}, undefined],
+])("a rule for %j takes this request from a guarded /admin: %s", (match, example) => {
+  const rules = compiled({
+    rules: [
+      { name: "office", matches: [ADMIN], networks },
+      { name: "shop", matches: [match] },
+    ],
+  });
+  const warning = `rule shop takes requests from rule office without its networks, for example ${example}`;
+  expect(bypassedGuards(rules)).toEqual(example === undefined ? [] : [warning]);
+});
+
+test("neither a guard that is repeated for the host nor a catch-all response causes a warning", () => {
+  const host = "shop.test";
+  const rules = [
+    { matches: [ADMIN, { ...ADMIN, host }], networks },
+    { matches: [{ host }] },
+    { response: { status: 404 } },
+  ];
+  expect(bypassedGuards(compiled({ rules }))).toEqual([]);
+});
+
+test("an earlier release keeps serving what it can protect, and removes the headers of all issuers", () => {
+  const otherIssuers = [{ ...jwt, issuer: "c", claimHeaders: { user: "sub" } }];
+  const route: RouteSpec = {
+    errorPages: [{ body: "Sorry" }],
+    cors: { allowOrigins: ["capacitor://localhost"] },
+    guards: [{ matches: [ADMIN], networks }],
+    rules: [
+      { matches: [{ host: "a" }], jwt: { ...jwt, otherIssuers } },
+      { matches: [{ host: "b" }], jwt: { ...jwt, requiredClaims: { role: "admin" } } },
+    ],
+  };
+  const earlier = compiled(formOf("FilteredRoute", route));
+  const { rule, changes } = decisionFor(earlier, { host: "a", path: "/" });
+  expect([
+    hasGuardFields(earlier.spec),
+    rule.name,
+    rule.spec.jwt,
+    changes?.request?.removed,
+  ]).toEqual([false, "rule-1", jwt, new Set(["user"])]);
+  expect(decisionFor(earlier, { host: "b", path: "/" }).backend.status).toBe(503);
+});
+
+test("a Route that is too large to analyse fails closed and is reported", () => {
+  const rules = Array.from({ length: 1_100 }, (_, i) => ({ matches: [{ host: `h${i}.test` }] }));
+  const guard = { matches: ["/a", "/b", "/c"].map((prefix) => ({ path: { prefix } })), networks };
+  expect(formOf("FilteredRoute", { guards: [guard], rules }).rules).toEqual([
+    { name: "guard-1", response: { status: 503 } },
+  ]);
+  expect(bypassedGuards(compiled({ rules: [guard, ...rules] })).at(-1)).toContain("too many");
+});
+
+test.each<[object, string]>([
+  [{ guards: [{ matches: [ADMIN] }] }, "needs networks, jwt or externalAuth"],
+  [{ guards: [{ networks, except: [{}] }] }, "needs a host or a path"],
+  [{ guards: [{ networks, matches: [] }] }, "is empty"],
+  [{ guards: [{ networks, name: "a" }], rules: [{ name: "a" }] }, "is taken"],
+  [{ guards: [{ jwt: { ...jwt, otherIssuers: [jwt] } }] }, "same issuer twice"],
+  [{ guards: [{ jwt: { ...jwt, requiredClaims: { a: ["b"] } } }] }, "anyOf"],
+  [{ guards: [{ jwt: { ...jwt, requiredClaims: { a: {} } } }] }, "anyOf"],
+  [{ errorPages: [{ statuses: [302], body: "" }] }, "400"],
+])("the Route %j is refused", (route, message) => {
+  expect(() => compiled(route)).toThrow(message);
+});

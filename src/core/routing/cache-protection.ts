@@ -1,0 +1,34 @@
+/** Response headers that keep a shared cache from giving one client's response to another. A rule cannot remove them. */
+
+type Header = readonly [name: string, value: string];
+
+/** For a response to which the mesh adds a session cookie. */
+export const PRIVATE: Header = ["cache-control", "private"];
+
+/** For a response that may be shared without its cookie. Source: RFC 9111, 5.2.2.7 and 7.3. */
+export const PRIVATE_COOKIE: Header = ["cache-control", 'private="set-cookie"'];
+
+/** For a response whose CORS headers depend on the page that asked. */
+export const VARY_ORIGIN: Header = ["vary", "origin"];
+
+/** A CDN that reads one of these ignores Cache-Control. Source: RFC 9213. */
+export const CDN_HEADERS: ReadonlySet<string> = new Set(["cdn-cache-control", "surrogate-control"]);
+
+const SHARING_DIRECTIVE = /^\s*(?:public|s-maxage=.*)\s*$/i;
+
+/** Whether this is one of the constants above, and not merely a header with the same text. */
+export function isCacheProtection(header: Header): boolean {
+  return header === PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
+}
+
+/** If the headers include `PRIVATE`, removes whatever contradicts it. */
+export function withoutSharing(headers: readonly Header[]): readonly Header[] {
+  if (!headers.includes(PRIVATE)) return headers;
+  return headers.flatMap((header): Header[] => {
+    const [name, value] = header;
+    if (CDN_HEADERS.has(name)) return [];
+    if (name !== "cache-control" || isCacheProtection(header)) return [header];
+    const rest = value.split(",").filter((directive) => !SHARING_DIRECTIVE.test(directive));
+    return rest.length === 0 ? [] : [[name, rest.join(",").trim()]];
+  });
+}

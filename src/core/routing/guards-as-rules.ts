@@ -1,0 +1,83 @@
+import { commonHost, isUnderPrefix, pathOf } from "./request-match.ts";
+import {
+  guardName,
+  type MatchSpec,
+  type RouteSpec,
+  type RuleSpec,
+  ruleName,
+} from "./route-spec.ts";
+import { looseMatch, normalMatch } from "./rule-path.ts";
+
+/** Limits the growth of a Route, in characters of JSON. Beyond it, all requests fail. */
+const MAX_ADDED_LENGTH = 128 * 1_024;
+
+/** A match, with its host and path as lenient servers read them. */
+interface Area {
+  readonly spec: MatchSpec;
+  readonly host: string;
+  /** `undefined` for a regular expression. */
+  readonly path: string | undefined;
+  readonly isExact: boolean;
+}
+
+/** A rule that keeps its requests and fails them. */
+export function unavailableRule({ name, matches }: RuleSpec): RuleSpec {
+  return { name, matches, response: { status: 503 } };
+}
+
+/**
+ * The rules of a Route for clients that know no `guards`. Each guard becomes a rule that fails, and that takes precedence
+ * over every match with which the guard overlaps. It may fail more requests than the guard protects, but never fewer.
+ */
+export function rulesWithClosedGuards({
+  rules: given,
+  guards = [],
+}: RouteSpec): RouteSpec["rules"] {
+  if (guards.length === 0) return given;
+  const rules = (given ?? []).map((rule, i) => ({ ...rule, name: ruleName(rule, i) }));
+  // The empty match stands for the requests that no rule takes.
+  const rivals = [{}, ...rules.flatMap(({ matches = [] }) => matches)].map(areaOf);
+  const closed: RuleSpec[] = [];
+  let addedLength = 0;
+  for (const [i, guard] of guards.entries()) {
+    const name = guardName(guard, i);
+    const matches = new Map<string, MatchSpec>();
+    for (const match of overlaps((guard.matches ?? [{}]).map(areaOf), rivals)) {
+      const text = JSON.stringify(match);
+      addedLength += text.length;
+      if (addedLength > MAX_ADDED_LENGTH) return [unavailableRule({ name })];
+      matches.set(text, match);
+    }
+    closed.push(unavailableRule({ name, matches: [...matches.values()] }));
+  }
+  // Among matches of equal precedence, the first one wins.
+  return [...closed, ...rules];
+}
+
+function areaOf(spec: MatchSpec): Area {
+  const { exact, regex, prefix = "" } = pathOf(looseMatch(spec));
+  const path = regex === undefined ? (exact ?? prefix).replace(/\/$/, "") : undefined;
+  return { spec, host: spec.host?.toLowerCase() ?? "*", path, isExact: exact !== undefined };
+}
+
+/** Narrows each rival to each guarded area. A narrower host or path never has a lower precedence. */
+function* overlaps(guarded: readonly Area[], rivals: readonly Area[]): Generator<MatchSpec> {
+  for (const area of guarded) {
+    for (const rival of rivals) {
+      const host = commonHost(area.host, rival.host);
+      const match = host && withCommonPath(area, rival);
+      if (match) yield { ...match, host: host === "*" ? undefined : host };
+    }
+  }
+}
+
+function withCommonPath(guarded: Area, rival: Area): MatchSpec | undefined {
+  const [own, theirs] = [guarded.path, rival.path];
+  if (own === undefined || theirs === undefined) return rival.spec;
+  if (isUnderPrefix(own, theirs) && (!guarded.isExact || (rival.isExact && own === theirs)))
+    return rival.spec;
+  if (rival.isExact || !isUnderPrefix(theirs, own)) return undefined;
+  // Prefixes are ranked by their length as written, which escapes and parameters increase.
+  const isPlain = !/[%;\\]/.test(pathOf(normalMatch(rival.spec)).prefix ?? "");
+  return isPlain ? { ...rival.spec, grpc: undefined, path: guarded.spec.path } : rival.spec;
+}
