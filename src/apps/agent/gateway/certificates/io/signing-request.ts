@@ -1,6 +1,5 @@
-import "reflect-metadata";
 import { createPrivateKey, createPublicKey } from "node:crypto";
-import { Pkcs10CertificateRequestGenerator, SubjectAlternativeNameExtension } from "@peculiar/x509";
+import { x509 } from "../../../../../io/identity/x509.ts";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 
@@ -12,14 +11,16 @@ export async function signingRequest(host: string, key: string): Promise<string>
   const pkcs8 = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
   const spki = createPublicKey(key).export({ type: "spki", format: "der" });
   const hasSubject = host.length <= MAX_COMMON_NAME_LENGTH;
-  const request = await Pkcs10CertificateRequestGenerator.create({
+  const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name: hasSubject ? [{ CN: [host] }] : [],
     keys: {
       privateKey: await crypto.subtle.importKey("pkcs8", pkcs8, ALGORITHM, false, ["sign"]),
       publicKey: await crypto.subtle.importKey("spki", spki, ALGORITHM, true, ["verify"]),
     },
     signingAlgorithm: ALGORITHM,
-    extensions: [new SubjectAlternativeNameExtension([{ type: "dns", value: host }], !hasSubject)],
+    extensions: [
+      new x509.SubjectAlternativeNameExtension([{ type: "dns", value: host }], !hasSubject),
+    ],
   });
   return Buffer.from(request.rawData).toString("base64url");
 }

@@ -1,7 +1,6 @@
-import "reflect-metadata";
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
-import * as x509 from "@peculiar/x509";
+import { x509 } from "../../../../../io/identity/x509.ts";
 import type { CaOrder, CertificateOrder, LeafOrder, SigningPair } from "../../ports/signer.ts";
 
 const CURVES: Readonly<Record<string, readonly [curve: string, hash: string]>> = {
