@@ -9,6 +9,7 @@ import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
 import {
   ConnectionFault,
   DATA,
+  DEFAULT_WINDOW,
   ENHANCE_YOUR_CALM,
   MAX_CONCURRENT_STREAMS,
   MAX_HEADER_LIST_SIZE,
@@ -173,7 +174,13 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     }
     const exchange = new Http2Exchange(pools, stream, request, target, this);
     stream.user = exchange;
-    if (!stream.hasPeerEnded) stream.openWindow();
+    if (!stream.hasPeerEnded) {
+      const isPublic = this.#context.trusts !== undefined;
+      // A client that waits for 100 (Continue) never sends its body after a final response.
+      stream.hasShortBody =
+        isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
+      stream.openWindow();
+    }
     handler.handle(exchange);
   }
 

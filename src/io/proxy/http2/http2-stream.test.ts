@@ -149,6 +149,13 @@ test("a response before the end of the request stops the request", () => {
   expect(stream.isClosed).toBe(true);
 });
 
+test("an early response lets the client finish a short body without a reset", () => {
+  const { carrier, stream, say } = streamOf({ answers: true });
+  stream.hasShortBody = true;
+  say("hello", true);
+  expect([carrier.said, stream.isClosed]).toEqual([["DATA hello END"], true]);
+});
+
 test("a reset stream drops its waiting data", () => {
   const { carrier, stream, say } = streamOf({ window: 1 });
   say("hello");

@@ -69,6 +69,11 @@ export class Http2Stream {
   dueTick = Number.POSITIVE_INFINITY;
   /** The request is malformed, so a reset follows its response. Source: RFC 9113, 8.1.1. */
   isMalformed = false;
+  /**
+   * The request's body fits into the stream's first window, so the client can finish it after an early response. It then needs
+   * no reset, for which some clients, such as curl 7.88, discard the response.
+   */
+  hasShortBody = false;
   readonly #carrier: StreamCarrier;
   readonly #window: ReceiveWindow;
   /** Waiting data. Limited by the window of the stream that it came from. */
@@ -237,6 +242,11 @@ export class Http2Stream {
     this.#hasEnded = true;
     if (this.isMalformed) this.reset(PROTOCOL_ERROR);
     else if (this.hasPeerEnded) this.close();
+    else if (this.hasShortBody) {
+      // The connection ignores the remaining frames, as it does after a reset.
+      this.#carrier.resetSent(this.id);
+      this.close();
+    }
     // The rest of the request is not needed after the response. Source: RFC 9113, 8.1.
     else if (this.#carrier.answers) this.reset(NO_ERROR);
   }

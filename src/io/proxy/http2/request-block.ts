@@ -36,6 +36,8 @@ export class RequestBlock implements AdmittedHead {
   /** The path with its query. */
   target = "";
   isGrpc = false;
+  /** Whether the request has an Expect header. */
+  hasExpectation = false;
   contentLength = UNKNOWN_LENGTH;
   /** Timeout of a gRPC call; Infinity without a deadline. */
   timeoutMs = Number.POSITIVE_INFINITY;
@@ -165,6 +167,7 @@ export class RequestBlock implements AdmittedHead {
   #keeps(reader: HeaderReader): boolean {
     const { kind } = reader.name;
     if (kind === "other") {
+      this.hasExpectation ||= reader.name.text === "expect";
       this.#hasFields = true;
       return true;
     }
