@@ -4,8 +4,8 @@ import type { Program, ProgramSignal } from "../harness/stage.ts";
 import { httpCall } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** It only ends a hang: a replica that must join waits for the longest partition of a usual run. */
-const START_TIMEOUT_MS = 200_000;
+/** It only ends a hang: a replica that must join may wait for three partitions in a row. */
+const START_TIMEOUT_MS = 300_000;
 
 /** As systemd's RestartSec. */
 const RESTART_MS = 2_000;
