@@ -4,13 +4,21 @@ import { expect, test } from "vitest";
 import { AcmeFolder } from "../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
 import { quietLog } from "../support/control-plane.ts";
 import { scratchFolder } from "../support/scratch-folder.ts";
-import { ACME_ACCOUNT_KEY, ACME_HOST } from "./fixtures/contents.ts";
+import {
+  ACME_ACCOUNT,
+  ACME_ACCOUNT_KEY,
+  ACME_HOST,
+  ACME_HOST_IN_PROGRESS,
+} from "./fixtures/contents.ts";
 import { fixture } from "./state-folder.ts";
 
-test("a gateway's account and hosts of 1bd9ccdb open whole", () => {
+test.each([
+  ["1bd9ccdb", { key: ACME_ACCOUNT_KEY }, ACME_HOST],
+  ["23d9cbef", ACME_ACCOUNT, ACME_HOST_IN_PROGRESS],
+])("a gateway's account and hosts of %s open whole", (commit, account, saved) => {
   const stateDir = scratchFolder();
-  cpSync(fixture("1bd9ccdb"), join(stateDir, "acme"), { recursive: true });
+  cpSync(fixture(commit), join(stateDir, "acme"), { recursive: true });
   const store = new AcmeFolder(stateDir, quietLog);
-  expect(store.hosts().map((host) => store.read(host))).toEqual([ACME_HOST]);
-  expect(store.readAccount()).toEqual({ key: ACME_ACCOUNT_KEY });
+  expect(store.hosts().map((host) => store.read(host))).toEqual([saved]);
+  expect(store.readAccount()).toEqual(account);
 });

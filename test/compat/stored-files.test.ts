@@ -8,6 +8,7 @@ import {
   openFileStore,
   readResourceFile,
 } from "../../src/apps/control-plane/resources/io/file-store.ts";
+import { routeSchema } from "../../src/config/route-schema.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
 import { resourceKey } from "../../src/core/resources/resource.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "../../src/io/file/formats.ts";
@@ -251,4 +252,10 @@ test("resources are written in version 3 or 4 only while a Route needs that vers
     heads.push(contentOf(folder)["policies"]?.split(" ")[1]);
   }
   expect(heads).toEqual(["2", "3", "4", "2"]);
+});
+
+test("a Route with guards of 44ace9bc opens whole", () => {
+  const store = openFileStore(join(stateFolder("44ace9bc/policies"), "policies"), clock);
+  const { spec = "" } = store.history.get(resourceKey("Route", serviceKey("shop", "edge"))) ?? {};
+  expect(routeSchema.parse(JSON.parse(spec))).toEqual(contents.GUARDED_ROUTE);
 });

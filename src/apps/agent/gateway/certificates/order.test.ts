@@ -94,11 +94,11 @@ test("a conflict means that the validation is already running", async () => {
   expect(await attempt()).toMatchObject(ISSUED);
 });
 
-test.each<Reply>([
-  problem(404, "malformed"),
-  problem(403, "unauthorized"),
-  [200, "<p>Maintenance"],
-])("an issued certificate outlasts downloads that get %d", async (...reply) => {
+test.each<[string, Reply]>([
+  ["404", problem(404, "malformed")],
+  ["403", problem(403, "unauthorized")],
+  ["a web page", [200, "<p>Maintenance"]],
+])("an issued certificate outlasts downloads that get %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "certificate" ? reply : undefined);
   expect(await attempt()).toHaveProperty("problem");
