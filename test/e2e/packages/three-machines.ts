@@ -156,7 +156,7 @@ async function loseEach(site: Site): Promise<void> {
   for (const machine of [b, c, a]) {
     const repair = machine.lose();
     site.replicas = site.replicas.filter((one) => one !== machine);
-    await site.ask(["members"], new RegExp(`no: nothing is heard of ${machine.name};`));
+    await site.ask(["members"], new RegExp(`no: replica ${machine.name} is unreachable`));
     await site.apply();
     site.stage.note(`${machine.name} is lost, and a change is confirmed`);
     if (machine === a) {
