@@ -32,6 +32,9 @@ test("a lock is taken over when a hidden process of another user has reused its 
   onTestFinished(() => kill.mockRestore());
   lockFolder(folder)();
   expect(readdirSync(folder)).toEqual([]);
+  const otherUser = { pid: deadPid(), started: "1", token: "other", uid: 4_711 };
+  writeHolder(folder, otherUser);
+  expect(() => lockFolder(folder)).toThrow("is in use");
 });
 
 test.each<{ what: string; content: () => string }>([

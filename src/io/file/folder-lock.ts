@@ -21,6 +21,8 @@ interface Holder {
   readonly started: string;
   /** Distinguishes processes with the same pid; in containers each has pid 1. */
   readonly token: string;
+  /** Missing in the locks of earlier releases. */
+  readonly uid: number | undefined;
 }
 
 /** Each attempt removes one stale lock; needing more means that another program writes here. */
@@ -40,7 +42,12 @@ const NO_SPACE = ["ENOSPC", "EDQUOT", "EFBIG"];
  */
 export function lockFolder(folder: string, name = "lock"): () => void {
   const path = join(folder, name);
-  const own: Holder = { pid: process.pid, started: startOf(process.pid), token: TOKEN };
+  const own: Holder = {
+    pid: process.pid,
+    started: startOf(process.pid),
+    token: TOKEN,
+    uid: process.getuid?.(),
+  };
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     if (create(path, own)) return () => release(path);
     const holder = readHolder(path);
@@ -80,27 +87,29 @@ function create(path: string, own: Holder): boolean {
 /** `undefined` for a lock file that a crash left incomplete; no process holds it. */
 function readHolder(path: string): Holder | undefined {
   try {
-    const [pid, started, token] = lstatSync(path).isSymbolicLink()
+    const [pid, started, token, uid] = lstatSync(path).isSymbolicLink()
       ? JSON.parse(readlinkSync(path))
       : fieldsOf(JSON.parse(readFileSync(path, "utf8")));
-    return Number.isSafeInteger(pid) && pid > 0 ? { pid, started, token } : undefined;
+    return Number.isSafeInteger(pid) && pid > 0 ? { pid, started, token, uid } : undefined;
   } catch {
     return undefined;
   }
 }
 
-function fieldsOf({ pid, started, token }: Holder): unknown[] {
-  return [pid, started, token];
+function fieldsOf({ pid, started, token, uid }: Holder): unknown[] {
+  return [pid, started, token, uid];
 }
 
-function isAlive({ pid, started, token }: Holder): boolean {
+function isAlive({ pid, started, token, uid }: Holder): boolean {
   if (pid === process.pid) return token === TOKEN;
   try {
     process.kill(pid, 0);
   } catch (error) {
     if (errorCode(error) === "ESRCH") return false;
     // Another user's process has the pid, as is likely after a power failure. ProtectProc in a unit hides that process.
-    if (started !== "") return startOf(pid) === started;
+    // The hidden process may still be the holder if the holder ran as another user, as under sudo.
+    const wasOtherUser = uid !== undefined && uid !== process.getuid?.();
+    if (started !== "" && !wasOtherUser) return startOf(pid) === started;
   }
   const now = startOf(pid);
   return now === "" || started === "" || now === started;
