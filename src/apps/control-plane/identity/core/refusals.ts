@@ -6,16 +6,24 @@ const MAX_DELETED = 200;
 
 /** What a state refuses. It only grows, so that of any earlier or lost state may be added to the present one, in any order. */
 export interface Refusals
-  extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked"> {
+  extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
   readonly deleted: readonly Ended[];
   /** 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
 
 export function refusalsOf(authority: Authority): Refusals {
-  const { id, trustVersion, generation, revoked, deleted = [], mode } = authority;
+  const { id, trustVersion, generation, revoked, deleted = [], mode, recoveredAtMs } = authority;
   const strictSinceMs = mode === "strict" ? (authority.strictSinceMs ?? 0) : 0;
-  return { id, trustVersion, generation, revoked, deleted, strictSinceMs };
+  return {
+    id,
+    trustVersion,
+    generation,
+    revoked,
+    deleted,
+    strictSinceMs,
+    ...(recoveredAtMs && { recoveredAtMs }),
+  };
 }
 
 /** Ends tokens for good; those that joined with them stay. */
@@ -36,7 +44,7 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
     return theirs.filter(({ name, untilMs }) => untilMs > overMs && !known.has(name));
   };
   let next = authority;
-  const revoked = missing(other.revoked, authority.revoked);
+  const revoked = missing(applicableRevocations(authority, other), authority.revoked);
   if (revoked.length > 0) next = withLostRevocations(next, revoked);
   // One that is missing from a full list is no news, unless its token is back.
   const deleted = missing(other.deleted, authority.deleted).filter(
@@ -47,6 +55,14 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
   if (other.strictSinceMs > (authority.strictSinceMs ?? 0))
     next = { ...next, mode: "strict", strictSinceMs: other.strictSinceMs };
   return other.generation > next.generation ? { ...next, generation: other.generation } : next;
+}
+
+/** Replicas that were abandoned in a rebuild consider the rebuilt cluster's replica lost, and must not be able to revoke it. */
+function applicableRevocations(authority: Authority, other: Refusals): readonly Ended[] {
+  if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
+  return other.revoked.filter(
+    ({ name }) => !authority.replicas.some(({ holder }) => isRevoked({ revoked: [name] }, holder)),
+  );
 }
 
 function withLostRevocations(authority: Authority, lost: readonly Ended[]): Authority {

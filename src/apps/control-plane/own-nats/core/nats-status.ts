@@ -44,11 +44,11 @@ function serverFault({ replicaId, health, startFailure }: SupervisorFacts): OwnF
   );
   const reasons = [...failing.map(({ reason }) => reason), startFailure].filter(Boolean).join("; ");
   if (reasons === "") return undefined;
-  const action = /no space|ENOSPC|quota|is full/.test(reasons)
-    ? "free disk space in the state directory"
-    : "read the log";
+  const isDiskFull = /no space|ENOSPC|quota|is full/.test(reasons);
   return {
     description: `the NATS server of replica ${replicaId} has failed: ${reasons}`,
-    fix: `${action} of ${replicaId}; the replica restarts its NATS server automatically`,
+    fix: isDiskFull
+      ? `free disk space in the state directory of ${replicaId}, which then restarts its NATS server`
+      : `wait for the automatic restart; if the error persists, stop ${replicaId}, empty its state directory, and start it with --join and a new token`,
   };
 }

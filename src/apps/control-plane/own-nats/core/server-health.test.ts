@@ -16,6 +16,12 @@ test.each([
   ["a write error", FULL, false, [3, 9, 21, 45, 69, 93, 117]],
   ["a frozen process", { hasResponded: false, errors: ["timeout"] }, false, [10, 30, 70]],
   ["a server that stays behind a quorum", BEHIND, true, [120]],
+  [
+    "a broken stream without a quorum",
+    reports("is not current: stream not found"),
+    false,
+    [30, 90],
+  ],
   ["a server that waits for a quorum", BEHIND, false, []],
 ])("restarts for %s", (_, check, hasQuorum, expected) => {
   const restartsAt: number[] = [];
@@ -32,8 +38,11 @@ test.each([
 test("a store is replaced if restarts do not help, unless the disk is full or the server was stable since", () => {
   const damaged = reports("JetStream meta layer apply error: bad entry");
   let health = { ...UNCHECKED, restarts: 3 };
-  expect(isBeyondRepair(afterCheck(health, damaged, true))).toBe(true);
-  expect(isBeyondRepair(afterCheck(health, FULL, true))).toBe(false);
+  expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(true);
+  expect(isBeyondRepair(afterCheck(health, FULL, true), 1e9)).toBe(false);
+  expect(isBeyondRepair(afterCheck(health, reports("JetStream not enabled"), true), 2e6)).toBe(
+    false,
+  );
   for (let count = 0; count < 60; count++) health = afterCheck(health, reports(), true);
-  expect(isBeyondRepair(afterCheck(health, damaged, true))).toBe(false);
+  expect(isBeyondRepair(afterCheck(health, damaged, true), 1e9)).toBe(false);
 });

@@ -17,12 +17,21 @@ const RESTART_AFTER_CHECKS = {
   lagging: 120,
   /** NATS never recovers from this error by itself. */
   failed: 3,
+  /** The local stream is broken, which may itself cost the quorum. These errors also appear briefly while a stream is being set up. */
+  stuck: 30,
   unresponsive: 10,
 } as const;
 
 /** Source: nats-server, `healthz` in server/monitor.go. */
 const PERMANENT_ERROR =
   /write error|apply error|not enabled|meta layer is not running|could not be recovered/;
+
+/** Source: nats-server, `isStreamHealthy` in server/jetstream_cluster.go. */
+const LOCAL_STREAM_ERROR =
+  /assignment error|stream not found|node missing|node skew|monitor goroutine not running/;
+
+/** After a full disk, NATS may report only that JetStream is disabled. Its store is then intact, and a second store would not fit. */
+const REPLACEMENT_FREE_BYTES = 512 * 1024 * 1024;
 
 const MAX_BACKOFF_FACTOR = 8;
 const STABLE_AFTER_CHECKS = 60;
@@ -65,6 +74,7 @@ function statusOf(
   if (!hasResponded) return "unresponsive";
   if (errors.length === 0) return "healthy";
   if (errors.some((error) => PERMANENT_ERROR.test(error))) return "failed";
+  if (errors.some((error) => LOCAL_STREAM_ERROR.test(error))) return "stuck";
   return hasQuorum ? "lagging" : "waiting";
 }
 
@@ -79,8 +89,12 @@ export function afterRestart({ restarts }: ServerHealth): ServerHealth {
 }
 
 /** Whether restarts do not repair the server, so that its store must be replaced. A new store does not help a full disk. */
-export function isBeyondRepair({ status, restarts, reason }: ServerHealth): boolean {
-  return (
-    status === "failed" && restarts >= DAMAGED_AFTER_RESTARTS && !/no space|quota/.test(reason)
-  );
+export function isBeyondRepair(
+  { status, checks, restarts, reason }: ServerHealth,
+  freeBytes: number,
+): boolean {
+  const isBroken =
+    status === "failed" || (status === "stuck" && checks >= RESTART_AFTER_CHECKS.stuck);
+  const hasSpace = freeBytes >= REPLACEMENT_FREE_BYTES && !/no space|quota/.test(reason);
+  return isBroken && hasSpace && restarts >= DAMAGED_AFTER_RESTARTS;
 }

@@ -96,8 +96,7 @@ export class NatsProcess {
   async restart(): Promise<void> {
     const { config } = this.#running ?? {};
     if (config === undefined) return;
-    const { bavail, bsize } = await statfs(this.#options.folder);
-    if (bavail * bsize < RESTART_FREE_BYTES)
+    if ((await freeBytesIn(this.#options.folder)) < RESTART_FREE_BYTES)
       throw new Error("the disk of the state directory is full");
     await this.#writeConfig(config);
     await this.stop();
@@ -199,4 +198,10 @@ function announcedAddress(portsFolder: string): string | undefined {
     // The file is missing or incomplete.
     return undefined;
   }
+}
+
+/** Returns the free space on the disk of a directory. */
+export async function freeBytesIn(folder: string): Promise<number> {
+  const { bavail, bsize } = await statfs(folder);
+  return bavail * bsize;
 }

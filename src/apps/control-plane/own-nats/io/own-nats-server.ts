@@ -28,6 +28,7 @@ import {
   NatsMemberServers,
   type Wanted,
 } from "./nats-member-servers.ts";
+import { freeBytesIn } from "./nats-process.ts";
 import type { OwnAddress } from "./own-address.ts";
 import type { StreamContent } from "./stream-copy.ts";
 
@@ -283,7 +284,10 @@ export class OwnNatsServer {
 
   async #takeSurvey(site: Site): Promise<void> {
     const { servers, wanted, log } = site;
-    const result = await survey(site);
+    const [result, freeBytes] = await Promise.all([
+      survey(site),
+      freeBytesIn(this.#options.folder),
+    ]);
     if (servers !== this.#servers) return;
     if (this.#survey === undefined) await servers.clearEarlierNatsMembers();
     this.#survey = result;
@@ -291,7 +295,7 @@ export class OwnNatsServer {
     this.#lacksSinceMs = damaged === servers.name ? (this.#lacksSinceMs ?? atMs) : undefined;
     const isDamaged =
       atMs - (this.#lacksSinceMs ?? atMs) >= DAMAGED_AFTER_MS ||
-      servers.health(wanted).some(isBeyondRepair);
+      servers.health(wanted).some((health) => isBeyondRepair(health, freeBytes));
     // A new NATS member starts with an empty store, which only a quorum of the others can fill.
     if (!isDamaged || !hasQuorumWithout(groups, servers.name)) return;
     [this.#damagedNatsMember, this.#lacksSinceMs] = [servers.name, undefined];

@@ -127,9 +127,9 @@ async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Pr
     log,
   });
   await cleanup.waitFor(checks.checkAll());
+  await cleanup.waitFor(refuseCopy(protocol, stored(), options));
   if (shared.whyRevoked !== "")
     throw new MeshError("PERMISSION_DENIED", shared.whyRevoked, { isPermanent: true });
-  await cleanup.waitFor(refuseCopy(protocol, stored(), options));
   const address = new OwnAddress({
     ...options,
     stored,

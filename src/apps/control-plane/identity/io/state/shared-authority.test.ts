@@ -126,3 +126,15 @@ test("a revocation that arrives while the disk is full is saved afterwards", asy
   clock.advance(SAVE_RETRY_MS);
   expect(save.mock.calls[1]?.[0].authority.revoked).toEqual(LOST.revoked);
 });
+
+test("a receipt from before a rebuild revokes members, but not the rebuilt cluster's replicas", () => {
+  const rebuilt = replicaWith({ authority: { ...FIRST.authority, recoveredAtMs: 1 }, secrets });
+  const own = FIRST.authority.replicas.map(({ holder }) => ({
+    name: holder,
+    untilMs: nowMs + DAY_MS,
+  }));
+  rebuilt.recall(
+    receiptOf({ authority: { ...LOST, revoked: [...LOST.revoked, ...own] }, secrets }),
+  );
+  expect(rebuilt.current.authority.revoked).toEqual(LOST.revoked);
+});

@@ -111,6 +111,14 @@ test("a server with another root cannot exclude a replica", async () => {
   expect(b.exclusions).toEqual([]);
 });
 
+test("a revoked replica cannot install a CA state, although it has the root key", async () => {
+  const { start } = aNetwork();
+  const a = start("a", "ac", REVOKED);
+  await start("b", "ab", { recoveredAtMs: 1 }).protocol.check("a:7400");
+  await a.protocol.check("b:7400");
+  expect(a.shared.current.authority.replicas.map(({ holder }) => holder)).toEqual(["a", "c"]);
+});
+
 test("altered requests and replayed responses are rejected", async () => {
   const { start, servers } = aNetwork();
   const [a, b] = [start("a", "ab"), start("b", "ab")];
@@ -132,7 +140,7 @@ test.each(["a", "b"] as const)(
   async (caller) => {
     const { start } = aNetwork();
     const replicas = {
-      a: start("a", "a", { version: 99, nats: { ...NATS, hasMoved: false } }),
+      a: start("a", "ab", { version: 99, nats: { ...NATS, hasMoved: false } }),
       b: start("b", "abc"),
     };
     const response = await replicas[caller].protocol.check(caller === "a" ? "b:7400" : "a:7400");

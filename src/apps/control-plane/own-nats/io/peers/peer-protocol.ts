@@ -69,7 +69,7 @@ export class PeerProtocol {
         "UNAUTHENTICATED",
         "the server and the caller are not replicas of the same cluster",
       );
-    this.#adopt(request.state);
+    this.#adopt(request);
     const { sender: caller, verifyAddress } = request;
     const requestDigest = digestOf(signed.body);
     const forReplicas = this.isReplica(caller) && {
@@ -105,7 +105,7 @@ export class PeerProtocol {
     const response = RESPONSE.open(signed);
     if (response?.requestDigest !== digestOf(request.body))
       throw new Error("the response is not authentic");
-    this.#adopt(response.state);
+    this.#adopt(response);
     const reason = this.#whyExcluded(response);
     if (reason !== undefined) onExcluded(`${reason}, as the replica at ${address} has confirmed`);
     return response;
@@ -152,9 +152,10 @@ export class PeerProtocol {
     return isNeeded ? sealText(JSON.stringify(stored), peer.publicKey) : undefined;
   }
 
-  #adopt(sealed: string | undefined): void {
+  /** A revoked replica still has the root key, so the root's signature on the state is not enough. */
+  #adopt({ sender, state: sealed }: PeerRequest | PeerResponse): void {
     const { shared } = this.#options;
-    if (sealed === undefined) return;
+    if (sealed === undefined || !this.isReplica(sender)) return;
     let json: string;
     try {
       json = unsealText(sealed, shared.key);
