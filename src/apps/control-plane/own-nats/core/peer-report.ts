@@ -10,7 +10,12 @@ export interface PortFailure {
   readonly holder: string;
   readonly address: string;
   readonly reason: string;
+  /** The TCP connection succeeded, so no firewall is in the way. */
+  readonly isPortOpen?: boolean | undefined;
 }
+
+/** A TCP connection to a peer could not be opened. */
+export class ConnectError extends Error {}
 
 /** The status of a replica's own NATS server. */
 export interface NatsStatus {

@@ -96,6 +96,12 @@ test.each<[string, Situation]>([
   });
 });
 
+test("the firewall is not blamed for an open port", () => {
+  const unreachable = [{ holder: "c", address: "c:7400", reason: "no response", isPortOpen: true }];
+  const situation = cluster("abc", { reports: reports({ a: { ...HEALTHY, unreachable } }) });
+  expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");
+});
+
 test("the advice for a silent replica is a command that can succeed", () => {
   const fixFor = (change: Partial<Situation>) =>
     redundancyOf(cluster("abc", change)).faults[0]?.fix;

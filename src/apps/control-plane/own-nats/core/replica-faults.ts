@@ -37,16 +37,12 @@ export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[
     const own = reports.get(holder)?.fault;
     if (own !== undefined) return [{ replicaId, ...own }];
     const toMember = failures.filter((one) => one.holder === holder);
-    return [...new Set(toMember.map(({ address }) => address))].map((address) => ({
-      replicaId,
-      description: describe(
-        replicaId,
-        toMember.filter((one) => one.address === address),
-      ),
-      fix: running.includes(member)
-        ? `allow TCP port ${splitHostPort(address).port} from the other replicas in the firewall of ${replicaId}, or correct its --advertise`
-        : fixForSilent(replicaId, hasQuorum, needsRebuild),
-    }));
+    return [...new Set(toMember.map(({ address }) => address))].map((address) => {
+      const atPort = toMember.filter((one) => one.address === address);
+      const isBlocked = atPort.some(({ isPortOpen }) => !isPortOpen);
+      const fix = running.includes(member) ? fixForRunning(replicaId, address, isBlocked) : fixForSilent(replicaId, hasQuorum, needsRebuild);
+      return { replicaId, description: describe(replicaId, atPort), fix };
+    });
   };
   return [...new Set([...running, ...natsMembers])].flatMap(faultsAt);
 }
@@ -55,6 +51,12 @@ function describe(replicaId: string, failures: readonly ObservedFailure[]): stri
   const sources = failures.map(({ from }) => from).join(", ");
   const { address, reason } = failures[0] as ObservedFailure;
   return `replica ${replicaId} is unreachable at ${address} from ${sources} (${reason})`;
+}
+
+function fixForRunning(replicaId: string, address: string, isBlocked: boolean): string {
+  return isBlocked
+    ? `allow TCP port ${splitHostPort(address).port} from the other replicas in the firewall of ${replicaId}, or correct its --advertise`
+    : `check whether ${replicaId} is overloaded, or whether another server uses its address`;
 }
 
 /** A revocation needs a quorum, so it is advised only when it can succeed. */

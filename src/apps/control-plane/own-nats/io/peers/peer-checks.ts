@@ -2,7 +2,7 @@ import { errorMessage } from "../../../../../core/model/mesh-error.ts";
 import { shortened } from "../../../../../core/model/text.ts";
 import type { Log } from "../../../../../ports/log.ts";
 import type { NatsReplica } from "../../../identity/core/nats-members.ts";
-import type { PeerReport, PortFailure } from "../../core/peer-report.ts";
+import { ConnectError, type PeerReport, type PortFailure } from "../../core/peer-report.ts";
 import type { PeerResponse } from "./peer-messages.ts";
 import type { PeerProtocol } from "./peer-protocol.ts";
 
@@ -110,7 +110,7 @@ export class PeerChecks {
     const failedAt =
       (address: string) =>
       (error: unknown): undefined => {
-        failures.push({ holder, address, reason: reasonOf(error) });
+        failures.push({ holder, address, reason: reasonOf(error), isPortOpen: !(error instanceof ConnectError) });
       };
     const report = await this.#ask(peer).then(
       (response) => response?.report ?? NO_REPORT,

@@ -6,6 +6,7 @@ import type { ChannelAccess } from "../../../../../io/grpc/client/channel-access
 import { connectService, unverifiedAccess } from "../../../../../io/grpc/client/identity-client.ts";
 import { tcpProber } from "../../../../../io/probe/tcp-prober.ts";
 import type { PeerTransport } from "./peer-protocol.ts";
+import { ConnectError } from "../../core/peer-report.ts";
 
 const CONNECT_TIMEOUT_MS = 2_000;
 
@@ -16,7 +17,7 @@ export async function probePort(address: string, signal: AbortSignal): Promise<v
     CONNECT_TIMEOUT_MS,
     signal,
   );
-  if (!ok) throw new Error(detail);
+  if (!ok) throw new ConnectError(detail);
 }
 
 /** Uses a new connection for each call, because a firewall may pass established connections after it has closed a port. */

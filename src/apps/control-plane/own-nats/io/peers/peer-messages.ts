@@ -42,7 +42,7 @@ const response = z.object({
       fault: z.object({ description: z.string(), fix: z.string() }).optional(),
       natsReason: z.string(),
       unreachable: z
-        .array(z.object({ holder: z.string(), address: z.string(), reason: z.string() }))
+        .array(z.object({ holder: z.string(), address: z.string(), reason: z.string(), isPortOpen: z.boolean().optional() }))
         .readonly(),
     })
     .optional(),

@@ -11,6 +11,7 @@ import { SharedAuthority } from "../../../identity/io/state/shared-authority.ts"
 import { signed } from "../../../identity/io/state/signed-authority.ts";
 import { PeerChecks } from "./peer-checks.ts";
 import { PeerProtocol, type PeerTransport } from "./peer-protocol.ts";
+import { ConnectError } from "../../core/peer-report.ts";
 
 const KEYS: Record<string, string> = { a: newKey(), b: newKey(), c: newKey() };
 const newCa = () =>
@@ -69,7 +70,7 @@ function aNetwork() {
     servers.set(`${id}:7400`, server);
     const peers = () => natsReplicas(shared.current.authority).filter((one) => !shared.isOwn(one));
     const probe = async (port: string) =>
-      closed.has(port) ? Promise.reject(new Error("timeout")) : undefined;
+      closed.has(port) ? Promise.reject(new ConnectError("timeout")) : undefined;
     return {
       shared,
       protocol,
@@ -172,7 +173,7 @@ test("a closed port is reported after two checks, and an earlier release counts 
   await checks.checkAll();
   expect([checks.unreachable, checks.areAllHealthy]).toEqual([[], false]);
   await checks.checkAll();
-  expect(checks.unreachable).toEqual([{ holder: "b", address: "b:7403", reason: "timeout" }]);
+  expect(checks.unreachable).toEqual([{ holder: "b", address: "b:7403", reason: "timeout", isPortOpen: false }]);
   closed.clear();
   await checks.checkAll();
   expect([checks.unreachable, checks.areAllHealthy]).toEqual([[], true]);
