@@ -1,4 +1,6 @@
 /** `npm run e2e -- systemd`: the life of a packaged cluster under a real systemd. See README.md. */
+
+import { fencesIn } from "../../support/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -31,6 +33,7 @@ const PHASES = [
   rebuild,
   restore,
   restoreOntoNewMachines,
+  handleTheft,
   uninstall,
 ];
 
@@ -206,9 +209,32 @@ async function restoreOntoNewMachines(site: Site): Promise<void> {
   await operator.run(d, "weir agents --all-replicas", /^(?=.*cp-1:)(?=.*cp-2:)(?=.*cp-3:)/s);
 }
 
-/** Also covers the units that the cluster does not use: a standalone server, and an agent without a control plane. */
-async function uninstall({ machines: [, b], operator, load }: Site): Promise<void> {
+/** The last runbook invalidates all certificates, so it runs without load. */
+async function handleTheft({ spares, operator, load }: Site): Promise<void> {
+  const [d, e] = spares;
+  const runbooks = fencesIn("docs/tasks/security.md", "runbook");
+  const follow = (name: string): Promise<string> => {
+    const code = (runbooks.get(name) ?? "false")
+      .replace("cp-2", e.name)
+      .replace("weir init --state-dir /var/lib/weir", `sudo weir init --state-dir ${STATE}`);
+    return operator.run(d, code);
+  };
+  await operator.run(
+    d,
+    'weir join "$(weir token create --role operator --name ann)" --identity ann',
+  );
+  await follow("holder");
+  await operator.run(d, "! weir get --identity ann", /revoked/);
   await load.stop();
+  await follow("theft");
+  await operator.until(e, SHOW_EXIT, /=78\n.*=failed/);
+  await operator.until(d, "weir token create --role replica");
+  await operator.follow("rejoin", [e]);
+  await operator.verify(spares);
+}
+
+/** Also covers the units that the cluster does not use: a standalone server, and an agent without a control plane. */
+async function uninstall({ machines: [, b], operator }: Site): Promise<void> {
   await operator.follow("uninstall", [b]);
   await operator.run(
     b,
