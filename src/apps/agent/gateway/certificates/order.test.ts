@@ -36,16 +36,17 @@ async function aCustomer() {
   const store = new AcmeFolder(folder, log);
   mock.fetchAnswer = async (host) => store.read(host)?.order?.challenge?.answer;
   const deps = { directory: mock.directory, store, keys: siteKeys(), clock, log };
+  const gateway = { isStopped: false };
   const attempt = (host = HOST, email?: string) =>
     completeOrder(new Site(host, deps), {
       ...deps,
       authority: acmeAuthority({ ...deps, email, ca: undefined, softwareVersion: "1" }),
       wallMs: clock.wallMs,
       present: async () => undefined,
-      isStopped: () => false,
+      isStopped: () => gateway.isStopped,
     });
   const counts = (...events: string[]): number[] => events.map((event) => mock.count(event));
-  return { mock, store, time, attempt, counts };
+  return { mock, deps, gateway, store, time, attempt, counts };
 }
 
 test.each([HOST, `${"a".repeat(60)}.example.com`])(
@@ -162,4 +163,62 @@ test("a chain is accepted in any order, but not with a key in it", async () => {
   expect(await attempt("blog.example.com")).toMatchObject({
     problem: expect.stringContaining("other than certificates"),
   });
+});
+
+test.each(["open", "finalize"])(
+  "a gateway that stops during the step %s keeps its successor's certificate",
+  async (last) => {
+    const { mock, gateway, store, attempt } = await aCustomer();
+    const saved = { host: HOST, certificate: { directory: mock.directory, cert: "c", key: "k" } };
+    mock.after = async (step, reply) => {
+      if (step !== last) return reply;
+      gateway.isStopped = true;
+      await store.write(saved);
+      return step === "open" ? reply : problem(403, "unauthorized");
+    };
+    await attempt();
+    expect(store.read(HOST)).toEqual(saved);
+  },
+);
+
+test.each<[string, Reply]>([
+  ["the page of a firewall", [403, "<p>Blocked"]],
+  ["badNonce", problem(400, "badNonce")],
+])("an issued certificate outlasts polls that get %s", async (_, reply) => {
+  const { mock, attempt } = await aCustomer();
+  mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
+  await attempt();
+  await attempt();
+  mock.before = () => undefined;
+  expect([await attempt(), mock.count("issued")]).toMatchObject([ISSUED, 1]);
+});
+
+test("validations that fail during outages stay within five an hour", async () => {
+  const { mock, deps, time, attempt } = await aCustomer();
+  mock.fetchAnswer = async () => undefined;
+  mock.after = async (step, reply) =>
+    step === "challenge" ? problem(503, "serverInternal") : reply;
+  for (let count = 1; time.nowMs < 3_600_000; count++) {
+    const outcome = await attempt();
+    if ("value" in outcome) throw new Error("the host should be unreachable");
+    const site = new Site(HOST, deps);
+    time.nowMs += site.failed(outcome, count);
+    await site.written();
+  }
+  expect(mock.count("challenge")).toBe(4);
+});
+
+test("a validation that never ends lets other gateways order", async () => {
+  const { mock, store, attempt } = await aCustomer();
+  mock.before = (step) => (step === "challenge" ? problem(409, "conflict") : undefined);
+  mock.after = async (_, [status, body, headers]) => [
+    status,
+    body,
+    { ...headers, "retry-after": "60" },
+  ];
+  expect([await attempt(), await attempt(), store.read(HOST)?.order]).toMatchObject([
+    { kind: "away" },
+    { kind: "refused" },
+    { isRejected: true },
+  ]);
 });

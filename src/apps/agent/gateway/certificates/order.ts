@@ -27,6 +27,9 @@ const REPEAT_AFTER_MS = 45_000;
 /** For an order without an expiry time. Source: the order lifetime of Let's Encrypt. */
 const DEFAULT_LIFE_MS = 7 * 86_400_000;
 
+/** Let's Encrypt allows five failed validations an hour, which the short backoff after an outage would exceed. */
+const VALIDATION_SPACING_MS = 20 * 60_000;
+
 const UNFINISHED: AuthorityFailure = {
   kind: "away",
   problem: "the authority has not completed the order in time",
@@ -48,6 +51,7 @@ type Outcome = Awaited<Answer<Pair>>;
 
 /** Completes the site's saved order, or a new one. After a failure, the site keeps the order unless it is invalid or has expired. */
 export async function completeOrder(site: Site, deps: OrderDependencies): Answer<Pair> {
+  const wasInterrupted = isValidating(site) && site.failure !== undefined;
   if (site.order !== undefined) {
     const resumed = new OrderAttempt(site, site.order, deps);
     const outcome = await resumed.run();
@@ -56,7 +60,18 @@ export async function completeOrder(site: Site, deps: OrderDependencies): Answer
   }
   const opened = await deps.authority.open(site.host);
   if (!("value" in opened)) return opened;
-  return new OrderAttempt(site, { ...opened.value, key: deps.keys.newKey() }, deps).run();
+  const outcome = await new OrderAttempt(
+    site,
+    { ...opened.value, key: deps.keys.newKey() },
+    deps,
+  ).run();
+  if ("value" in outcome || !wasInterrupted || !isValidating(site)) return outcome;
+  // This validation may also fail unseen, and the next attempt would then start another at once.
+  return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
+}
+
+function isValidating({ order }: Site): boolean {
+  return order?.requested === "validation";
 }
 
 /** Polls one order, and requests each of its steps once. */
@@ -91,7 +106,6 @@ class OrderAttempt {
     await this.#save({ expiresAtMs: this.#expiresAtMs, isRejected: undefined });
     for (let polls = 1; !isStopped(); polls++) {
       const answer = await authority.stateOf(this.#order.url);
-      // The process that takes over owns the saved order from now on.
       if (isStopped()) break;
       this.#wasFound ||= !("value" in answer) || answer.value.status !== "unknown";
       const outcome = await ("value" in answer
@@ -159,19 +173,30 @@ class OrderAttempt {
 
   /** No replica lags for a whole attempt, so an order that was never found in that time has been deleted. */
   async #postpone(retryAfterMs: number): Answer<Pair> {
-    return this.#wasFound
-      ? { ...this.#obstacle, retryAfterMs }
-      : this.#drop(this.#obstacle.problem);
+    if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
+    const isStuck =
+      this.#inherited === "validation" &&
+      this.#accepted.has("validation") &&
+      isValidating(this.#site);
+    if (!isStuck) return { ...this.#obstacle, retryAfterMs };
+    // Boulder never restarts a validation whose result it lost, but the account of another gateway gets a new one.
+    await this.#save({ isRejected: true });
+    return { ...this.#obstacle, kind: "refused", retryAfterMs };
   }
 
   async #drop(problem: string): Answer<Pair> {
     this.isDropped = true;
-    await this.#site.saveOrder(undefined);
+    await this.#write(undefined);
     return { kind: "refused", problem };
   }
 
   #save(progress: Partial<SavedOrder>): Promise<void> {
     this.#order = { ...this.#order, ...progress };
-    return this.#site.saveOrder(this.#order);
+    return this.#write(this.#order);
+  }
+
+  /** After a stop, the host's file belongs to the process that takes over, and may already hold a new certificate. */
+  async #write(order: SavedOrder | undefined): Promise<void> {
+    if (!this.#deps.isStopped()) await this.#site.saveOrder(order);
   }
 }

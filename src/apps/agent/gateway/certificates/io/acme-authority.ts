@@ -61,7 +61,11 @@ async function open(session: AcmeSession, host: string): Promise<OpenedOrder> {
 
 async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
   const response = await session.post(url).catch(tolerate(400, 401, 403, 404, 410));
-  if (response instanceof AcmeError) return { status: "unknown", problem: response.message };
+  if (response instanceof AcmeError) {
+    // Neither a rejected nonce nor the page of a firewall says anything about the order.
+    if (response.status < 404 && ["", "badNonce"].includes(response.type)) throw response;
+    return { status: "unknown", problem: response.message };
+  }
   const order = contentOf(response, orderSchema);
   const { status, certificate, finalize: finalizeUrl } = order;
   if (status === "valid" && certificate) return download(session, certificate);

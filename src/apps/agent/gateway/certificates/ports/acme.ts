@@ -54,7 +54,7 @@ export interface SavedOrder extends OpenedOrder {
   readonly challenge?: Challenge | undefined;
   /** The last step that may have reached the authority. It is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
-  /** The authority rejected a request of the last attempt, although the order is still open. */
+  /** The authority rejected a request of the last attempt or never ended the validation, although the order is still open. */
   readonly isRejected?: boolean | undefined;
 }
 
