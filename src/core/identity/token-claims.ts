@@ -8,10 +8,17 @@ const SCOPE_CLAIMS = ["scope", "scp"];
 
 /**
  * Why the token is not for this rule, or not now; `""` when it is. Source: RFC 7519, 4.1, and RFC 9068, 4.
- * A token without `aud`, such as an access token of Amazon Cognito, names its application in `client_id`.
+ * An access token of Amazon Cognito names its application in `client_id`. In other tokens, that claim names the sender and not the recipient.
  */
 export function whyNotValid(
-  { iss, client_id: clientId, aud = clientId, exp, nbf = 0 }: Claims,
+  {
+    iss,
+    client_id: clientId,
+    token_use: use,
+    aud = use === "access" ? clientId : undefined,
+    exp,
+    nbf = 0,
+  }: Claims,
   { issuer, audiences }: Pick<JwtSpec, "issuer" | "audiences">,
   wallMs: number,
   skewMs: number,

@@ -27,3 +27,31 @@ function faultsOf(text: string | TextSpec | undefined): string[] {
       : `${found} is no syntax of JavaScript's regular expressions, and stands for its own characters; ${advice}`;
   });
 }
+
+/** The same match for JavaScript, spelled so that `foreignSyntax` finds nothing in it. */
+export function withoutForeignSyntax(match: MatchSpec): MatchSpec {
+  const ofFields = (fields: MatchSpec["headers"]): MatchSpec["headers"] =>
+    fields &&
+    Object.fromEntries(
+      Object.entries(fields).map(([name, text]) => [
+        name,
+        typeof text === "string" ? text : respelled(text),
+      ]),
+    );
+  const { path, headers, query } = match;
+  return {
+    ...match,
+    path: path && respelled(path),
+    headers: ofFields(headers),
+    query: ofFields(query),
+  };
+}
+
+function respelled(text: TextSpec): TextSpec {
+  if (text.regex === undefined || faultsOf(text).length === 0) return text;
+  const regex = text.regex.replace(
+    /\\([pPAzZQEhHRKGXae]|x(?=\{))|\\./g,
+    (all, letter) => letter ?? all,
+  );
+  return { regex: regex.replaceAll("[:", "[\\:") };
+}

@@ -1,4 +1,5 @@
 import type { CorsSpec } from "./filter-spec.ts";
+import { withoutForeignSyntax } from "./foreign-syntax.ts";
 import { rulesWithClosedGuards, unavailableRule } from "./guards-as-rules.ts";
 import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
 import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
@@ -34,6 +35,8 @@ export function withoutGuardFields(route: RouteSpec): RouteSpec {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
+      // A closed guard copies the matches of open rules, for which the schema is less strict.
+      matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },
     };

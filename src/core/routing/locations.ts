@@ -2,10 +2,17 @@ import type { ServiceKey } from "../model/names.ts";
 import { MatchIndex } from "./match-index.ts";
 import { compileMatch, type RouteRequest } from "./request-match.ts";
 import type { GuardSpec, LocationSpec, SpecReaders } from "./route-spec.ts";
-import { looseMatch, loosePath, normalMatch } from "./rule-path.ts";
+import { looseMatch, normalMatch, withLowerCase } from "./rule-path.ts";
 
 /** Tests the host of a request and its path. @param path normalised, without its query */
 export type LocationTest = (request: RouteRequest, path: string) => boolean;
+
+/** Like `LocationTest`. @param readings the `loosePaths` of the path, which all guards share */
+export type GuardScope = (
+  request: RouteRequest,
+  path: string,
+  readings: readonly string[],
+) => boolean;
 
 const NO_CALLER = (): string => "";
 
@@ -33,22 +40,30 @@ export function guardScope(
   { matches = [{}], except = [] }: GuardSpec,
   service: ServiceKey,
   readers: SpecReaders,
-): LocationTest {
+): GuardScope {
   const testOf = (locations: readonly LocationSpec[]): LocationTest =>
     locationTest(locations, service, readers);
   const isPattern = ({ path }: LocationSpec): boolean => path?.regex !== undefined;
   const loose = new MatchIndex(
-    matches.map((one) => compileMatch(looseMatch(one), true, service, readers.regExp)),
+    matches
+      .filter((one) => !isPattern(one))
+      .map((one) => compileMatch(looseMatch(one), true, service, readers.regExp)),
   );
-  const matchesPattern = testOf(matches.filter(isPattern));
+  const matchesPattern = locationTest(matches.filter(isPattern), service, {
+    ...readers,
+    regExp: (source) => readers.regExp(withLowerCase(source)),
+  });
   const isExempt = testOf(except.filter((one) => !isPattern(one)));
   const isExemptByPattern = testOf(except.filter(isPattern));
-  return (request, path) => {
-    const lenient = loosePath(path);
+  return (request, path, readings) => {
     const isMatched =
-      loose.find(request, lenient, NO_CALLER) !== undefined ||
       matchesPattern(request, path) ||
-      matchesPattern(request, `${lenient}/`);
+      readings.some(
+        (one) =>
+          loose.find(request, one, NO_CALLER) !== undefined ||
+          matchesPattern(request, one) ||
+          matchesPattern(request, `${one}/`),
+      );
     if (!isMatched || isExempt(request, path)) return false;
     // An exception for `.*\.css` must not admit `/admin;.css`.
     return !isExemptByPattern(request, path) || UNCERTAIN_SEPARATOR.test(path);

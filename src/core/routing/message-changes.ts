@@ -67,13 +67,17 @@ export function headerLines(headers: HeaderList): string {
   return headers.map(([name, value]) => `${name}: ${value}\r\n`).join("");
 }
 
-/** `headers`, and those of `defaults` whose names they lack or that protect against shared caches. */
+/** `headers`, and those of `defaults` whose names they lack or that protect against shared caches. Cookies count by their own names. */
 export function withDefaults(headers: HeaderList, defaults: HeaderList = []): HeaderList {
   const isMissing = (header: HeaderList[number]): boolean =>
     isCacheProtection(header)
       ? !headers.includes(header)
-      : headers.every(([name]) => name !== header[0]);
+      : headers.every((one) => subjectOf(one) !== subjectOf(header));
   return withoutSharing([...headers, ...defaults.filter(isMissing)]);
+}
+
+function subjectOf([name, value]: HeaderList[number]): string {
+  return name === "set-cookie" ? `${name} ${value.split("=", 1)[0]}` : name;
 }
 
 /** @param target a path with its query, which stays. @param prefix that matched, without a slash at its end */

@@ -2,7 +2,7 @@ import { mergedSlashes, normalPathWithSlashes } from "../model/normal-path.ts";
 import { rewrittenPath } from "./message-changes.ts";
 import { inPrecedence, type Match, type RouteRequest } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
-import { hasDotSegment, loosePath, withGroups, withOneRoot, withOwnSlashes } from "./rule-path.ts";
+import { hasDotSegment, loosePaths, withGroups, withOneRoot, withOwnSlashes } from "./rule-path.ts";
 import type { Guard, Rule, ServiceRules } from "./service-rules.ts";
 
 /** A path with its query, and the prefix that earlier routes removed from it. */
@@ -41,7 +41,7 @@ export function chooseRule<Request extends RouteRequest>(
   { path: target, isPublic }: RoutedTarget,
   facts: ChoiceFacts<Request>,
 ): RuleChoice {
-  const { isGuarded } = rules;
+  const { isGuarded, guardIndex } = rules;
   const sent = isPublic === true || isGuarded ? withoutQuery(target) : "";
   const kept = normalPathWithSlashes(sent);
   if (kept === undefined) {
@@ -50,18 +50,25 @@ export function chooseRule<Request extends RouteRequest>(
   }
   const [merged, query] = [mergedSlashes(kept), target.slice(sent.length)];
   const match = find(rules, rules.normalIndex, request, merged + query, facts);
-  const guard = rules.guardIndex?.find(request, loosePath(merged) + query, facts.caller);
-  if (guard !== undefined && isEvaded(guard, match))
+  const readings = isGuarded ? loosePaths(merged) : [];
+  if (
+    guardIndex &&
+    readings.some((one) => isEvaded(guardIndex.find(request, one + query, facts.caller), match))
+  )
     return { match: undefined, path: target, isAmbiguous: true };
   const isMerged = kept === merged || rules.spec.mergeSlashes === true;
   const path = isMerged ? merged : withOwnSlashes(match ?? ANY_PATH, kept, merged);
   const choice = rewritten(match, path + query, true);
   if (rules.guards.length === 0) return choice;
-  return { ...choice, guards: rules.guards.filter(({ appliesTo }) => appliesTo(request, merged)) };
+  return {
+    ...choice,
+    guards: rules.guards.filter(({ appliesTo }) => appliesTo(request, merged, readings)),
+  };
 }
 
 /** Whether a lenient server would take the request for one of this guarded match: `/ADMIN`, `/admin;a`. */
-function isEvaded(guard: Match<Rule>, match: Match<Rule> | undefined): boolean {
+function isEvaded(guard: Match<Rule> | undefined, match: Match<Rule> | undefined): boolean {
+  if (guard === undefined) return false;
   if (match === undefined) return true;
   return guard.target !== match.target && inPrecedence([match, guard])[0] === guard;
 }

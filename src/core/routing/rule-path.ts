@@ -65,10 +65,54 @@ export function hasDotSegment(target: string): boolean {
 }
 
 /** A normalised path as lenient servers route it: in any case, without parameters, and with any kind of slash. */
-export function loosePath(path: string): string {
+function loosePath(path: string): string {
   if (!/[A-Z%;\\]|.\/$/.test(path)) return path;
-  const slashed = path.toLowerCase().replace(/%2f|%5c|\\/g, "/");
-  return mergedSlashes(slashed.replace(/;[^/]*/g, "")).replace(/(.)\/$/, "$1");
+  return folded(path.replace(/%2f|%5c|\\/gi, "/").replace(PARAMETERS, ""));
+}
+
+function folded(path: string): string {
+  return mergedSlashes(path.toLowerCase()).replace(/(.)\/$/, "$1");
+}
+
+const PARAMETERS = /;[^/]*/g;
+
+/** Servers that decode a path before they route it do not distinguish these from their escapes. */
+const PUNCTUATION = /[!"$&'()*+,:<=>@[\]^`{|}]/g;
+
+/**
+ * The ways in which servers read a normalised path, to be compared with a `looseMatch`. Servers differ in whether they decode
+ * escapes, and in whether they remove parameters before decoding, afterwards, or not at all.
+ */
+export function loosePaths(path: string): string[] {
+  if (!/[^\w/.~-]/.test(path)) return [loosePath(path)];
+  const ascii = path.replace(/[\x80-\xff]/g, escaped);
+  const decoded = ascii.replace(
+    /%[2-7][\dA-F]/g,
+    (one) => decodeURIComponent(one).match(PUNCTUATION)?.[0] ?? one,
+  );
+  const spellings = new Set(
+    [path, decoded, ascii.replace(PUNCTUATION, escaped)].flatMap((one) => [
+      one,
+      one.replace(PARAMETERS, ""),
+    ]),
+  );
+  return [...new Set([...spellings].flatMap((one) => [loosePath(one), folded(one)]))];
+}
+
+function escaped(character: string): string {
+  return `%${character.charCodeAt(0).toString(16)}`;
+}
+
+const PATTERN_TOKEN =
+  /\(\?<[^>]*>|\\(?:x[\dA-Fa-f]{2}|u[\dA-Fa-f]{4}|c[A-Za-z]|.)|\[(?:\\.|[^\]\\])*\]|[A-Z]/gs;
+
+/** Extends a regular expression to the lower-case form of all that it matches. The linear engine has no flag for this. */
+export function withLowerCase(source: string): string {
+  return source.replace(PATTERN_TOKEN, (token) => {
+    if (token.startsWith("(")) return token;
+    const capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ".match(new RegExp(token, "g"))?.join("");
+    return capitals ? `(?:${token}|[${capitals.toLowerCase()}])` : token;
+  });
 }
 
 export function looseMatch(match: MatchSpec): MatchSpec {

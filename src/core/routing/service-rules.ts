@@ -4,7 +4,7 @@ import type { Fault } from "./fault.ts";
 import type { FilterField, FilterSpecs } from "./filter-spec.ts";
 import { commonRequestHeaders, hasGuards } from "./guarded-route.ts";
 import type { LabelSubset } from "./label-subset.ts";
-import { guardScope, type LocationTest } from "./locations.ts";
+import { type GuardScope, guardScope } from "./locations.ts";
 import { MatchIndex } from "./match-index.ts";
 import { type HeaderList, headerChanges, inTurn, type MessageChanges } from "./message-changes.ts";
 import { compileMatch } from "./request-match.ts";
@@ -63,7 +63,7 @@ export interface Rule {
 export interface Guard {
   readonly name: string;
   readonly spec: GuardSpec;
-  readonly appliesTo: LocationTest;
+  readonly appliesTo: GuardScope;
   /** Adds the guard's filters to those of a rule. The result is cached. */
   protect(handling: Handling): Handling;
 }
@@ -78,7 +78,7 @@ export interface ServiceRules {
   readonly index: MatchIndex<Rule>;
   /** For paths that are normalised. */
   readonly normalIndex: MatchIndex<Rule>;
-  /** The matches of the guarded rules, for paths as `loosePath` reads them; `undefined` without any. */
+  /** The matches of the guarded rules, for paths as `loosePaths` reads them; `undefined` without any. */
   readonly guardIndex: MatchIndex<Rule> | undefined;
   readonly guards: readonly Guard[];
   /** Whether the Route has guards or guarded rules. */

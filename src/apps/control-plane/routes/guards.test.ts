@@ -193,3 +193,52 @@ test.each<[object, string]>([
 ])("the Route %j is refused", (route, message) => {
   expect(() => compiled(route)).toThrow(message);
 });
+
+test.each<[MatchSpec["path"], string]>([
+  [{ prefix: "/api/admin" }, "/api;a%2Fb/admin"],
+  [{ prefix: "/admin" }, "/;a%5Cb/admin"],
+  [{ exact: "/users:purge" }, "/users%3apurge"],
+  [{ prefix: "/%40admin" }, "/@admin/a"],
+  [{ prefix: "/caf%C3%A9" }, "/caf\xc3\xa9"],
+  [{ regex: "/users/[^/]+/keys" }, "/users/a%2Fb/KEYS"],
+])("a guard and a guarded rule for %j cover %s", (path, sent) => {
+  const specs = [{ matches: [{ path }], networks }];
+  const outcomes = [sent, `/open${sent}`].map((one) => [
+    guardsFor(compiled({ guards: specs }), { host: "a", path: one }),
+    decisionFor(compiled({ rules: specs }), { host: "a", path: one }).backend.status,
+  ]);
+  expect(outcomes).toEqual([
+    [["guard-1"], 400],
+    [[], undefined],
+  ]);
+});
+
+test.each([
+  ["/userAdmin/.*", "/userAdmin;a/b", true],
+  ["/(?<Id>[A-Z]{16})\\b/\\D", "/abcdefghijklmnop/x", true],
+  ["/caf%c3%a9", "/CAF%C3%A9", true],
+  ["/[A-C]\\D", "/a1", false],
+  ["/[A-C]\\D", "/dx", false],
+])("a guard for the expression %s applies to %s: %s", (regex, path, isGuarded) => {
+  const rules = compiled({ guards: [{ matches: [{ path: { regex } }], networks }] });
+  expect(guardsFor(rules, { host: "a", path })).toEqual(isGuarded ? ["guard-1"] : []);
+});
+
+test.each<RouteSpec>([
+  { guards: [{ jwt: { ...jwt, claimHeaders: { proxy_user: "sub" } } }] },
+  {
+    guards: [{ matches: [ADMIN], networks }],
+    rules: [
+      { matches: [{ path: { regex: "/\\admin|/[[:digit:]]" }, headers: { v: { regex: "\\z" } } }] },
+    ],
+  },
+])("the forms of %j for earlier releases are valid and closed", (route) => {
+  for (const kind of ["FilteredRoute", "Route"]) {
+    const { backend } = decisionFor(compiled(formOf(kind, route)), {
+      host: "a",
+      path: "/admin",
+      v: "z",
+    });
+    expect(backend.status).toBe(503);
+  }
+});

@@ -1,4 +1,5 @@
 import { routeSchema } from "../../../config/route-schema.ts";
+import { changeFault } from "../../../config/rule-parts.ts";
 import {
   hasFilterFields,
   hasGuardFields,
@@ -31,9 +32,9 @@ export const ROUTE: ResourceKind<RouteSpec> = {
   deliveredAs(json) {
     const { data } = routeSchema.safeParse(JSON.parse(json));
     if (data === undefined || !(hasFilterFields(data) || hasGuardFields(data))) return undefined;
-    const plain = { [ROUTE_KIND]: JSON.stringify(withoutFilterFields(data)) };
+    const plain = { [ROUTE_KIND]: earlierForm(withoutFilterFields(data)) };
     if (!hasGuardFields(data)) return { ...plain, [FILTERED_ROUTE_KIND]: json };
-    const filtered = JSON.stringify(withoutGuardFields(data));
+    const filtered = earlierForm(withoutGuardFields(data));
     return { ...plain, [FILTERED_ROUTE_KIND]: filtered, [GUARDED_ROUTE_KIND]: json };
   },
   needsNoInstances: ({ rules = [] }) =>
@@ -42,6 +43,16 @@ export const ROUTE: ResourceKind<RouteSpec> = {
         redirect ?? response ?? backends?.some((one) => one.service ?? one.status),
     ),
 };
+
+/**
+ * The form removes every spelling of a guard's headers, such as `proxy-user` for `proxy_user`. An agent would refuse a form that
+ * names a protected header, and keep the rules that it had before the guard.
+ */
+function earlierForm(route: RouteSpec): string {
+  return JSON.stringify(route, (key, value: unknown) =>
+    key === "remove" && Array.isArray(value) ? value.filter((name) => !changeFault(name)) : value,
+  );
+}
 
 function usesGroups({ rules = [] }: RouteSpec): boolean {
   return rules.some(

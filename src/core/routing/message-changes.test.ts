@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { withDefaults } from "./message-changes.ts";
+
+test("a response that sets one cookie keeps the session cookie that an earlier filter renewed", () => {
+  const headers = withDefaults(
+    [["set-cookie", "state=2"]],
+    [
+      ["set-cookie", "state=1"],
+      ["set-cookie", "session=new"],
+    ],
+  );
+  expect(headers.map(([, value]) => value)).toEqual(["state=2", "session=new"]);
+});
