@@ -58,6 +58,7 @@ const hostSchema = z.object({
 export class AcmeFolder implements HostStore, AccountStore {
   readonly #folder: string;
   readonly #log: Log;
+  #unsavedAccount: SavedAccount | undefined;
 
   /** @throws MeshError STORAGE_FAILED */
   constructor(stateDir: string, log: Log) {
@@ -80,7 +81,9 @@ export class AcmeFolder implements HostStore, AccountStore {
     return this.#read(host, ACME_HOST_FILE, hostSchema.extend({ host: z.literal(host) }));
   }
 
-  write(saved: SavedHost): Promise<void> {
+  async write(saved: SavedHost): Promise<void> {
+    // An order is useless without its account, and the account alone may never change again.
+    if (this.#unsavedAccount !== undefined) await this.writeAccount(this.#unsavedAccount);
     return this.#write(saved.host, ACME_HOST_FILE, saved);
   }
 
@@ -96,7 +99,11 @@ export class AcmeFolder implements HostStore, AccountStore {
   }
 
   writeAccount(account: SavedAccount): Promise<void> {
-    return this.#logged(() => this.#write("account", ACME_ACCOUNT_FILE, account));
+    this.#unsavedAccount = account;
+    return this.#logged(async () => {
+      await this.#write("account", ACME_ACCOUNT_FILE, account);
+      if (this.#unsavedAccount === account) this.#unsavedAccount = undefined;
+    });
   }
 
   #logged(work: () => Promise<void>): Promise<void> {

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { TestCa } from "../../../../../../test/support/certificates.ts";
@@ -102,4 +102,14 @@ test("a directory tells the time, and what is none says so", async () => {
     kind: "away",
     problem: expect.stringContaining("ECONNREFUSED"),
   });
+});
+
+test("an account that could not be saved is saved with the next host", async () => {
+  const { store, path, problems } = aFolder();
+  mkdirSync(path("account"));
+  await store.writeAccount({ key: "first" });
+  expect(problems).toHaveLength(1);
+  rmdirSync(path("account"));
+  await store.write(SAVED);
+  expect(store.readAccount()).toEqual({ key: "first" });
 });
