@@ -32,3 +32,7 @@ test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ s
   const plan = planOf(seed, 0, false);
   expect((await run(plan)).violation).toBeUndefined();
 });
+
+test.each([183, 368])("seed %d forgets no removal because of a wrong clock", async (seed) => {
+  expect((await run(wholePlanOf(seed))).violation).toBeUndefined();
+});

@@ -29,10 +29,14 @@ export class RegistrationDates {
   claimOf(
     { firstRegisteredHlc, unansweredMs }: RegisterInput,
     time: { readonly wallMs: number },
+    newest: ProcessState | undefined,
   ): Claim {
     const claimed =
       firstRegisteredHlc ??
       (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));
+    // A date from a clock that was ahead still shows that the process is older than its successor.
+    if (claimed !== undefined && claimed > hlcAt(time.wallMs) && claimed < (newest?.firstHlc ?? 0))
+      return { firstHlc: claimed, hearsAll: this.#hearsAll };
     // A plain registration does not read the clock.
     const firstHlc = claimed === undefined ? undefined : this.#hlc.accepted(claimed, time.wallMs);
     return { firstHlc, hearsAll: this.#hearsAll };

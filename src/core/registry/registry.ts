@@ -136,7 +136,7 @@ export class Registry {
     const key = service?.key ?? serviceKey(instance.namespace, instance.service);
     const record = service?.records.get(instance.id);
     const state = record?.state ?? this.#table.stateOf(key, instance.id);
-    const claim = this.dates.claimOf(input, time);
+    const claim = this.dates.claimOf(input, time, state[0]);
     const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
     const known = state.find((process) => process.registrationId === registrationId);
     // The claim is about the id that the client sent, not about a new one in its place.

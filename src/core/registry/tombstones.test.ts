@@ -63,3 +63,13 @@ test("tombstones expire again after the clock was months behind for a moment", (
     tombstones.forgetOld({ nowMs, wallMs: WALL_MS + nowMs });
   expect(tombstones.size).toBe(0);
 });
+
+test("a tombstone that seems months old is kept for the retention time", () => {
+  const tombstones = new Tombstones(new TableDigest());
+  tombstones.set(service, idOf("a"), ended(WALL_MS - 75 * 86_400_000));
+  const sizes = [0, DEFAULT_RETENTION_MS - 1, DEFAULT_RETENTION_MS].map((nowMs) => {
+    tombstones.forgetOld({ nowMs, wallMs: WALL_MS + nowMs });
+    return tombstones.size;
+  });
+  expect(sizes).toEqual([1, 1, 0]);
+});

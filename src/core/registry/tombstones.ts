@@ -29,6 +29,8 @@ export class Tombstones {
   /** Oldest first: a Map keeps the order of insertion. */
   readonly #ended = new Map<string, Tombstone>();
   readonly #unseen = new Map<string, Tombstone>();
+  /** Only a wrong clock makes a tombstone seem long overdue, so such a tombstone expires by the monotonic clock. */
+  readonly #keptUntilMs = new WeakMap<Tombstone, number>();
   /** The lowest offsets of the wall clock from the monotonic clock, in this retention period and the one before. */
   #offsetMs = Number.POSITIVE_INFINITY;
   #previousOffsetMs = Number.POSITIVE_INFINITY;
@@ -87,10 +89,15 @@ export class Tombstones {
     }
     this.#offsetMs = Math.min(this.#offsetMs, wallMs - nowMs);
     const passedMs = nowMs + Math.min(this.#offsetMs, this.#previousOffsetMs);
-    const isOld = ({ end, firstHlc }: ProcessState) =>
-      isPast(end?.hlc ?? firstHlc, passedMs, this.#retentionMs);
-    for (const { service, id, state } of this.values())
-      if (state.every(isOld)) this.delete(service, id);
+    const isOlder = ({ state }: Tombstone, ageMs: number): boolean =>
+      state.every(({ end, firstHlc }) => isPast(end?.hlc ?? firstHlc, passedMs, ageMs));
+    for (const tombstone of this.values()) {
+      if (!isOlder(tombstone, this.#retentionMs)) continue;
+      if (isOlder(tombstone, 2 * this.#retentionMs) && !this.#keptUntilMs.has(tombstone))
+        this.#keptUntilMs.set(tombstone, nowMs + this.#retentionMs);
+      if (nowMs >= (this.#keptUntilMs.get(tombstone) ?? nowMs))
+        this.delete(tombstone.service, tombstone.id);
+    }
   }
 
   /** Drops the oldest, some at a time: finding the first one of a Map takes long after many were deleted. */

@@ -1,5 +1,6 @@
 import { serviceKey } from "../../../core/model/names.ts";
 import { isPlausibleEpoch } from "../../../core/model/origin.ts";
+import { hlcWallMs } from "../../../core/registry/hlc.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord, RecordLeases } from "../../../core/registry/record.ts";
 import type { Registry, RegistryTime } from "../../../core/registry/registry.ts";
@@ -45,8 +46,12 @@ export function restore(
   registry.forgetOld(time);
   // Ends come first: a snapshot may still have what the journal ended.
   const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
-  for (const end of [...(header?.tombstones ?? []), ...ends])
-    registry.merge(end.serviceKey, end.instanceId, [endedProcess(end)], time);
+  for (const end of [...(header?.tombstones ?? []), ...ends]) {
+    const ended = endedProcess(end);
+    // The last run still kept it, however old a wrong clock makes it seem.
+    const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
+    registry.merge(end.serviceKey, end.instanceId, [ended], then);
+  }
   const registered = journal.flatMap((entry) => ("record" in entry ? [entry.record] : []));
   const groups = restoreInstances(registry, [...records, ...registered], time, settlesAtMs);
   for (const entry of journal)
