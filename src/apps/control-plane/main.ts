@@ -1,6 +1,7 @@
 import { planReload, type Reloaded } from "../../config/reload.ts";
 import { liveKeysOf } from "../../config/setting.ts";
 import type { CompatListenerAddresses } from "../../core/model/compat-listeners.ts";
+import { RepeatedMessages } from "../../core/model/repeated-messages.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
 import { ALARMS_FILE } from "../../io/file/formats.ts";
@@ -43,6 +44,7 @@ import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
 import { type ControlPlane, startControlPlane } from "./start.ts";
+import type { TopicPeers } from "./topic.ts";
 import { xdsEncoder } from "./xds/io/encoder.ts";
 
 /** How late gRPC's health may be; probes ask once a second at most. */
@@ -102,23 +104,24 @@ function clusterOf({
   ownNats: own,
   valueSigner,
   secureBus,
-}: StartedFeatures): ClusterBus | undefined {
+}: StartedFeatures): (ClusterBus & TopicPeers) | undefined {
   const { nats = own && [], replicaId } = config;
   if (nats === undefined) return undefined;
   const baseDeps = { clock: systemClock, random: Math.random, log };
   const opened = openClusterBus({ ...config, nats, own: own?.access }, replicaId, baseDeps);
   const policies = { ...opened.policies, signer: valueSigner };
-  return { ...opened, policies, bus: secureBus(opened.bus) };
+  const refused = refusalLog(log);
+  const unreadable = (kind: string): void => refused({ kind, message: "it cannot be read" });
+  return { ...opened, policies, unreadable, bus: secureBus(opened.bus) };
 }
 
-/** Logs each kind of refused message once: any client of the bus can publish any number of them. */
-function codecOf({ cluster }: ServerConfig, log: Log): ReplicationWire {
-  const said = new Set<string>();
-  return new ReplicationWire(cluster, ({ kind, message }) => {
-    if (said.has(kind)) return;
-    said.add(kind);
-    log.warn({ kind }, `a message on the bus was refused: ${message}`);
-  });
+/** Limits the log lines for each kind of refused message: any client of the bus can publish any number of them. */
+function refusalLog(log: Log): (problem: { kind: string; message: string }) => void {
+  const logged = new RepeatedMessages();
+  return ({ kind, message }) => {
+    if (logged.isDue(kind, systemClock.nowMs()))
+      log.warn({ kind }, `a message on the bus was refused: ${message}`);
+  };
 }
 
 /** The store of resources, and the state files as health checks and backups see them. @throws MeshError */
@@ -179,7 +182,7 @@ function startPlane(
     ...(cluster && {
       cluster: {
         ...cluster,
-        codec: codecOf(config, log),
+        codec: new ReplicationWire(config.cluster, refusalLog(log)),
         trafficCodec,
         get address() {
           return ownNats?.address() ?? address;
@@ -192,7 +195,7 @@ function startPlane(
     }),
   });
   cleanup.defer(() => plane.stop());
-  const peers = cluster && { bus: cluster.bus, subjects: cluster.subjects, ...lead };
+  const peers = cluster && { ...cluster, ...lead };
   return { plane, host, calls, dnsAnswers, peers };
 }
 

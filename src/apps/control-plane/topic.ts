@@ -5,6 +5,8 @@ import type { Bus } from "../../ports/bus.ts";
 export interface TopicPeers {
   readonly bus: Bus;
   readonly subjects: ClusterSubjects;
+  /** Reports a message that cannot be read. */
+  readonly unreadable?: (kind: SubjectKind) => void;
 }
 
 export function jsonBytes(message: unknown): Uint8Array {
@@ -49,6 +51,8 @@ export class Topic<Message> {
     const subscription = peers?.bus.subscribe(peers.subjects.all(this.#kind), ({ payload }) => {
       const message = fromJsonBytes(this.#schema, payload);
       if (message !== undefined) listener(message);
+      // An empty message only tests the permission to publish.
+      else if (payload.length > 0) peers.unreadable?.(this.#kind);
     });
     return () => subscription?.close();
   }

@@ -1,0 +1,17 @@
+import { expect, test, vi } from "vitest";
+import { z } from "zod";
+import { ClusterSubjects } from "../../core/replication/subjects.ts";
+import type { Bus } from "../../ports/bus.ts";
+import { Topic } from "./topic.ts";
+
+test("a message that cannot be read is reported, and an empty permission test is not", () => {
+  const [subscribe, unreadable, listener] = [vi.fn(), vi.fn(), vi.fn()];
+  const peers = {
+    bus: { subscribe } as unknown as Bus,
+    subjects: new ClusterSubjects("weir"),
+    unreadable,
+  };
+  new Topic("traffic", z.number(), { replicaId: "a", peers }).subscribe(listener);
+  for (const text of ["1", "", "{"]) subscribe.mock.calls[0]?.[1]({ payload: Buffer.from(text) });
+  expect([listener.mock.calls, unreadable.mock.calls]).toEqual([[[1]], [["traffic"]]]);
+});
