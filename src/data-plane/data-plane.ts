@@ -140,6 +140,7 @@ export class DataPlane {
       table: this.table,
       routes: routeTable(config.namespace, routes, routeHosts, options.upstreams),
       caller: this.caller,
+      log,
       accessLog,
       ejections: this.#ejections,
       trustedProxies: new TrustedProxies(trustForwardedFor),

@@ -1,4 +1,4 @@
-import { isOverdue } from "../core/model/gateway-report.ts";
+import { isOverdue, NEEDS_FILE } from "../core/model/gateway-report.ts";
 import { day } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
 import { type Found, type Rule, sentence, weir } from "./rule.ts";
@@ -25,6 +25,14 @@ export function endOf(expiresAtMs: number, wallMs: number): string {
   return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`;
 }
 
+function fixOf(one: GatewayCertificateFacts): string {
+  if (one.problem.endsWith(NEEDS_FILE))
+    return "certbot certonly    # or use another tool, because the gateway cannot order this certificate. A wildcard needs a DNS challenge. Add the files to the gateway's certificates setting, and reload the gateway";
+  return isOrdered(one)
+    ? "kill -HUP PID    # makes a gateway order the certificate again immediately. The host name must point to the gateways, and port 80 must be reachable"
+    : "certbot renew    # or replace the certificate and key files with another tool. The gateway reloads the files automatically";
+}
+
 /** One finding for all gateways of a name, of the one that is worst off. */
 function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found[] {
   const sorted = all.toSorted(
@@ -38,9 +46,7 @@ function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found
     return {
       subject,
       what: problem === "" ? state : `${state} ${sentence(problem)}`,
-      fix: isOrdered(one)
-        ? "kill -HUP PID    # makes a gateway order the certificate again immediately. The host name must point to the gateways, and port 80 must be reachable"
-        : "certbot renew    # or replace the certificate and key files with another tool. The gateway reloads the files automatically",
+      fix: fixOf(one),
     };
   });
 }

@@ -35,7 +35,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     id: "service-route-fails",
     severity: "error",
     title: "A Route sends requests to a service, a subset or a port that does not exist",
-    why: "Requests routed to the missing destination fail with 503 and do not fall back to other instances.",
+    why: "Requests routed to the missing destination fail with 503, because their rule has no fallback that applies.",
     alarm: { forMs: 30_000 },
     find: (facts) =>
       (facts.failingRoutes ?? []).map(({ name, problems }) => ({

@@ -41,6 +41,8 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
     seen,
     /** The status of the next responses of any instance; 0 leaves a request unanswered. */
     statuses: [] as number[],
+    /** Additional headers in the responses of all instances. */
+    headers: {} as Record<string, string>,
     async register(
       id: string,
       port: number,
@@ -68,7 +70,8 @@ export async function aRoutedMesh(protocol: "http1" | "http2" = "http1") {
         const answer = (body: string) => {
           seen.push({ id, method, path, headers, body });
           const status = mesh.statuses.shift() ?? 200;
-          if (status > 0) response.writeHead(status, { server: "test", "x-kept": "1" }).end(id);
+          if (status > 0)
+            response.writeHead(status, { server: "test", "x-kept": "1", ...mesh.headers }).end(id);
         };
         text(incoming).then(answer, () => undefined);
       });

@@ -29,7 +29,7 @@ export async function serve(
   const context = { controlPlanes: controlPlane, network, isJoined: identity !== undefined };
   const placed = await withInboundAddress(given, context);
   if (placed.inbound === undefined) return undefined;
-  const options = { clock, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
+  const options = { clock, log, accessLog: new AccessLog(log), connectTimeoutMs: timeouts.connect };
   const ports = new InboundPorts(placed, { ...options, limitsOf: plane.limitsOf }, plane.security);
   const { addresses, stop } = await openListeners(ports.listeners);
   return { local: ports.registered(addresses), ports, stop };

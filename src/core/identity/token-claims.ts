@@ -4,7 +4,7 @@ import type { ClaimRequirement, ClaimValue, JwtSpec } from "../routing/filter-sp
 export type Claims = Readonly<Record<string, unknown>>;
 
 /** These claims hold a list as words separated by spaces. Source: RFC 8693, 4.2, and the `scp` of Microsoft Entra. */
-const SCOPE_CLAIMS = ["scope", "scp"];
+export const SCOPE_CLAIMS: readonly string[] = ["scope", "scp"];
 
 /**
  * Why the token is not for this rule, or not now; `""` when it is. Source: RFC 7519, 4.1, and RFC 9068, 4.

@@ -18,6 +18,11 @@ export type ErrorPages = (
   reason: string,
 ) => ErrorPage | undefined;
 
+/** Replaces the placeholders in the body of an error page. */
+export function filledPage(body: string, status: number, reason: string): string {
+  return body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason);
+}
+
 /** Prepares a Route's error pages. No placeholder contains text from the client, so none needs escaping. */
 export function compileErrorPages(
   specs: readonly ErrorPageSpec[],
@@ -39,7 +44,7 @@ export function compileErrorPages(
     const { body, contentType = "text/html; charset=utf-8" } = page;
     return {
       contentType,
-      text: body.replaceAll("{{status}}", String(status)).replaceAll("{{reason}}", reason),
+      text: filledPage(body, status, reason),
     };
   };
 }

@@ -11,7 +11,9 @@ export interface HeaderChanges {
   readonly removed: ReadonlySet<string>;
   /** After the removal. */
   readonly added: HeaderList;
-  /** `added` as lines of HTTP/1.1, made once. */
+  /** In a response, the members of `added` that precede the backend's headers. Clients keep the last cookie of a name. */
+  readonly leading?: HeaderList;
+  /** The other members of `added` as lines of HTTP/1.1, made once. */
   readonly lines: string;
 }
 
@@ -56,11 +58,25 @@ export function inTurn(
   const more = [...second.removed].filter((name) => !first.removed.has(name));
   const removed = more.length === 0 ? first.removed : new Set([...first.removed, ...more]);
   if (kept.length === 0) return { ...second, removed };
-  return changesOf(removed, withoutSharing([...kept, ...second.added]));
+  const added = withoutSharing([...kept, ...second.added]);
+  const leading = added.filter(
+    (one) => first.leading?.includes(one) || second.leading?.includes(one),
+  );
+  return changesOf(removed, added, leading);
 }
 
-export function changesOf(removed: ReadonlySet<string>, added: HeaderList): HeaderChanges {
-  return { removed, added, lines: headerLines(added) };
+export function changesOf(
+  removed: ReadonlySet<string>,
+  added: HeaderList,
+  leading: HeaderList = [],
+): HeaderChanges {
+  if (leading.length === 0) return { removed, added, lines: headerLines(added) };
+  return {
+    removed,
+    added,
+    leading,
+    lines: headerLines(added.filter((one) => !leading.includes(one))),
+  };
 }
 
 export function headerLines(headers: HeaderList): string {

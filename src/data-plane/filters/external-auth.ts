@@ -64,7 +64,8 @@ export const open: OpenFilter<"externalAuth"> = (use, context) => {
         removed,
         result.headers.filter(([name]) => copied.has(name)),
       ),
-      response: cookies.length === 0 ? undefined : changesOf(CDN_HEADERS, [...cookies, PRIVATE]),
+      response:
+        cookies.length === 0 ? undefined : changesOf(CDN_HEADERS, [...cookies, PRIVATE], cookies),
     });
     return undefined;
   };

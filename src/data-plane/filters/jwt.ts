@@ -129,7 +129,9 @@ function unverifiedIssuer(token: string): unknown {
 }
 
 function tokenOf(exchange: Exchange, from: string | undefined): string {
-  const text = from === undefined ? exchange.header("authorization") : fieldOf(exchange, from);
+  const value = from === undefined ? exchange.header("authorization") : fieldOf(exchange, from);
+  // A cookie value may be enclosed in double quotes. Source: RFC 6265, 4.1.1.
+  const text = from?.startsWith("cookie:") ? value.replace(/^"(.*)"$/, "$1") : value;
   const scheme = /^bearer +/i.exec(text)?.[0];
   return scheme === undefined && from === undefined ? "" : text.slice(scheme?.length);
 }

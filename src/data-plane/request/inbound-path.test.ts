@@ -16,7 +16,8 @@ function anInboundPath() {
   const accessLog = new AccessLog({ debug() {}, info: keep, warn() {}, error() {} }, "all");
   const instance = anInstance({ service: "orders", id: "o-1", ports: [port] });
   const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
-  const path = new InboundPath(local, { clock, accessLog, connectTimeoutMs: 1_000 });
+  const log = { debug() {}, info() {}, warn: keep, error() {} };
+  const path = new InboundPath(local, { clock, log, accessLog, connectTimeoutMs: 1_000 });
   /** Sends a request that the program has not answered yet. */
   const send = () => {
     const asked: { listener?: AttemptListener; timeoutMs?: number } = {};
@@ -80,4 +81,13 @@ test("requests above the limit go elsewhere, until others have ended", () => {
   expect(send().rejections).toEqual([[503, "UO", "not-sent"]]);
   requests[0]?.end("responded", 200);
   expect(send().rejections).toEqual([]);
+});
+
+test("the cause of repeated invalid responses is logged once", () => {
+  const { lines, send } = anInboundPath();
+  send().end("protocol-error");
+  send().end("protocol-error");
+  expect(lines.filter((line) => "problem" in line)).toEqual([
+    { service: "default/orders", endpoint: "o-1", problem: "why" },
+  ]);
 });

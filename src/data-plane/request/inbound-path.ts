@@ -26,11 +26,13 @@ import type {
   RejectedRequest,
   SeenFailure,
 } from "../../ports/exchange.ts";
+import type { Log } from "../../ports/log.ts";
 import type { InboundInstance } from "../inbound-address.ts";
 import { InboundLimiter } from "../limits/inbound-limiter.ts";
 import type { ServiceLimits } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
 import { recordedOf } from "../telemetry/access-record.ts";
+import { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import { resultOf } from "../telemetry/request-result.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
@@ -47,6 +49,8 @@ export interface InboundPathOptions {
   readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
   /** Proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustedProxies?: () => TrustedProxies;
+  /** Receives the causes of invalid responses. Default: they are not logged. */
+  readonly log?: Log | undefined;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracer | undefined;
 }
@@ -90,6 +94,7 @@ export class InboundPath implements ExchangeHandler {
   /** For the control plane. */
   readonly counter = new ServedCounter();
   readonly tracing: Tracer | undefined;
+  readonly invalidResponses: InvalidResponses;
   readonly #gate: AccessGate | undefined;
   readonly #limiter: InboundLimiter;
   #targets: ProgramTargets;
@@ -113,6 +118,7 @@ export class InboundPath implements ExchangeHandler {
       clock,
       options.trustedProxies,
     );
+    this.invalidResponses = new InvalidResponses(options.log);
     this.accessLog = accessLog;
     this.tracing = tracing;
     this.served = new ServedLoad(clock.nowMs());
@@ -328,6 +334,10 @@ class InboundRequest implements AttemptListener {
     if (end === "responded") {
       this.#end(status, undefined, nowMs);
       return;
+    }
+    if (end === "protocol-error") {
+      const { namespace, service, id } = this.#path.program.instance;
+      this.#path.invalidResponses.report(serviceKey(namespace, service), id, detail, nowMs);
     }
     const failure = FAILURES[end];
     if (failure.status > 0) {

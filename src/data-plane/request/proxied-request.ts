@@ -20,6 +20,7 @@ import type { Handling } from "../../core/routing/service-rules.ts";
 import type { MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
+import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
@@ -47,6 +48,7 @@ export interface ProxiedRequestContext extends SentContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly ejections: Ejections;
+  readonly invalidResponses: InvalidResponses;
   /** Keeps clients at their endpoints, if the service's policy says so. */
   readonly sessions: Sessions | undefined;
   /** Writes spans of requests; `undefined` while that is off. */
@@ -213,6 +215,8 @@ export class ProxiedRequest implements AttemptListener {
       this.#finish(status, undefined, nowMs, refusal);
       return;
     }
+    if (end === "protocol-error")
+      this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
     this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);

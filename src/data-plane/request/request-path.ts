@@ -19,10 +19,12 @@ import type {
   OwnResponse,
   RejectedRequest,
 } from "../../ports/exchange.ts";
+import type { Log } from "../../ports/log.ts";
 import type { FilterRuntime } from "../filters/filter.ts";
 import { FilterChain } from "../filters/filter-chain.ts";
 import type { Origins } from "../limits/service-limits.ts";
 import type { AccessLog } from "../telemetry/access-log.ts";
+import { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { Tracer } from "../telemetry/request-trace.ts";
 import { portReached } from "../upstream/destination.ts";
 import type { Ejections } from "../upstream/ejections.ts";
@@ -70,6 +72,8 @@ export interface RequestPathOptions {
   readonly trustedProxies?: TrustedProxies;
   /** Keeps clients at their endpoints. Default: policies with sessions balance without them. */
   readonly sessions?: Sessions | undefined;
+  /** Receives the causes of invalid responses. Default: they are not logged. */
+  readonly log?: Log | undefined;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracer | undefined;
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
@@ -95,6 +99,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   trustedProxies: TrustedProxies;
   readonly sessions: Sessions | undefined;
   readonly tracing: Tracer | undefined;
+  readonly invalidResponses: InvalidResponses;
   readonly caller: () => string;
   readonly origins: Origins;
   readonly #table: ServiceLookup;
@@ -110,6 +115,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   constructor(options: RequestPathOptions) {
     this.clock = options.clock;
     this.random = options.random;
+    this.invalidResponses = new InvalidResponses(options.log);
     this.accessLog = options.accessLog;
     this.ejections = options.ejections;
     this.trustedProxies = options.trustedProxies ?? new TrustedProxies([]);

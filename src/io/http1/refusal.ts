@@ -24,6 +24,13 @@ const NOT_CACHED: HeaderList = [["cache-control", "no-store"]];
 
 const NOTHING = new Uint8Array();
 
+/** Adds Date on a public port, where the gateway is the origin server of its own responses. Source: RFC 9110, 6.6.1. */
+export function datedIfPublic(refusal: Refusal, isPublic: boolean): Refusal {
+  if (!isPublic) return refusal;
+  const headers = withDefaults(refusal.headers ?? [], [["date", new Date().toUTCString()]]);
+  return { ...refusal, headers };
+}
+
 /** The headers and the body of a response of the agent itself, in any version of HTTP. */
 export function contentOf({ status, reason, message, headers = [], body, page }: Refusal) {
   if (body !== undefined) {

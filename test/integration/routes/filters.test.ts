@@ -399,3 +399,52 @@ test.skipIf(!HAS_IPV6)(
     }
   },
 );
+
+test.each(["http1", "http2"] as const)(
+  "the logout of an %s backend follows a renewed session cookie",
+  async (protocol) => {
+    const rules = [at("/", { responseHeaders: { add: { "set-cookie": "rule=1" } } })];
+    const { mesh, ask } = await aSite(
+      { guards: [{ externalAuth: { service: "login" } }], rules },
+      {},
+      protocol,
+    );
+    const login = await aServer((_, response) =>
+      response.writeHead(200, { "set-cookie": "s=new" }).end(),
+    );
+    await mesh.register("login", login.port, {}, "login", "http1");
+    mesh.headers["set-cookie"] = "s=; Max-Age=0";
+    for (const client of [askHttp1, askHttp2])
+      expect((await ask("/", {}, client)).headers["set-cookie"]).toEqual([
+        "s=new",
+        "s=; Max-Age=0",
+        "rule=1",
+      ]);
+  },
+);
+
+test("the first cookie of a name holds the token, with or without quotes", async () => {
+  const key = await aSigningKey("k1");
+  const keys = await aKeyServer([key.jwk]);
+  onTestFinished(keys.stop);
+  const { ask } = await aSite({ rules: [at("/", { jwt: { ...keys.jwt, from: "cookie:t" } })] });
+  const token = await key.sign();
+  const statuses = [];
+  for (const cookie of [`t="${token}"`, `t=${token}; t=x`, `t=x; t=${token}`, `t="${token}`])
+    statuses.push((await ask("/", { headers: { cookie } })).status);
+  expect(statuses).toEqual([200, 200, 401, 401]);
+});
+
+test("the responses that a gateway generates have a Date", async () => {
+  const { mesh, ask } = await aSite({
+    rules: [at("/large", {}), at("/fixed", { backends: undefined, response: {} })],
+  });
+  mesh.headers["x-large"] = "x".repeat(36_000);
+  const statuses = { "/large": 502, "/fixed": 200, "/none": 404, "/a/..%2Fb": 400 };
+  for (const client of [askHttp1, askHttp2])
+    for (const [path, status] of Object.entries(statuses))
+      expect(await ask(path, {}, client)).toMatchObject({
+        status,
+        headers: { date: expect.stringMatching(/ GMT$/) },
+      });
+});

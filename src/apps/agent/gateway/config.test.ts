@@ -34,3 +34,8 @@ test("a gateway waits for long polls, unless its timeout is set", () => {
     120_000, 120_000, 15_000,
   ]);
 });
+
+test("the time that a stopping gateway waits for open requests is a setting", () => {
+  expect(read({ https: undefined }).closeTimeout).toBe(20_000);
+  expect(read({ https: undefined, closeTimeout: "2m" }).closeTimeout).toBe(120_000);
+});

@@ -133,6 +133,12 @@ export const gatewaySchema = z.strictObject({
     duration({ minMs: 100, maxMs: 86_400_000 }).default(75_000),
     "<duration> close a client connection after this time without a request",
   ),
+  // The default fits the 30 s that Kubernetes allows for a stop, and the 90 s of the systemd unit.
+  closeTimeout: setting(
+    agentSchema.shape.closeTimeout.unwrap().default(20_000),
+    "<duration> at shutdown, maximum time to wait for open requests and WebSockets. Keep it below the supervisor's stop timeout",
+    LIVE,
+  ),
 });
 
 type Settings = Omit<z.infer<typeof gatewaySchema>, "subscribe" | "services" | "traces">;
@@ -157,9 +163,8 @@ export function gatewayConfigFrom(input: AgentConfigInput): GatewayConfig {
     ...watchPlan(settings),
     role: "gateway",
     traces: spansTarget(settings.traces, input.env)?.url,
-    // A gateway has no instances to drain, and no setting for the time that it waits for open connections.
+    // A gateway has no instances to drain.
     drainDeadline: 0,
-    closeTimeout: agentSchema.shape.closeTimeout.parse(undefined),
     sources,
   };
 }

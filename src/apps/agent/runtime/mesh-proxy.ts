@@ -100,6 +100,7 @@ export class MeshProxy {
       clock,
       accessLog,
       tracing,
+      log,
       limitsOf,
       trustedProxies: () => path.trustedProxies,
     };

@@ -102,6 +102,7 @@ const GROUPS = {
       "maxConnections",
       "headTimeout",
       "idleTimeout",
+      "closeTimeout",
       "trustForwardedFor",
       "proxyProtocol",
       "probes",

@@ -89,3 +89,14 @@ test.each([
     })),
   );
 });
+
+test.each([
+  ["HTTP-01 cannot prove a wildcard; add a file for it to certificates", /^certbot certonly/],
+  ["no address", /^kill -HUP/],
+])("the advice for the problem %j is %s", (problem, fix) => {
+  const gatewayCertificates = [{ name: "acme:a", gateway: "edge", expiresAtMs: 0, problem }];
+  const facts = { gatewayCertificates, wallMs: 1 } as unknown as MeshFacts;
+  expect(GATEWAY_RULES.flatMap(({ find }) => find(facts, 14) ?? [])).toMatchObject([
+    { fix: expect.stringMatching(fix) },
+  ]);
+});

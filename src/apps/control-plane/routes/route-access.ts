@@ -1,4 +1,5 @@
 import { readRules, routingResources } from "../../../config/route-documents.ts";
+import { SPEC_READERS } from "../../../config/route-schema.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
@@ -21,6 +22,12 @@ import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { XdsSessions } from "../xds/xds-sessions.ts";
 import { bypassedGuards } from "./core/bypassed-guards.ts";
+import {
+  joinedScopes,
+  unknownPlaceholders,
+  unreachablePages,
+  unservedGuards,
+} from "./core/gateway-review.ts";
 import {
   type EndpointsOf,
   emptyBackends,
@@ -91,6 +98,10 @@ export function routeAccess(
         ...mistakenSyntax(rules),
         ...looseGuards(rules, (key) => viewOf(key)?.endpoints(), endpointsOf),
         ...ineffectiveFields(rules, (key) => viewOf(key)?.endpoints()),
+        ...unservedGuards(rules, (key) => viewOf(key)?.endpoints()),
+        ...joinedScopes(rules),
+        ...unreachablePages(rules, SPEC_READERS),
+        ...unknownPlaceholders(rules),
         ...unreachable(rules),
         ...skippedByTcp(rules, endpointsOf),
         ...emptyBackends(rules, endpointsOf),

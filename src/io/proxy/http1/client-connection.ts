@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../../ports/exchange.ts";
-import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
+import { datedIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { behindEmptyLines, headAt, MAX_HEAD_BYTES, RequestHead } from "../../http1/request-head.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import { readLent } from "../endpoint/socket-reader.ts";
@@ -133,7 +133,8 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /** Sends an error response from the agent itself. */
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void {
-    this.write("", refusalBytes(refusal, this.connectionLines(isLast), isHead));
+    const dated = datedIfPublic(refusal, this.#context.trusts !== undefined);
+    this.write("", refusalBytes(dated, this.connectionLines(isLast), isHead));
   }
 
   pause(): void {

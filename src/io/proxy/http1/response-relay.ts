@@ -1,4 +1,4 @@
-import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
+import { type HeaderChanges, headerLines } from "../../../core/routing/message-changes.ts";
 import { ConnectionMeter, WebSocketMeter } from "../../../core/telemetry/connection-meter.ts";
 import type { AttemptListener } from "../../../ports/exchange.ts";
 import { type BodyFraming, NO_BODY } from "../../http1/body-framing.ts";
@@ -256,7 +256,13 @@ export class ResponseRelay {
 
   /** @param lines the status line, which is no field of any name, and the fields */
   #changed(lines: string): string {
-    return this.changes === undefined ? lines : changedFields(lines, this.changes);
+    if (this.changes === undefined) return lines;
+    const changed = changedFields(lines, this.changes);
+    if (this.changes.leading === undefined) return changed;
+    const firstField = changed.indexOf("\n") + 1;
+    return (
+      changed.slice(0, firstField) + headerLines(this.changes.leading) + changed.slice(firstField)
+    );
   }
 
   #switch(head: ResponseHead, rest: Buffer): void {

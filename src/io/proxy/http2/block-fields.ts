@@ -21,17 +21,22 @@ export function listBytes(block: Buffer): number {
 }
 
 /** @returns a self-contained block as a rule changes it. */
-export function changedBlock(block: Buffer, { removed, added }: HeaderChanges): Buffer {
+export function changedBlock(block: Buffer, { removed, added, leading }: HeaderChanges): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;
-  changeReader.begin(block, 0, removed.size === 0 ? 0 : block.length);
+  changeReader.begin(block, 0, removed.size === 0 && leading === undefined ? 0 : block.length);
+  // The status must remain the first field of a response.
+  if (leading !== undefined && changeReader.next()) {
+    runStart = changeReader.fieldEnd;
+    parts.push(block.subarray(0, runStart), ...leading.map((header) => literalField(...header)));
+  }
   while (changeReader.next()) {
     if (!removed.has(changeReader.name.text)) continue;
     parts.push(block.subarray(runStart, changeReader.fieldStart));
     runStart = changeReader.fieldEnd;
   }
   parts.push(block.subarray(runStart));
-  for (const [name, value] of added) parts.push(literalField(name, value));
+  for (const header of added) if (!leading?.includes(header)) parts.push(literalField(...header));
   return Buffer.concat(parts);
 }
 

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../../ports/exchange.ts";
+import { datedIfPublic } from "../../http1/refusal.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
@@ -63,6 +64,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly answers = true;
   readonly address: string;
   readonly caller: Caller | undefined;
+  readonly isPublic: boolean;
   readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
   readonly keepalive = new ClientKeepalive();
   readonly #context: RelayContext;
@@ -89,7 +91,8 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.address = socket.remoteAddress ?? "";
     const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
     origin.isTrusted = context.trusts?.(this.address) ?? true;
-    origin.isPublic = context.trusts !== undefined;
+    this.isPublic = context.trusts !== undefined;
+    origin.isPublic = this.isPublic;
     this.#blocks = new RepeatedBlocks(this.reader, origin);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
@@ -169,16 +172,15 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if ("reason" in target) {
       stream.isMalformed = fault?.status === 400;
       handler.rejected?.({ ...target, clientAddress: this.address, caller: this.caller });
-      refuseStream(stream, request, target);
+      refuseStream(stream, request, datedIfPublic(target, this.isPublic));
       return;
     }
     const exchange = new Http2Exchange(pools, stream, request, target, this);
     stream.user = exchange;
     if (!stream.hasPeerEnded) {
-      const isPublic = this.#context.trusts !== undefined;
       // A client that waits for 100 (Continue) never sends its body after a final response.
       stream.hasShortBody =
-        isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
+        this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
       stream.openWindow();
     }
     handler.handle(exchange);

@@ -16,6 +16,7 @@ import type {
   RoutedPath,
   SeenFailure,
 } from "../../../ports/exchange.ts";
+import { datedIfPublic, type Refusal } from "../../http1/refusal.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportFormat } from "../report-format.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
@@ -160,14 +161,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     if (seenAs === "not-sent") this.stream.reset(REFUSED_STREAM);
     // A reset would make a call INTERNAL, while a broken connection makes it UNAVAILABLE.
     else if (seenAs === "broken" && !this.request.isGrpc) this.stream.reset(INTERNAL_ERROR);
-    else
-      refuseStream(this.stream, this.request, {
-        status,
-        reason,
-        message,
-        headers: this.ownHeaders ?? [],
-        page: this.errorPage,
-      });
+    else this.#refuse({ status, reason, message });
   }
 
   revoke(message: string): void {
@@ -179,14 +173,16 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   respond(response: OwnResponse): void {
     this.grpcStatus = response.grpcCode ?? grpcCodeOfStatus(response.status);
-    if (this.stream.isClosed) return;
-    const headers = withDefaults(response.headers, this.ownHeaders);
-    refuseStream(
-      this.stream,
-      this.request,
-      { ...response, headers, page: this.errorPage },
-      this.grpcStatus,
+    if (!this.stream.isClosed) this.#refuse(response);
+  }
+
+  #refuse(refusal: Refusal): void {
+    const headers = withDefaults(refusal.headers ?? [], this.ownHeaders);
+    const dated = datedIfPublic(
+      { ...refusal, headers, page: this.errorPage },
+      this.client.isPublic,
     );
+    refuseStream(this.stream, this.request, dated, this.grpcStatus);
   }
 
   limitBody(maxBytes: number): boolean {

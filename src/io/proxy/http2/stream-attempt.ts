@@ -11,6 +11,8 @@ export interface StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
   readonly caller?: Caller | undefined;
+  /** Whether the client has connected to a public port of a gateway. */
+  readonly isPublic: boolean;
   readonly budget: WindowBudget;
   readonly keepalive: ClientKeepalive;
 }

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { type Refusal, refusalBytes } from "../../http1/refusal.ts";
+import { datedIfPublic, type Refusal, refusalBytes } from "../../http1/refusal.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
 import { firstWords } from "./first-words.ts";
@@ -148,7 +148,8 @@ export class TunnelConnection implements ClientRelay {
 
   #refuse(refusal: Refusal): void {
     this.#phase = "refused";
-    this.#socket.end(refusalBytes(refusal, "connection: close\r\n\r\n", false));
+    const dated = datedIfPublic(refusal, this.#context.trusts !== undefined);
+    this.#socket.end(refusalBytes(dated, "connection: close\r\n\r\n", false));
     // Bytes that stay unread would reset the connection, and the client would lose this response.
     this.#socket.resume();
   }

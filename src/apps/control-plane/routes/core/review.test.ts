@@ -1,9 +1,17 @@
 import { expect, test } from "vitest";
 import { readRules } from "../../../../config/route-documents.ts";
+import { SPEC_READERS } from "../../../../config/route-schema.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
 import {
+  joinedScopes,
+  unknownPlaceholders,
+  unreachablePages,
+  unservedGuards,
+} from "./gateway-review.ts";
+import {
+  emptyBackends,
   extendedTimeouts,
   failingBackends,
   missingPorts,
@@ -69,5 +77,60 @@ test("a group that a match lacks, and a class of another engine, are named", () 
   expect(mistakenSyntax(rules)).toEqual([
     expect.stringContaining("the rewrite of rule rule-1 sends $2 as text"),
     expect.stringContaining("[:digit:] is no syntax"),
+  ]);
+});
+
+test.each([
+  [[{ service: "a" }], "its requests fail with 503"],
+  [[{ service: "a" }, { service: "b" }], "goes to the rule's other backends"],
+  [[{ subset: { version: "v1" } }], "other instances take its share"],
+])("the warning for the empty backends %j says: %s", (backends, effect) => {
+  expect(emptyBackends(rulesOf("edge", { rules: [{ backends }] }), () => [])[0]).toContain(effect);
+});
+
+test.each([
+  ["admn.test", 1],
+  ["admin.test", 0],
+  ["*.test", 0],
+  [undefined, 0],
+])("a guard for the host %s causes %i warnings", (host, count) => {
+  const rules = rulesOf("edge", {
+    guards: [{ matches: [{ host, path: { prefix: "/a" } }], networks: { allow: [] } }],
+    rules: [{ matches: [{ host: "admin.test" }] }],
+  });
+  expect(unservedGuards(rules, () => [])).toHaveLength(count);
+  expect(unservedGuards(rules, () => [{} as Endpoint])).toEqual([]);
+});
+
+test("a required scope with a space is named for every issuer", () => {
+  const issuer = { issuer: "a", audiences: ["api"], jwksUri: "https://a.test/keys" };
+  const otherIssuers = [
+    { ...issuer, issuer: "b", requiredClaims: { scp: { anyOf: ["a", "b c"] } } },
+  ];
+  const jwt = { ...issuer, otherIssuers, requiredClaims: { scope: "read write", name: "A B" } };
+  expect(joinedScopes(rulesOf("edge", { guards: [{ jwt }] }))).toEqual([
+    expect.stringContaining('allOf: ["read","write"]'),
+    expect.stringContaining('scp "b c"'),
+  ]);
+});
+
+test.each([
+  [[{}, { statuses: [503] }], 1],
+  [[{ statuses: [503] }, {}], 0],
+  [[{ statuses: [502] }, { statuses: [503] }, { statuses: [502, 503] }], 1],
+  [[{ matches: [{ host: "*.test" }] }, { matches: [{ host: "a.test" }] }], 1],
+  [[{ matches: [{ path: { prefix: "/api" } }] }, {}], 0],
+])("of the error pages %j, %i are unreachable", (pages, count) => {
+  const errorPages = pages.map((page) => ({ ...page, body: "x" }));
+  expect(unreachablePages(rulesOf("edge", { errorPages }), SPEC_READERS)).toHaveLength(count);
+});
+
+test("unknown placeholders are named", () => {
+  const errorPages = [
+    { body: '{"a":{{status}}} {{reason}}' },
+    { body: "{{ status }} {{requestId}}" },
+  ];
+  expect(unknownPlaceholders(rulesOf("edge", { errorPages }))).toEqual([
+    expect.stringContaining("page 2 sends {{ status }}, {{requestId}} as text"),
   ]);
 });

@@ -133,18 +133,27 @@ export function healthyCount({ subset }: Backend, endpoints: readonly Endpoint[]
   ).length;
 }
 
+function effectOfEmpty(backend: Backend, { split }: Rule, own: ServiceKey): string {
+  if (split.failsWhenEmpty) return "its share fails";
+  if (backend.service === own) return "other instances take its share, if there are any";
+  return split.backends.some((other) => other !== backend && other.status === undefined)
+    ? "its share goes to the rule's other backends, and fails if none of them is healthy"
+    : "its requests fail with 503";
+}
+
 /** @param endpointsOf gives `undefined` for a service that is not to be judged */
 export function emptyBackends(rules: ServiceRules, endpointsOf: EndpointsOf): string[] {
   const own = rules.spec.backends === undefined ? [] : [rules.fallback];
   const uses = [...own, ...rules.rules].flatMap((rule) => {
     const { spec, split, handling } = rule;
     const backends = rule === rules.fallback || spec.backends ? split.backends : [];
-    const effect = split.failsWhenEmpty
-      ? "its share fails"
-      : "other instances take its share, if there are any";
     const mirrors = handling.mirror === undefined ? [] : [handling.mirror.backend];
     return [
-      ...backends.flatMap((backend) => (backend.status ? [] : { rule, backend, effect })),
+      ...backends.flatMap((backend) =>
+        backend.status
+          ? []
+          : { rule, backend, effect: effectOfEmpty(backend, rule, rules.service) },
+      ),
       ...mirrors.map((backend) => ({ rule, backend, effect: "it gets no copies" })),
     ];
   });
@@ -253,7 +262,8 @@ export function ignoredParts(rules: ServiceRules, clients: readonly RoutedClient
 
 const MAX_NAMED = 3;
 
-function namesOf(names: readonly string[]): string {
+/** Lists the first few names, and counts the rest. */
+export function namesOf(names: readonly string[]): string {
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
   return names.slice(0, MAX_NAMED).join(", ") + more;
 }

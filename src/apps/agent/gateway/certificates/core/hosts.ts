@@ -1,3 +1,4 @@
+import { NEEDS_FILE } from "../../../../../core/model/gateway-report.ts";
 import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
 
 /** Every second, each gateway tells the others of all its hosts. */
@@ -30,6 +31,6 @@ export function orderable(hosts: readonly string[], isHeld: (host: string) => bo
   };
   const refused = hosts
     .filter((host) => !wanted.has(host))
-    .map((host) => ({ host, problem: `${whyNot(host)}; add a file for it to certificates` }));
+    .map((host) => ({ host, problem: `${whyNot(host)}; ${NEEDS_FILE}` }));
   return { wanted: [...wanted], refused };
 }

@@ -1,0 +1,86 @@
+/** Finds guards, claim requirements and error pages that are valid, but cannot have their intended effect. */
+import { SCOPE_CLAIMS } from "../../../../core/identity/token-claims.ts";
+import { filledPage } from "../../../../core/routing/error-pages.ts";
+import type { ClaimRequirement, ClaimValue } from "../../../../core/routing/filter-spec.ts";
+import { commonHost, compileMatch } from "../../../../core/routing/request-match.ts";
+import { guardName, type SpecReaders } from "../../../../core/routing/route-spec.ts";
+import { normalMatch } from "../../../../core/routing/rule-path.ts";
+import type { ServiceRules } from "../../../../core/routing/service-rules.ts";
+import { coversOverlap } from "./match-overlap.ts";
+import { type EndpointsOf, namesOf } from "./review.ts";
+
+const PLACEHOLDER = /\{\{ {0,9}[\w.-]{1,64} {0,9}\}\}/g;
+
+/** Hosts of guards that no rule serves, as after a typing error. */
+export function unservedGuards(
+  { spec, index, service }: ServiceRules,
+  known: EndpointsOf,
+): string[] {
+  // The service's own instances receive the requests that no rule matches.
+  if (index.matches.length === 0 || (known(service) ?? []).length > 0) return [];
+  const served = [...new Set(index.matches.map(({ host }) => host))];
+  return (spec.guards ?? []).flatMap((guard, i) =>
+    [...new Set((guard.matches ?? []).map(({ host = "*" }) => host.toLowerCase()))]
+      .filter((host) => served.every((other) => commonHost(host, other) === undefined))
+      .map(
+        (host) =>
+          `guard ${guardName(guard, i)} protects the host ${host}, which no rule serves; check its spelling`,
+      ),
+  );
+}
+
+/** Required scopes that contain a space, at which a token's scopes are split. */
+export function joinedScopes({ guards, rules }: ServiceRules): string[] {
+  return [...guards, ...rules].flatMap(({ name, spec: { jwt } }) =>
+    [jwt, ...(jwt?.otherIssuers ?? [])].flatMap((issuer) =>
+      SCOPE_CLAIMS.flatMap((claim) =>
+        valuesOf(issuer?.requiredClaims?.[claim])
+          .map(String)
+          .filter((value) => value.includes(" "))
+          .map(
+            (value) =>
+              `the required ${claim} ${JSON.stringify(value)} never matches, because scopes are split at spaces (in ${name}); write { allOf: ${JSON.stringify(value.trim().split(/ +/))} }`,
+          ),
+      ),
+    ),
+  );
+}
+
+function valuesOf(required: ClaimRequirement = {}): ClaimValue[] {
+  return typeof required === "object"
+    ? [...(required.anyOf ?? []), ...(required.allOf ?? [])]
+    : [required];
+}
+
+/** Error pages whose statuses and locations are all taken by earlier pages. */
+export function unreachablePages(
+  { spec, service }: ServiceRules,
+  { regExp }: SpecReaders,
+): string[] {
+  const pages = (spec.errorPages ?? []).map(({ statuses, matches = [{}] }) => ({
+    statuses,
+    matches: matches.map((one) => compileMatch(normalMatch(one), true, service, regExp)),
+  }));
+  return pages.flatMap((page, i) => {
+    const isHidden = page.matches.every((match) => {
+      const earlier = pages
+        .slice(0, i)
+        .filter(({ matches }) => matches.some((wide) => coversOverlap(wide, [match])));
+      if (earlier.some(({ statuses }) => statuses === undefined)) return true;
+      const taken = new Set(earlier.flatMap(({ statuses }) => statuses ?? []));
+      return page.statuses?.every((status) => taken.has(status)) === true;
+    });
+    return isHidden
+      ? `error page ${i + 1} is unreachable, because the first page that fits applies; move it before the more general pages`
+      : [];
+  });
+}
+
+/** Text in error pages that looks like a placeholder, but is not replaced. */
+export function unknownPlaceholders({ spec }: ServiceRules): string[] {
+  return (spec.errorPages ?? []).flatMap(({ body }, i) => {
+    const unknown = [...new Set(filledPage(body, 500, "").match(PLACEHOLDER))];
+    if (unknown.length === 0) return [];
+    return `error page ${i + 1} sends ${namesOf(unknown)} as text; the only placeholders are {{status}} and {{reason}}, without spaces`;
+  });
+}
