@@ -214,7 +214,7 @@ function limitsOf(options: ControlPlaneOptions, discovery: Discovery, hearsAll: 
 
 function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undefined {
   if (cluster?.trafficCodec === undefined) return undefined;
-  return { bus: cluster.bus, subjects: cluster.subjects, codec: cluster.trafficCodec };
+  return { ...cluster, codec: cluster.trafficCodec };
 }
 
 /** The other replicas as the options describe them, or as the cluster knows them. */

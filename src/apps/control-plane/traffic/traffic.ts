@@ -1,7 +1,6 @@
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { Registry } from "../../../core/registry/registry.ts";
 import { sweepIntervalMs } from "../../../core/registry/retention.ts";
-import type { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import type { ServiceTrafficStats } from "../../../core/telemetry/service-traffic-stats.ts";
 import {
@@ -12,10 +11,10 @@ import {
 import { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 import { TrafficTally } from "../../../core/telemetry/traffic-tally.ts";
 import { UnreportedTraffic } from "../../../core/telemetry/unreported-traffic.ts";
-import type { Bus } from "../../../ports/bus.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { TrafficCodec } from "../../../ports/traffic-codec.ts";
 import { repeat } from "../../../timing/repeat.ts";
+import type { TopicPeers } from "../topic.ts";
 
 /** How often agents' reports are added up and told to the other replicas. */
 const SHARE_MS = 1_000;
@@ -23,9 +22,7 @@ const SHARE_MS = 1_000;
 type Services = Pick<Registry, "services" | "retentionMs" | "missed">;
 
 /** How replicas tell each other. */
-export interface TrafficPeers {
-  readonly bus: Bus;
-  readonly subjects: ClusterSubjects;
+export interface TrafficPeers extends TopicPeers {
   readonly codec: TrafficCodec;
 }
 
@@ -94,9 +91,11 @@ export class Traffic {
   }
 
   /** Records what the agents of other replicas saw. @returns how to stop */
-  #hear({ bus, subjects, codec }: TrafficPeers): () => void {
+  #hear({ bus, subjects, codec, unreadable }: TrafficPeers): () => void {
     const subscription = bus.subscribe(subjects.all("traffic"), ({ payload }) => {
-      this.#record(codec.decode(payload), false);
+      const sums = codec.decode(payload);
+      if (sums.length === 0 && payload.length > 0) unreadable?.("traffic");
+      this.#record(sums, false);
     });
     return () => subscription.close();
   }

@@ -1,10 +1,9 @@
 import { z } from "zod";
 import type { InstanceRecord } from "../../../../core/registry/record.ts";
 import type { LeaseKey } from "../../../../core/registry/registry.ts";
-import type { ClusterSubjects } from "../../../../core/replication/subjects.ts";
-import type { Bus, BusMessage } from "../../../../ports/bus.ts";
+import type { BusMessage } from "../../../../ports/bus.ts";
 import { leaseOf } from "../../registry/attach-sessions.ts";
-import { fromJsonBytes, jsonBytes } from "../../topic.ts";
+import { fromJsonBytes, jsonBytes, type TopicPeers } from "../../topic.ts";
 import { STATUSES } from "./check-definition.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
@@ -20,10 +19,7 @@ const report = z.object({
   result: z.object({ status: z.enum(STATUSES), output: z.string() }),
 });
 
-export interface ConsulPeers {
-  readonly bus: Bus;
-  readonly subjects: ClusterSubjects;
-}
+export type ConsulPeers = TopicPeers;
 
 /** Passes TTL reports to the replica that runs the check: only it knows since when the program is silent. */
 export class PeerReports {
@@ -38,6 +34,7 @@ export class PeerReports {
     this.#peers = peers;
     const take = (message: BusMessage): void => {
       const given = fromJsonBytes(report, message.payload);
+      if (given === undefined && message.payload.length > 0) peers?.unreadable?.("consul");
       if (given === undefined) return;
       const { lease, checkId, result } = given;
       const record = records.records.find(lease as LeaseKey);
