@@ -14,6 +14,9 @@ import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
 
+/** A revoked replica cannot sign its goodbye, so one missed heartbeat shows that it has left. */
+const REVOKED_SILENCE_MS = 1_500;
+
 const NEVER_HEARD = {
   state: "dead",
   seq: 0,
@@ -85,7 +88,10 @@ export class MissingReplicas {
       });
     const { isRevoked } = this.#options;
     return [...members, ...unmet].map((one) =>
-      one.state === "dead" && isRevoked?.(one.origin.replicaId) ? { ...one, state: "left" } : one,
+      (one.state === "dead" || one.silentMs >= REVOKED_SILENCE_MS) &&
+      isRevoked?.(one.origin.replicaId)
+        ? { ...one, state: "left" }
+        : one,
     );
   }
 
