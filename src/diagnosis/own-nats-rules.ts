@@ -15,7 +15,8 @@ export function runsOwnNats({ cluster }: Pick<MeshFacts, "cluster">): boolean {
 
 function ownFix(id: string, facts: MeshFacts): string | undefined {
   const [fault] = facts.cluster?.redundancy?.faults ?? [];
-  if (fault !== undefined && (ABOUT_NATS.has(id) || id === "cluster-alone")) return fault.fix;
+  if (fault !== undefined && (ABOUT_NATS.has(id) || id === "cluster-alone" || id === "member-dead"))
+    return fault.fix;
   if (id === "cluster-alone")
     return `${weir(facts, "token create --role replica --uses 2")}    # then, on two more machines: weir server --join TOKEN`;
   if (id === "jetstream-storage-full")

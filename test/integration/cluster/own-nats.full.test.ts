@@ -222,7 +222,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       const token = (await ask("a", "token", "create", "--role=replica", "--uses=4")).trim();
       const [b, c] = [start("b", "--join", token), start("c", "--join", token)];
       await a.line(/data is at three NATS servers/, LIMIT_MS);
-      start("d", "--join", token);
+      const d = start("d", "--join", token);
       const e = start("e", "--join", token);
       const hasCopies = (count: number) =>
         waitUntil(`${count} current copies`, LIMIT_MS, async () => {
@@ -260,6 +260,14 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       await expect(weir(...elsewhere, "--state-dir=copy")).rejects.toThrow(
         "is a copy of the replica e",
       );
+      await d.end();
+      const { folder } = natsMemberOf(cwd, "d");
+      const snapshots = join(folder, "cluster/jetstream/SYS/_js_/_meta_/snapshots");
+      for (const name of readdirSync(snapshots))
+        writeFileSync(join(snapshots, name), "damaged", { flag: "a" });
+      start("d");
+      await waitUntil("an unreadable store is replaced", LIMIT_MS, () => !existsSync(folder));
+      await shows(/share a machine/);
       await e.end();
       const moved = new WeirProcess([...elsewhere, "--state-dir=e"], { cwd });
       onTestFinished(async () => void (await moved.end("SIGKILL")));

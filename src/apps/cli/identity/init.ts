@@ -131,7 +131,7 @@ export function defineInit(command: Command, context: CliContext): void {
       );
     if (options.alone)
       context.terminal.say(
-        "all other replicas are revoked; they join with empty state directories",
+        "all other replicas are revoked; they join with empty state directories. Changes that this replica has missed are not in the rebuilt cluster, so keep a copy of their directories until you have checked `weir get`",
       );
   });
 }

@@ -1,13 +1,14 @@
 import { natsAddress } from "../../identity/core/nats-members.ts";
 import type { NatsStatus, OwnFault } from "./peer-report.ts";
 import { PHASES, type Phase } from "./phases.ts";
-import type { ServerHealth } from "./server-health.ts";
+import { isDiskFull, type ServerHealth } from "./server-health.ts";
 
 /** What the supervisor knows about its NATS servers. */
 export interface SupervisorFacts {
   readonly replicaId: string;
   readonly address: string;
   readonly phase: Phase;
+  readonly freeBytes: number;
   readonly health: readonly ServerHealth[];
   /** Why a server could not be started, reloaded or restarted. */
   readonly startFailure: string | undefined;
@@ -33,22 +34,31 @@ function replacementFault({ replicaId, recordFailure }: SupervisorFacts): OwnFau
   const cause = recordFailure === undefined ? "" : ` (${recordFailure})`;
   return {
     description: `replica ${replicaId} is waiting to rejoin NATS, because its ID or address has changed, its NATS data is damaged, or a copy of its disk is running${cause}`,
-    fix: "wait, and keep a majority of the replicas running under their former IDs and addresses; if that is impossible, stop one replica and run `weir init --cluster --alone --advertise ADDRESS` there",
+    fix: "wait, and keep a majority of the replicas running under their former IDs and addresses; if that is impossible, stop the replica with the newest resources and run `weir init --cluster --alone --advertise ADDRESS` there",
   };
 }
 
-function serverFault({ replicaId, health, startFailure }: SupervisorFacts): OwnFault | undefined {
+function serverFault({
+  replicaId,
+  health,
+  startFailure,
+  freeBytes,
+}: SupervisorFacts): OwnFault | undefined {
   // A single timeout is common on a busy machine.
   const failing = health.filter(
     ({ status, checks }) => status === "failed" || (status === "unresponsive" && checks > 1),
   );
   const reasons = [...failing.map(({ reason }) => reason), startFailure].filter(Boolean).join("; ");
-  if (reasons === "") return undefined;
-  const isDiskFull = /no space|ENOSPC|quota|is full/.test(reasons);
+  const freeSpace = `free disk space in the state directory of ${replicaId}`;
+  if (reasons === "")
+    return isDiskFull(freeBytes)
+      ? { description: `the disk of replica ${replicaId} is full`, fix: freeSpace }
+      : undefined;
+  const needsSpace = /no space|ENOSPC|quota|is full/.test(reasons);
   return {
     description: `the NATS server of replica ${replicaId} has failed: ${reasons}`,
-    fix: isDiskFull
-      ? `free disk space in the state directory of ${replicaId}, which then restarts its NATS server`
+    fix: needsSpace
+      ? `${freeSpace}, which then restarts its NATS server`
       : `wait for the automatic restart; if the error persists, stop ${replicaId}, empty its state directory, and start it with --join and a new token`,
   };
 }

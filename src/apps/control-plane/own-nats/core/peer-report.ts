@@ -29,4 +29,8 @@ export interface NatsStatus {
 /** What a replica reports in a direct check. */
 export interface PeerReport extends NatsStatus {
   readonly unreachable: readonly PortFailure[];
+  /** The replica's wall clock when it wrote the report. */
+  readonly wallMs?: number | undefined;
+  /** How far that clock was ahead of the checking replica's clock. The checking replica adds this field. */
+  readonly clockOffsetMs?: number | undefined;
 }

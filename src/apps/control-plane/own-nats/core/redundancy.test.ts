@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { natsStatusOf } from "./nats-status.ts";
 import type { PeerReport } from "./peer-report.ts";
 import { damagedOf, redundancyOf, type Situation, wantedCopies } from "./redundancy.ts";
 
@@ -100,6 +101,29 @@ test("the firewall is not blamed for an open port", () => {
   const unreachable = [{ holder: "c", address: "c:7400", reason: "no response", isPortOpen: true }];
   const situation = cluster("abc", { reports: reports({ a: { ...HEALTHY, unreachable } }) });
   expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");
+});
+
+test("the clock that disagrees with the majority is named, even if it is the local clock", () => {
+  const at = (clockOffsetMs: number) => ({ ...HEALTHY, clockOffsetMs });
+  const situation = cluster("abc", {
+    reports: reports({ a: at(0), b: at(-3_600_000), c: at(-3_600_020) }),
+  });
+  expect(redundancyOf(situation).faults).toMatchObject([
+    { description: "the clock of replica a differs from its peers by 1h" },
+  ]);
+});
+
+test("a full disk is a fault before NATS has failed a write", () => {
+  const facts = {
+    replicaId: "b",
+    address: "b:7400",
+    health: [],
+    startFailure: undefined,
+    recordFailure: undefined,
+  };
+  const faultWith = (freeBytes: number) =>
+    natsStatusOf({ ...facts, phase: "clustered", freeBytes }).fault?.description;
+  expect([faultWith(0), faultWith(1e9)]).toEqual(["the disk of replica b is full", undefined]);
 });
 
 test("the advice for a silent replica is a command that can succeed", () => {

@@ -1,3 +1,4 @@
+import { formatDuration } from "../../../../core/model/duration-text.ts";
 import { splitHostPort } from "../../../../core/model/host-port.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import type { OwnFault, PeerReport, PortFailure } from "./peer-report.ts";
@@ -18,6 +19,9 @@ export interface ReplicaFault extends OwnFault {
   readonly replicaId: string;
 }
 
+/** In strict mode, replicas reject each other's messages beyond this difference. */
+const MAX_CLOCK_DIFFERENCE_MS = 600_000;
+
 type ObservedFailure = PortFailure & { readonly from: string };
 
 /** Lists the faults. A replica's own explanation replaces the symptoms that its peers observe. */
@@ -34,17 +38,37 @@ export function faultsOf(facts: ReplicaFacts, hasQuorum: boolean): ReplicaFault[
     : !running.some(({ nats }) => nats.name === facts.founder);
   const faultsAt = (member: NatsReplica): ReplicaFault[] => {
     const { replicaId, holder } = member;
-    const own = reports.get(holder)?.fault;
+    const own = reports.get(holder)?.fault ?? clockFault(member, facts);
     if (own !== undefined) return [{ replicaId, ...own }];
     const toMember = failures.filter((one) => one.holder === holder);
     return [...new Set(toMember.map(({ address }) => address))].map((address) => {
       const atPort = toMember.filter((one) => one.address === address);
-      const isBlocked = atPort.some(({ isPortOpen }) => !isPortOpen);
-      const fix = running.includes(member) ? fixForRunning(replicaId, address, isBlocked) : fixForSilent(replicaId, hasQuorum, needsRebuild);
+      const blocked = atPort.filter(({ isPortOpen }) => !isPortOpen).map(({ from }) => from);
+      const fix = running.includes(member)
+        ? fixForRunning(replicaId, address, blocked)
+        : fixForSilent(replicaId, hasQuorum, needsRebuild);
       return { replicaId, description: describe(replicaId, atPort), fix };
     });
   };
   return [...new Set([...running, ...natsMembers])].flatMap(faultsAt);
+}
+
+/** A clock counts as wrong unless it agrees with a majority of the known clocks. */
+function clockFault(
+  { replicaId, holder }: NatsReplica,
+  { reports }: ReplicaFacts,
+): OwnFault | undefined {
+  const ownMs = reports.get(holder)?.clockOffsetMs;
+  if (ownMs === undefined) return undefined;
+  const differences = [...reports.values()].flatMap(({ clockOffsetMs }) =>
+    clockOffsetMs === undefined ? [] : Math.abs(clockOffsetMs - ownMs),
+  );
+  const tooLarge = differences.filter((ms) => ms > MAX_CLOCK_DIFFERENCE_MS);
+  if (2 * tooLarge.length < differences.length) return undefined;
+  return {
+    description: `the clock of replica ${replicaId} differs from its peers by ${formatDuration(Math.min(...tooLarge))}`,
+    fix: `run \`sudo timedatectl set-ntp true\` on ${replicaId}`,
+  };
 }
 
 function describe(replicaId: string, failures: readonly ObservedFailure[]): string {
@@ -53,9 +77,9 @@ function describe(replicaId: string, failures: readonly ObservedFailure[]): stri
   return `replica ${replicaId} is unreachable at ${address} from ${sources} (${reason})`;
 }
 
-function fixForRunning(replicaId: string, address: string, isBlocked: boolean): string {
-  return isBlocked
-    ? `allow TCP port ${splitHostPort(address).port} from the other replicas in the firewall of ${replicaId}, or correct its --advertise`
+function fixForRunning(replicaId: string, address: string, blocked: readonly string[]): string {
+  return blocked.length > 0
+    ? `allow TCP port ${splitHostPort(address).port} from ${blocked.join(", ")} to ${replicaId} in the firewalls on both sides, or correct the --advertise of ${replicaId}`
     : `check whether ${replicaId} is overloaded, or whether another server uses its address`;
 }
 

@@ -98,3 +98,16 @@ export function isBeyondRepair(
   const hasSpace = freeBytes >= REPLACEMENT_FREE_BYTES && !/no space|quota/.test(reason);
   return isBroken && hasSpace && restarts >= DAMAGED_AFTER_RESTARTS;
 }
+
+/** Whether a start failed because of the content of the store. NATS has no health API at that point, so its fatal error decides. */
+export function isStoreUnreadable(startFailure: string, freeBytes: number): boolean {
+  return (
+    /Can't start JetStream.*(corrupt|checksum)/.test(startFailure) &&
+    freeBytes >= REPLACEMENT_FREE_BYTES
+  );
+}
+
+/** Whether the disk is too full for NATS to accept writes, or to rewrite its indexes at a restart. */
+export function isDiskFull(freeBytes: number): boolean {
+  return freeBytes < 1024 * 1024;
+}

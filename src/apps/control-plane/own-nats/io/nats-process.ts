@@ -12,6 +12,7 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import { repeat } from "../../../../timing/repeat.ts";
 import { portsFolderOf } from "../core/nats-config.ts";
+import { isDiskFull } from "../core/server-health.ts";
 
 /** It reads its whole store first. */
 const START_LIMIT_MS = 60_000;
@@ -32,9 +33,6 @@ const LOG_LINE = /^\[\d+\] \[([A-Z]{3})\] (.*)$/;
 const PROBED = /TLS (route )?handshake error: (EOF|.*connection reset by peer|.*broken pipe)$/;
 
 const PORTS_POLL_MS = 25;
-
-/** A server rewrites its indexes when it restarts. */
-const RESTART_FREE_BYTES = 1024 * 1024;
 
 /** The settings of a server, as text. */
 export interface NatsConfig {
@@ -96,7 +94,7 @@ export class NatsProcess {
   async restart(): Promise<void> {
     const { config } = this.#running ?? {};
     if (config === undefined) return;
-    if ((await freeBytesIn(this.#options.folder)) < RESTART_FREE_BYTES)
+    if (isDiskFull(await freeBytesIn(this.#options.folder)))
       throw new Error("the disk of the state directory is full");
     await this.#writeConfig(config);
     await this.stop();

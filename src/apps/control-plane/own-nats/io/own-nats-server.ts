@@ -17,7 +17,7 @@ import { natsStatusOf } from "../core/nats-status.ts";
 import type { NatsStatus } from "../core/peer-report.ts";
 import { PHASES, type Phase, phaseOf } from "../core/phases.ts";
 import { COPIES, type Group, hasQuorumWithout } from "../core/redundancy.ts";
-import { isBeyondRepair } from "../core/server-health.ts";
+import { isBeyondRepair, isStoreUnreadable } from "../core/server-health.ts";
 import type { Credentials } from "./credentials.ts";
 import { Jobs } from "./jobs.ts";
 import { reconcileMembers, type Survey, survey } from "./maintenance.ts";
@@ -64,6 +64,7 @@ export class OwnNatsServer {
   #key: string;
   #loggedPhase: Phase | undefined;
   #sawMove = false;
+  #freeBytes = Number.POSITIVE_INFINITY;
   /** When this server's copy of the resources began to lack some. */
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
@@ -100,6 +101,7 @@ export class OwnNatsServer {
       address: address.current,
       phase,
       health: this.#servers.health(this.#wanted(phase)),
+      freeBytes: this.#freeBytes,
       startFailure: this.#jobs.failureOf("servers"),
       recordFailure: this.#jobs.failureOf("record"),
     });
@@ -239,9 +241,7 @@ export class OwnNatsServer {
     const site = this.#site(phase);
     const { task } = PHASES[phase];
     this.#applyPhase();
-    this.#jobs.run("health", () =>
-      site.servers.checkHealth(site.wanted, this.groups !== undefined),
-    );
+    this.#jobs.run("health", () => this.#checkHealth(site));
     this.#jobs.run("record", () => this.#record());
     if (task === "maintain") {
       this.#jobs.run("data", () => this.#takeSurvey(site));
@@ -267,7 +267,17 @@ export class OwnNatsServer {
     const phase = this.#phase();
     if (phase !== this.#loggedPhase) log.info({ phase }, "the NATS supervisor entered a new phase");
     this.#loggedPhase = phase;
-    await this.#servers.run(this.#wanted(phase));
+    await this.#servers.run(this.#wanted(phase)).catch(async (error: Error) => {
+      const freeBytes = await freeBytesIn(this.#options.folder);
+      if (phase === "clustered" && isStoreUnreadable(error.message, freeBytes))
+        this.#abandonStore();
+      throw error;
+    });
+  }
+
+  async #checkHealth({ servers, wanted }: Site): Promise<void> {
+    await servers.checkHealth(wanted, this.groups !== undefined);
+    this.#freeBytes = await freeBytesIn(this.#options.folder);
   }
 
   async #followMove(site: Site, phase: Phase): Promise<void> {
@@ -283,11 +293,8 @@ export class OwnNatsServer {
   }
 
   async #takeSurvey(site: Site): Promise<void> {
-    const { servers, wanted, log } = site;
-    const [result, freeBytes] = await Promise.all([
-      survey(site),
-      freeBytesIn(this.#options.folder),
-    ]);
+    const { servers, wanted } = site;
+    const result = await survey(site);
     if (servers !== this.#servers) return;
     if (this.#survey === undefined) await servers.clearEarlierNatsMembers();
     this.#survey = result;
@@ -295,11 +302,17 @@ export class OwnNatsServer {
     this.#lacksSinceMs = damaged === servers.name ? (this.#lacksSinceMs ?? atMs) : undefined;
     const isDamaged =
       atMs - (this.#lacksSinceMs ?? atMs) >= DAMAGED_AFTER_MS ||
-      servers.health(wanted).some((health) => isBeyondRepair(health, freeBytes));
+      servers.health(wanted).some((health) => isBeyondRepair(health, this.#freeBytes));
     // A new NATS member starts with an empty store, which only a quorum of the others can fill.
-    if (!isDamaged || !hasQuorumWithout(groups, servers.name)) return;
-    [this.#damagedNatsMember, this.#lacksSinceMs] = [servers.name, undefined];
-    log.error({}, "this replica's NATS data is damaged, and is copied from the others");
+    if (isDamaged && hasQuorumWithout(groups, servers.name)) this.#abandonStore();
+  }
+
+  #abandonStore(): void {
+    [this.#damagedNatsMember, this.#lacksSinceMs] = [this.#servers.name, undefined];
+    this.#options.log.error(
+      {},
+      "this replica's NATS data is damaged, and is copied from the others",
+    );
   }
 
   /** Tells the others of the move, and of this replica's address and key. */

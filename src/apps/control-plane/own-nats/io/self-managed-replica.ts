@@ -68,7 +68,11 @@ export async function startSelfManaged(
       if (!isComplete || !checks.areAllHealthy) checkPeers();
     }),
   );
-  const report = (): PeerReport => ({ ...server.status, unreachable: checks.unreachable });
+  const report = (): PeerReport => ({
+    ...server.status,
+    unreachable: checks.unreachable,
+    wallMs: clock.wallMs(),
+  });
   return {
     access: server.access,
     address: () => address.current,
@@ -79,7 +83,7 @@ export async function startSelfManaged(
       const { authority } = shared.current;
       const { founder, hasMoved } = authority.nats as OwnNats;
       const { holder = "" } = authority.replicas.find((one) => shared.isOwn(one)) ?? {};
-      const reports = checks.reports.set(holder, report());
+      const reports = checks.reports.set(holder, { ...report(), clockOffsetMs: 0 });
       const { groups, problem } = server;
       return redundancyOf({
         natsMembers: natsReplicas(authority),
@@ -121,6 +125,7 @@ async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Pr
   const stored = () =>
     shared.signed.authority.replicas.find((one) => shared.isOwn(one))?.nats?.address ?? "";
   const checks = new PeerChecks({
+    clock: options.clock,
     peers,
     protocol,
     probe: (port) => probePort(port, stopped.signal),

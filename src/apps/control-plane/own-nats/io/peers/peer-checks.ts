@@ -1,5 +1,6 @@
 import { errorMessage } from "../../../../../core/model/mesh-error.ts";
 import { shortened } from "../../../../../core/model/text.ts";
+import type { Clock } from "../../../../../ports/clock.ts";
 import type { Log } from "../../../../../ports/log.ts";
 import type { NatsReplica } from "../../../identity/core/nats-members.ts";
 import { ConnectError, type PeerReport, type PortFailure } from "../../core/peer-report.ts";
@@ -17,6 +18,7 @@ export interface PeerChecksOptions {
   readonly protocol: Pick<PeerProtocol, "check" | "isReplica">;
   /** Rejects if the TCP port cannot be reached. */
   readonly probe: (address: string) => Promise<void>;
+  readonly clock: Clock;
   readonly log: Log;
 }
 
@@ -104,18 +106,24 @@ export class PeerChecks {
   }
 
   async #check(peer: NatsReplica): Promise<CheckResult> {
-    const { probe, log } = this.#options;
+    const { probe, clock, log } = this.#options;
     const { holder, replicaId, nats } = peer;
     const failures: PortFailure[] = [];
     const failedAt =
       (address: string) =>
       (error: unknown): undefined => {
-        failures.push({ holder, address, reason: reasonOf(error), isPortOpen: !(error instanceof ConnectError) });
+        failures.push({
+          holder,
+          address,
+          reason: reasonOf(error),
+          isPortOpen: !(error instanceof ConnectError),
+        });
       };
     const report = await this.#ask(peer).then(
       (response) => response?.report ?? NO_REPORT,
       failedAt(nats.address),
     );
+    const clockOffsetMs = report?.wallMs && report.wallMs - clock.wallMs();
     await Promise.all(
       (report?.openPorts ?? []).map((address) => probe(address).catch(failedAt(address))),
     );
@@ -127,7 +135,7 @@ export class PeerChecks {
       if (!previous?.confirmed.some((one) => one.address === address))
         log.warn({ replicaId, address }, `a port of another replica is unreachable: ${reason}`);
     }
-    return { report, failures, confirmed };
+    return { report: report && { ...report, clockOffsetMs }, failures, confirmed };
   }
 }
 

@@ -40,9 +40,17 @@ const response = z.object({
     .object({
       openPorts: z.array(z.string()).readonly(),
       fault: z.object({ description: z.string(), fix: z.string() }).optional(),
+      wallMs: z.number().optional(),
       natsReason: z.string(),
       unreachable: z
-        .array(z.object({ holder: z.string(), address: z.string(), reason: z.string(), isPortOpen: z.boolean().optional() }))
+        .array(
+          z.object({
+            holder: z.string(),
+            address: z.string(),
+            reason: z.string(),
+            isPortOpen: z.boolean().optional(),
+          }),
+        )
         .readonly(),
     })
     .optional(),

@@ -9,9 +9,9 @@ import { signCertificate as sign } from "../../../identity/io/certificates/x509-
 import { seal } from "../../../identity/io/state/sealed-secrets.ts";
 import { SharedAuthority } from "../../../identity/io/state/shared-authority.ts";
 import { signed } from "../../../identity/io/state/signed-authority.ts";
+import { ConnectError } from "../../core/peer-report.ts";
 import { PeerChecks } from "./peer-checks.ts";
 import { PeerProtocol, type PeerTransport } from "./peer-protocol.ts";
-import { ConnectError } from "../../core/peer-report.ts";
 
 const KEYS: Record<string, string> = { a: newKey(), b: newKey(), c: newKey() };
 const newCa = () =>
@@ -76,7 +76,7 @@ function aNetwork() {
       protocol,
       exclusions,
       server,
-      checks: new PeerChecks({ peers, protocol, probe, log }),
+      checks: new PeerChecks({ peers, protocol, probe, clock, log }),
     };
   };
   return { start, servers, closed };
@@ -173,7 +173,9 @@ test("a closed port is reported after two checks, and an earlier release counts 
   await checks.checkAll();
   expect([checks.unreachable, checks.areAllHealthy]).toEqual([[], false]);
   await checks.checkAll();
-  expect(checks.unreachable).toEqual([{ holder: "b", address: "b:7403", reason: "timeout", isPortOpen: false }]);
+  expect(checks.unreachable).toEqual([
+    { holder: "b", address: "b:7403", reason: "timeout", isPortOpen: false },
+  ]);
   closed.clear();
   await checks.checkAll();
   expect([checks.unreachable, checks.areAllHealthy]).toEqual([[], true]);
