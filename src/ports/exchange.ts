@@ -192,6 +192,8 @@ export interface Exchange {
   readonly grpcStatus?: number | undefined;
   /** A filter of this process sends it. Default: `false`. */
   readonly isOwn?: boolean;
+  /** The process is overloaded, and the handler must reject the request without sending it. */
+  isShed?: boolean;
   /** Added by `reject` and `respond`, unless the response has headers of these names. */
   ownHeaders?: HeaderList | undefined;
   /** Sent by `reject` and `respond` in place of their message, except to gRPC clients. */

@@ -19,7 +19,7 @@ function anInboundPath() {
   const log = { debug() {}, info() {}, warn: keep, error() {} };
   const path = new InboundPath(local, { clock, log, accessLog, connectTimeoutMs: 1_000 });
   /** Sends a request that the program has not answered yet. */
-  const send = () => {
+  const send = (isShed = false) => {
     const asked: { listener?: AttemptListener; timeoutMs?: number } = {};
     const rejections: unknown[][] = [];
     const exchange: Exchange = {
@@ -28,6 +28,7 @@ function anInboundPath() {
       host: "orders.weir",
       path: "/x",
       clientAddress: "10.0.0.1",
+      isShed,
       canReplay: true,
       bytesRelayed: 7,
       header: () => "",
@@ -77,7 +78,7 @@ test("callers limit the time, and what they ask for is counted until it ends", (
 
 test("requests above the limit go elsewhere, until others have ended", () => {
   const { send } = anInboundPath();
-  const requests = Array.from({ length: DEFAULT_MAX_IN_FLIGHT }, send);
+  const requests = Array.from({ length: DEFAULT_MAX_IN_FLIGHT }, () => send());
   expect(send().rejections).toEqual([[503, "UO", "not-sent"]]);
   requests[0]?.end("responded", 200);
   expect(send().rejections).toEqual([]);
@@ -90,4 +91,9 @@ test("the cause of repeated invalid responses is logged once", () => {
   expect(lines.filter((line) => "problem" in line)).toEqual([
     { service: "default/orders", endpoint: "o-1", problem: "why" },
   ]);
+});
+
+test("a shed request is rejected without a connection failure, which would eject the instance", () => {
+  const { asked, rejections } = anInboundPath().send(true);
+  expect([asked, rejections]).toEqual([{}, [[503, "UO", undefined]]]);
 });

@@ -38,7 +38,7 @@ import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import { FAILURES } from "./failures.ts";
-import { messageFor } from "./refusals.ts";
+import { messageFor, OVERLOADED } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
 export interface InboundPathOptions {
@@ -72,6 +72,15 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
   "no-socket": "not-sent",
   refused: "not-sent",
   reset: "broken",
+};
+
+/** An ordinary response, because a caller ejects an instance whose agent reports that a request was not sent. */
+const SHED: OwnResponse = {
+  status: 503,
+  reason: "UO",
+  message: OVERLOADED,
+  headers: [],
+  by: "overload",
 };
 
 interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
@@ -145,6 +154,7 @@ export class InboundPath implements ExchangeHandler {
     // Through a tunnel to a port of HTTP, a caller could claim any identity.
     if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
+    else if (exchange.isShed) this.refuse(exchange, SHED, undefined);
     else if (gate === undefined) this.#limiter.admit(exchange, undefined);
     else if (gate.isReady) this.#admit(exchange, gate);
     else gate.whenReady(() => this.#admit(exchange, gate));

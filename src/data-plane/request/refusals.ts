@@ -82,3 +82,7 @@ export function unknownService({ namespace, service }: NamedService, waitedMs: n
     `weir register ${service} HOST:PORT -n ${namespace}`
   );
 }
+
+/** For a request that admission control has shed. */
+export const OVERLOADED =
+  "503: this proxy is overloaded. Retry later, or give the proxy more CPU with --workers.";

@@ -289,3 +289,11 @@ test.each([
     expect(path.inFlight).toBe(0);
   },
 );
+
+test("a shed request is rejected, and reaches no endpoint", () => {
+  const { path } = pathTo(2);
+  const exchange = Object.assign(new ScriptedExchange(["responded"]), { isShed: true });
+  path.handle(exchange);
+  expect(exchange.rejected).toMatchObject({ status: 503, reason: "UO" });
+  expect([exchange.targets, path.inFlight]).toEqual([[], 0]);
+});

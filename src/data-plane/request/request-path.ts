@@ -33,7 +33,7 @@ import { affinityKey } from "./affinity-key.ts";
 import { TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
-import { tooMany, unknownService, unrouted } from "./refusals.ts";
+import { OVERLOADED, tooMany, unknownService, unrouted } from "./refusals.ts";
 import { type RoutedServices, Router } from "./router.ts";
 import { type RuledContext, RuledRequests } from "./ruled-requests.ts";
 import type { Sessions } from "./sessions.ts";
@@ -188,7 +188,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     }
     const nowMs = this.clock.nowMs();
     const request = new ProxiedRequest(this, exchange, undefined, nowMs);
-    if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
+    if (exchange.isShed) request.fail(503, "UO", OVERLOADED);
+    else if (this.#hasRoom(outside.stats.inFlight)) request.start(outside, nowMs);
     else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
   }
 
@@ -218,10 +219,14 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
 
     // Checked before waiting, because waiting requests use memory as well.
     const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
-    if (!this.#hasRoom(ownInFlight)) {
+    if (exchange.isShed || !this.#hasRoom(ownInFlight)) {
       request.called = service;
       exchange.ownHeaders = service?.rules?.ownHeaders;
-      request.fail(503, "UO", tooMany(route, ownInFlight, this.#maxInFlight));
+      request.fail(
+        503,
+        "UO",
+        exchange.isShed ? OVERLOADED : tooMany(route, ownInFlight, this.#maxInFlight),
+      );
       return;
     }
 

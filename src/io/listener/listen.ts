@@ -6,6 +6,7 @@ import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { errorParts } from "../error-text.ts";
 import { closeIfInReserve } from "../open-files.ts";
+import { admitHandshake } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
@@ -33,6 +34,8 @@ export interface ListenOptions extends SocketOptions {
   readonly tls?: TlsOptions | undefined;
   /** In place of `certificates`, for a port that reads something before the handshake. */
   readonly acceptor?: Acceptor;
+  /** TLS handshakes wait for admission. Admin ports leave this off, so that they respond during an overload. */
+  readonly queuesHandshakes?: boolean;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -157,7 +160,13 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   if (tls.requestCert === true) keepClientChains(secure);
   // Node reports failed and slow handshakes, but leaves their sockets open.
   secure.on("tlsClientError", (_error, socket) => socket.destroy());
-  const server = alsoPlaintext ? mixedServer(secure, alsoPlaintext, accept) : secure;
+  const begin = (socket: Socket): void => void secure.emit("connection", socket);
+  const handshake = port.queuesHandshakes
+    ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
+    : begin;
+  const server = alsoPlaintext
+    ? mixedServer(handshake, alsoPlaintext, accept)
+    : createServer({ noDelay: true }, handshake);
   server.once(
     "close",
     certificates.onChange(() => secure.setSecureContext(context())),
@@ -166,14 +175,14 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
 }
 
 function mixedServer(
-  secure: Server,
+  handshake: (socket: Socket) => void,
   detection: TlsOrPlaintext,
   accept: (socket: Socket) => void,
 ): Server {
   return createServer({ noDelay: true }, (socket) => {
     socket.on("error", ignore);
     detectTls(socket, detection, (isTls) => {
-      if (isTls) secure.emit("connection", socket);
+      if (isTls) handshake(socket);
       else {
         accept(socket);
         // As with a new socket, bytes flow once there is a reader.

@@ -5,6 +5,17 @@ import type { ClientCertificate, ServerCertificates } from "../../ports/certific
 /** A handshake takes two round trips, so a slower client only holds a socket. Node's default is 120 s. */
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
+const [OPENSSL_MAJOR = 0, OPENSSL_MINOR = 0] = process.versions.openssl.split(".").map(Number);
+
+/**
+ * Lets a server use the key share that a client has sent. By default, Node 24 can reject an X25519 share in favour of P-384, which
+ * adds a round trip and a much slower key exchange. The syntax needs OpenSSL 3.5, and keeps all default groups available.
+ */
+export const SERVER_GROUPS: string =
+  OPENSSL_MAJOR * 100 + OPENSSL_MINOR >= 305
+    ? "?X25519MLKEM768/?X25519:P-256:P-384/DEFAULT"
+    : "auto";
+
 /** For both ends of a connection within the mesh. AES-128 and X25519 cost less than Node's defaults. */
 export const MESH_TLS = {
   ciphers:
@@ -32,7 +43,7 @@ export function handshakeOptions(certificates: ServerCertificates) {
 /** The current certificate of a port. */
 export function serverContext(certificates: ServerCertificates) {
   const { cert, key, clientCa } = certificates.current();
-  return { cert, key, ...(clientCa !== undefined && { ca: clientCa }) };
+  return { cert, key, ecdhCurve: SERVER_GROUPS, ...(clientCa !== undefined && { ca: clientCa }) };
 }
 
 /** What a client trusts and presents. Without a CA it trusts those of the system. */

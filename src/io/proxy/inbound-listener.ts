@@ -69,7 +69,14 @@ function secured(
   mesh: MeshPort | undefined,
   alsoPlaintext: TlsOrPlaintext,
 ): Partial<ListenOptions> {
-  return mesh ? { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext } : {};
+  return mesh
+    ? {
+        certificates: mesh.certificates,
+        tls: MESH_SERVER_TLS,
+        alsoPlaintext,
+        queuesHandshakes: true,
+      }
+    : {};
 }
 
 function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {

@@ -46,6 +46,7 @@ const PORT = {
   protocols: ["h2", "http/1.1"],
   takeOver: false,
   socketCount: 8,
+  queuesHandshakes: true,
 } as const;
 
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */

@@ -198,6 +198,12 @@ export const AGENTS_FAULTS: readonly Fault[] = [
     mends: /weir check/,
   },
   {
+    id: "agent-overloaded",
+    change: agent({ admissionWaitMs: 3_000 }),
+    says: /waiting for 3s/,
+    mends: /--workers/,
+  },
+  {
     id: "agent-open-files",
     change: agent({ openFiles: { count: 900, limit: 1_024 } }),
     says: /900 of at most 1024/,

@@ -21,7 +21,14 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
     lastHeardAtMs: undefined,
     services: table.entries(),
     inFlight: 0,
-    process: { residentBytes: 0, cpuSeconds: 0, uptimeSeconds: 0, openFiles: 0, openFilesLimit: 0 },
+    process: {
+      residentBytes: 0,
+      cpuSeconds: 0,
+      uptimeSeconds: 0,
+      openFiles: 0,
+      openFilesLimit: 0,
+      admission: {},
+    },
   });
   const pages = adminPages({
     agentId: () => "a1",

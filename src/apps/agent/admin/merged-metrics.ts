@@ -11,8 +11,12 @@ const SUMMED_GAUGES = new Set([
   "process_resident_memory_bytes",
 ]);
 
-/** A worker that has ejected an endpoint, or is short of files, matters as much as the primary. */
-const LARGEST_GAUGES = new Set(["weir_agent_ejected_endpoints", "process_open_fds"]);
+/** A worker that has ejected an endpoint, is overloaded, or is short of files, matters as much as the primary. */
+const LARGEST_GAUGES = new Set([
+  "weir_agent_ejected_endpoints",
+  "weir_agent_admission_wait_seconds",
+  "process_open_fds",
+]);
 
 type Metrics = readonly MetricFamily[];
 

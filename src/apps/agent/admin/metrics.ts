@@ -2,6 +2,7 @@ import type { ConnectionState } from "../../../client/connection-loop.ts";
 import { type MetricFamily, MetricsText, type Sample } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/request-outcome.ts";
+import type { AdmissionStats } from "../../../core/resilience/admission-queue.ts";
 import { connectionMetrics } from "../../../core/telemetry/connection-metrics.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import { routeMetrics } from "../../../core/telemetry/route-metrics.ts";
@@ -17,6 +18,8 @@ export interface ProcessStats {
   /** Both are 0 when unknown. */
   readonly openFiles: number;
   readonly openFilesLimit: number;
+  /** The admission queues, by kind of work. */
+  readonly admission: Readonly<Record<string, AdmissionStats>>;
 }
 
 export interface MetricsInput {
@@ -68,6 +71,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   counters(text, services);
   endpoints(text, services);
   limited(text, services);
+  admission(text, input.process);
   const rejected =
     "Requests rejected before routing because they were invalid, were too large or lacked a token.";
   text.counter("weir_agent_rejected_total", rejected, one(input.rejectedCount ?? 0));
@@ -256,4 +260,22 @@ function ejectedCount({ upstream }: ServiceEntry): number {
 
 function one(value: number): Sample[] {
   return [{ value }];
+}
+
+function admission(text: MetricsText, process: ProcessStats): void {
+  const byKind = (read: (stats: AdmissionStats) => number) =>
+    Object.entries(process.admission).map(([kind, stats]) => ({
+      labels: { kind },
+      value: read(stats),
+    }));
+  text.gauge(
+    "weir_agent_admission_wait_seconds",
+    "How long the oldest TLS handshake or request has been waiting for CPU time. The kind label is handshake or request.",
+    byKind(({ oldestWaitMs }) => oldestWaitMs / 1_000),
+  );
+  text.counter(
+    "weir_agent_admission_rejected_total",
+    "TLS handshakes and requests that were rejected because the process was overloaded.",
+    byKind(({ rejected }) => rejected),
+  );
 }

@@ -10,6 +10,9 @@ const MIN_REFUSED = 10;
 /** Above one in ten, the budget is exhausted permanently and not only during spikes. */
 const REFUSED_SHARE = 0.1;
 
+/** An ordinary burst is admitted within a few turns of the event loop. */
+const OVERLOADED_WAIT_MS = 250;
+
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
@@ -116,6 +119,19 @@ export const AGENT_RULES: readonly CheckRule[] = [
         subject: `agent ${pages.id}`,
         what: `${pages.openFiles.count} of at most ${pages.openFiles.limit} files and sockets are open.`,
         fix: "ulimit -n 65536 && weir agent    # systemd: LimitNOFILE=65536; ss -tnp shows which programs hold the connections",
+      })),
+    ),
+  },
+  {
+    id: "agent-overloaded",
+    severity: "warning",
+    title: "The agent or gateway receives more work than its CPU can handle",
+    why: "New connections and requests wait, and are rejected if they wait too long.",
+    find: ofAgent(({ id, admissionWaitMs }) =>
+      onlyIf(admissionWaitMs >= OVERLOADED_WAIT_MS, () => ({
+        subject: `agent ${id}`,
+        what: `A TLS handshake or a request has been waiting for ${formatDuration(admissionWaitMs)}.`,
+        fix: "weir agent --workers 2    # use more cores, raise the CPU limit, or add another gateway",
       })),
     ),
   },

@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { type AdmissionPolicy, AdmissionQueue } from "../../../core/resilience/admission-queue.ts";
+import { admitConnection } from "../../listener/admission.ts";
 import { BrokenConnections } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
@@ -26,10 +28,13 @@ export interface ConnectionGateOptions {
   readonly later: (task: () => void) => void;
 }
 
-interface Waiting {
-  readonly socket: Socket;
-  readonly sinceMs: number;
-}
+const POLICY: AdmissionPolicy = {
+  perTurn: MAX_OPENED_A_TURN,
+  newestFirstAfterMs: 0,
+  oldestPerTurn: 0,
+  maxWaitMs: PATIENCE_MS,
+  maxWaiting: MAX_WAITING,
+};
 
 /**
  * Admits new connections a few at a time. When a replica dies, all of its clients connect to the others at
@@ -40,85 +45,48 @@ interface Waiting {
  */
 export class ConnectionGate {
   readonly #options: ConnectionGateOptions;
-  readonly #broken = new BrokenConnections(() => this.#awaitTurn());
-  /** Oldest first. */
-  #waiting: Waiting[] = [];
-  #openedThisTurn = 0;
-  #isTurnAwaited = false;
+  readonly #queue: AdmissionQueue;
+  readonly #broken = new BrokenConnections(() => this.#queue.awaitTurn());
   #isClosed = false;
 
   constructor(options: ConnectionGateOptions) {
     this.#options = options;
+    this.#queue = new AdmissionQueue(POLICY, {
+      nowMs: options.nowMs,
+      nextTurn: (turn) => this.#schedule(turn),
+      hasRoom: () => this.#broken.isEmpty && !options.handshakes.isFull,
+    });
   }
 
   get waitingCount(): number {
-    return this.#waiting.length;
+    return this.#queue.stats.waiting;
   }
 
   admit(socket: Socket): void {
-    if (this.#isClosed) {
-      socket.destroy();
-      return;
-    }
-    this.#awaitTurn();
-    if (this.#waiting.length === 0 && this.#mayOpen()) {
-      this.#open(socket);
-      return;
-    }
-    // A connection that breaks while it waits must not end the process.
-    socket.on("error", ignore);
-    this.#waiting.push({ socket, sinceMs: this.#options.nowMs() });
-    if (this.#waiting.length > MAX_WAITING) this.#waiting.shift()?.socket.resetAndDestroy();
+    if (this.#isClosed) socket.destroy();
+    else admitConnection(this.#queue, socket, () => this.#open(socket));
   }
 
   /** Closes waiting connections and refuses new ones. */
   close(): void {
     this.#isClosed = true;
-    for (const { socket } of this.#waiting) socket.destroy();
-    this.#waiting = [];
+    this.#queue.rejectAll();
   }
 
-  #awaitTurn(): void {
-    if (this.#isTurnAwaited) return;
-    this.#isTurnAwaited = true;
+  #schedule(turn: () => void): void {
     const { handshakes, later, nextTurn } = this.#options;
     // Idle turns would take time from the pending handshakes.
     const isIdle = this.#broken.isEmpty && handshakes.isFull;
-    (isIdle ? later : nextTurn)(() => this.#turn());
-  }
-
-  #turn(): void {
-    this.#isTurnAwaited = false;
-    this.#openedThisTurn = 0;
-    this.#cutOff();
-    this.#broken.cleanUpSome();
-    while (this.#mayOpen()) {
-      const last = this.#waiting.pop();
-      if (last === undefined) break;
-      if (!last.socket.destroyed) this.#open(last.socket);
-    }
-    if (this.#waiting.length > 0 || !this.#broken.isEmpty) this.#awaitTurn();
-  }
-
-  #mayOpen(): boolean {
-    const { handshakes } = this.#options;
-    return this.#openedThisTurn < MAX_OPENED_A_TURN && this.#broken.isEmpty && !handshakes.isFull;
-  }
-
-  #cutOff(): void {
-    const nowMs = this.#options.nowMs();
-    const isPatient = ({ sinceMs }: Waiting) => nowMs - sinceMs < PATIENCE_MS;
-    const kept = this.#waiting.findIndex(isPatient);
-    const gone = this.#waiting.splice(0, kept === -1 ? this.#waiting.length : kept);
-    for (const { socket } of gone) socket.resetAndDestroy();
+    (isIdle ? later : nextTurn)(() => {
+      this.#broken.cleanUpSome();
+      turn();
+      if (!this.#broken.isEmpty) this.#queue.awaitTurn();
+    });
   }
 
   #open(socket: Socket): void {
-    this.#openedThisTurn++;
     this.#broken.watch(socket);
     this.#options.handshakes.started(socket);
     this.#options.open(socket);
   }
 }
-
-function ignore(): void {}

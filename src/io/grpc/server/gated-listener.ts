@@ -1,6 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
+import { EVENT_LOOP } from "../../listener/admission.ts";
 import { type Listener, type ListenOptions, listen, listenError } from "../../listener/listen.ts";
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
@@ -26,8 +27,7 @@ export async function listenGated(
   });
   const gate = new ConnectionGate({
     ...connections,
-    nowMs: () => performance.now(),
-    nextTurn: (task) => void setImmediate(task),
+    ...EVENT_LOOP,
     later: (task) => void setTimeout(task, PAUSE_MS),
   });
   const admit = (socket: Socket): void => {

@@ -8,6 +8,7 @@ import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 import { edgeHead } from "../forwarding-headers.ts";
 import { LazyTimer } from "../lazy-timer.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
+import { startRequest } from "../start-request.ts";
 import { admit, badRequest } from "./admission.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
@@ -282,7 +283,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#exchange = exchange;
     // Sends the head together with the part of the body that came with it.
     const next = exchange.take(bytes, headEnd);
-    handler.handle(exchange);
+    startRequest(handler, exchange);
     return next;
   }
 

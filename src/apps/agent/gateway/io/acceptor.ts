@@ -1,8 +1,9 @@
 import type { Server, Socket } from "node:net";
 import { createServer } from "node:tls";
 import { withoutIpv4Mapping } from "../../../../core/model/ip-address.ts";
+import { admitHandshake } from "../../../../io/listener/admission.ts";
 import type { Acceptor } from "../../../../io/listener/listen.ts";
-import { HANDSHAKE_TIMEOUT_MS } from "../../../../io/listener/tls-options.ts";
+import { HANDSHAKE_TIMEOUT_MS, SERVER_GROUPS } from "../../../../io/listener/tls-options.ts";
 import { awaitProxyHeader } from "../../../../io/proxy/tcp/await-proxy-header.ts";
 import type { ProxyHeader } from "../../../../io/proxy/tcp/proxy-protocol.ts";
 import { awaitServerName } from "../../../../io/tls/client-hello.ts";
@@ -81,7 +82,7 @@ function handshakes(
   };
   return (socket) =>
     awaitServerName(socket, HANDSHAKE_TIMEOUT_MS, (name) =>
-      serverFor(certificatesFor(name)).emit("connection", socket),
+      admitHandshake(socket, () => serverFor(certificatesFor(name)).emit("connection", socket)),
     );
 }
 
@@ -95,6 +96,7 @@ function newServer(chosen: readonly NamedCertificate[], accept: (socket: Socket)
   const options = {
     cert: chosen.map(({ cert }) => cert),
     key: chosen.map(({ key }) => key),
+    ecdhCurve: SERVER_GROUPS,
     ALPNProtocols: ["h2", "http/1.1"],
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   };

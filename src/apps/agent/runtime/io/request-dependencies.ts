@@ -1,4 +1,5 @@
 import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
+import { admissionStats } from "../../../../io/listener/admission.ts";
 import { systemNetwork } from "../../../../io/local-network.ts";
 import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
 import { whyNotHttp } from "../../../../io/probe/http-detector.ts";
@@ -72,6 +73,7 @@ function processStats() {
     residentBytes: process.memoryUsage.rss(),
     cpuSeconds: (user + system) / 1e6,
     uptimeSeconds: process.uptime(),
+    admission: admissionStats(),
     openFiles: countOpenFiles(),
     openFilesLimit: openFilesLimit(),
   };

@@ -1,0 +1,56 @@
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect } from "node:tls";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { TestCa } from "../../../../../test/support/certificates.ts";
+import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { splitHostPort } from "../../../../core/model/host-port.ts";
+import { AdmissionQueue } from "../../../../core/resilience/admission-queue.ts";
+import { listen } from "../../../../io/listener/listen.ts";
+import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
+import { publicAcceptor } from "./acceptor.ts";
+
+async function aPublicPort() {
+  const files = new TestCa(scratchFolder()).issue({});
+  const pair = {
+    cert: readFileSync(files.cert, "utf8"),
+    key: readFileSync(files.key, "utf8"),
+  } as NamedCertificate;
+  const acceptor = publicAcceptor({
+    isBalancer: () => false,
+    refused: vi.fn(),
+    certificatesFor: () => [pair],
+  });
+  const listener = await listen("127.0.0.1:0", { name: "", flag: "", acceptor }, (socket) =>
+    socket.write("hello"),
+  );
+  onTestFinished(() => listener.stop());
+  return async (ecdhCurve: string) => {
+    const socket = connect({
+      ...splitHostPort(listener.bound),
+      ecdhCurve,
+      rejectUnauthorized: false,
+    });
+    await once(socket, "data");
+    const keyInfo = socket.getEphemeralKeyInfo();
+    socket.destroy();
+    return keyInfo;
+  };
+}
+
+test.each([
+  ["X25519:P-256:P-384", "X25519"],
+  ["P-256:X25519:P-384", "prime256v1"],
+  ["P-521", "secp521r1"],
+])("a client that offers %s keeps its key share for %s", async (offered, name) => {
+  const visit = await aPublicPort();
+  expect(await visit(offered)).toMatchObject({ name });
+});
+
+test("handshakes that had to wait for admission complete", async () => {
+  const visit = await aPublicPort();
+  const tryStart = vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
+  onTestFinished(() => tryStart.mockRestore());
+  await Promise.all(Array.from({ length: 20 }, () => visit("X25519")));
+  expect(tryStart).toHaveBeenCalledTimes(20);
+});

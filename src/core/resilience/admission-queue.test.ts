@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import { AdmissionQueue } from "./admission-queue.ts";
+
+const POLICY = {
+  perTurn: 8,
+  oldestPerTurn: 1,
+  newestFirstAfterMs: 100,
+  maxWaitMs: 1_000,
+  maxWaiting: 5_000,
+};
+
+/** Each turn takes 10 ms, so the capacity is 800 items per second. */
+function aQueue(policy = POLICY) {
+  let nowMs = 0;
+  let count = 0;
+  const turns: (() => void)[] = [];
+  const started: { id: number; waitedMs: number }[] = [];
+  const rejected: number[] = [];
+  const queue = new AdmissionQueue(policy, {
+    nowMs: () => nowMs,
+    nextTurn: (task) => turns.push(task),
+  });
+  const arrive = (items: number) => {
+    for (let i = 0; i < items; i++) {
+      const [id, sinceMs] = [count++, nowMs];
+      const start = () => started.push({ id, waitedMs: nowMs - sinceMs }) > 0;
+      if (queue.tryStart()) start();
+      else queue.enqueue({ start, reject: () => rejected.push(id) });
+    }
+  };
+  const run = (turnCount: number, arrivalsPerTurn = 0) => {
+    for (let i = 0; i < turnCount; i++) {
+      arrive(arrivalsPerTurn);
+      nowMs += 10;
+      for (const task of turns.splice(0)) task();
+    }
+  };
+  return { queue, turns, started, rejected, arrive, run };
+}
+
+test("light traffic never waits", () => {
+  const { run, started } = aQueue();
+  run(100, 3);
+  expect(started.filter(({ waitedMs }) => waitedMs === 0)).toHaveLength(300);
+});
+
+test("a burst starts in order, one quota per turn, and leaves no turn scheduled", () => {
+  const { queue, arrive, run, started, turns } = aQueue();
+  arrive(30);
+  run(1);
+  expect(queue.stats).toEqual({ waiting: 14, oldestWaitMs: 10, rejected: 0 });
+  run(2);
+  expect(started.map(({ id }) => id)).toEqual([...Array(30).keys()]);
+  expect(turns).toEqual([]);
+});
+
+test("at three times the capacity, most of the capacity serves work that has hardly waited", () => {
+  const { queue, run, started, rejected } = aQueue();
+  run(1_000, 24);
+  expect(started.filter(({ waitedMs }) => waitedMs <= 10).length).toBeGreaterThan(0.85 * 8_000);
+  expect(started.length + rejected.length + queue.stats.waiting).toBe(24_000);
+  expect(queue.stats.oldestWaitMs).toBeLessThan(POLICY.maxWaitMs);
+});
+
+test("old work is not starved by arrivals that match the capacity", () => {
+  const { arrive, run, rejected } = aQueue();
+  arrive(96);
+  run(1_000, 8);
+  expect(rejected).toEqual([]);
+});
+
+test("a full queue rejects its oldest work", () => {
+  const { arrive, rejected } = aQueue({ ...POLICY, maxWaiting: 2 });
+  arrive(12);
+  expect(rejected).toEqual([8, 9]);
+});
