@@ -29,6 +29,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   machine: async (options) => (await import("./machine/machine.ts")).machine(options),
   memory: async (options) => (await import("./memory/memory.ts")).memory(options),
   mtls: async (options) => (await import("./mtls/mtls.ts")).mtls(options),
+  overload: async (options) => (await import("./overload/overload.ts")).overload(options),
   pick: async (options) => (await import("./pick/pick.ts")).pick(options),
   propagate: async (options) => (await import("./propagate/propagate.ts")).propagate(options),
   proxy: async (options) => (await import("./proxy/proxy.ts")).proxy(options),

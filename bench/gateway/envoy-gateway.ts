@@ -43,17 +43,6 @@ export function envoyGateway({ keys, certificate }: Site): ProxySubject {
       rules: [{ match: { prefix: "/" }, requires: { provider_name: "provider" } }],
     }),
   ];
-  const pair = {
-    certificate_chain: { filename: certificate.cert },
-    private_key: { filename: certificate.key },
-  };
-  const tls = typed(
-    "envoy.transport_sockets.tls",
-    "transport_sockets.tls.v3.DownstreamTlsContext",
-    {
-      common_tls_context: { tls_certificates: [pair] },
-    },
-  );
   const manager = { use_remote_address: true, normalize_path: true };
   return {
     name: "envoy",
@@ -62,7 +51,18 @@ export function envoyGateway({ keys, certificate }: Site): ProxySubject {
         backends,
         [await freePort()],
         {},
-        { chain: { transport_socket: tls }, manager, filters },
+        { chain: { transport_socket: downstreamTls(certificate) }, manager, filters },
       ),
   };
+}
+
+/** The transport socket of a listener that terminates TLS. */
+export function downstreamTls(certificate: PairFiles): object {
+  const pair = {
+    certificate_chain: { filename: certificate.cert },
+    private_key: { filename: certificate.key },
+  };
+  return typed("envoy.transport_sockets.tls", "transport_sockets.tls.v3.DownstreamTlsContext", {
+    common_tls_context: { tls_certificates: [pair] },
+  });
 }

@@ -26,7 +26,12 @@ export async function h2loadRound(
     writeFileSync(list, paths.map((path) => `http://${proxy.address}${path}\n`).join(""));
     const before = proxyCpuMs(proxy);
     const shape = [`-c${connections}`, `-m${streams}`];
-    const output = await h2load([...shape, `--input-file=${list}`, `--log-file=${log}`]);
+    const output = await h2load([
+      `-D${ROUND_SECONDS}`,
+      ...shape,
+      `--input-file=${list}`,
+      `--log-file=${log}`,
+    ]);
     const spent = proxyCpuMs(proxy) - before;
     const answers = readFileSync(log, "utf8").trimEnd().split("\n");
     if (!output.includes(" 0 failed, 0 errored, 0 timeout") || !answers.every(isGood))
@@ -37,9 +42,10 @@ export async function h2loadRound(
   }
 }
 
-async function h2load(load: readonly string[]): Promise<string> {
+/** Runs h2load, and returns its summary. */
+export async function h2load(load: readonly string[], host = HOST): Promise<string> {
   try {
-    const all = [`-D${ROUND_SECONDS}`, "-H", `:authority: ${HOST}`, ...load];
+    const all = ["-H", `:authority: ${host}`, ...load];
     return (await promisify(execFile)("h2load", all)).stdout;
   } catch (cause) {
     throw new Error("h2load did not run; is it installed? try: apt-get install nghttp2-client", {

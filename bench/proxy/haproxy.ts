@@ -19,6 +19,7 @@ interface MoreOptions {
   readonly bind?: string;
   readonly server?: string;
   readonly frontend?: string;
+  readonly maxConnections?: number;
   /** Relays connections instead of HTTP requests. */
   readonly isTcp?: boolean;
 }
@@ -51,7 +52,7 @@ function configuration(
   backends: readonly Backend[],
   ports: readonly number[],
   balance: string,
-  { bind = "", frontend = "", server = "", isTcp = false }: MoreOptions,
+  { bind = "", frontend = "", server = "", isTcp = false, maxConnections = 4_096 }: MoreOptions,
 ): string {
   const servers = backends.map(
     (backend, index) => `  server backend-${index} ${backend} ${server}`,
@@ -68,7 +69,7 @@ ${servers.join("\n")}`,
   return `
 global
   nbthread 1
-  maxconn 4096
+  maxconn ${maxConnections}
 defaults
   mode ${isTcp ? "tcp" : "http"}
   timeout connect 1s
