@@ -304,7 +304,8 @@ export class EndpointWatch {
     this.#lastUpdateAtMs = this.#options.clock.nowMs();
     const { namespace, service, version } = update;
     const result = this.#options.services.apply(update, this.#epoch);
-    if (update.type === "endpoints" && update.positions) this.#seen.merge(update.positions, this.#options.clock.wallMs());
+    if (update.type === "endpoints" && update.positions)
+      this.#seen.merge(update.positions, this.#options.clock.wallMs());
     if (update.type === "service" || result === undefined) {
       const chunk = update.type === "service" ? 0 : update.chunk;
       const nonce = { type: update.type, namespace, service, version, chunk };

@@ -5,7 +5,10 @@ import { planOf } from "./plan.ts";
 import { run } from "./run.ts";
 
 /** A few seconds; `npm run simulate` runs as many as one has time for. */
-const SEEDS = 10;
+const SEEDS = Array.from({ length: 10 }, (_, i) => 1_001 + i);
+
+/** A wrong clock once made these seeds forget a removal. No other seed here boots with a wrong clock. */
+const WRONG_CLOCK_SEEDS = [183, 368];
 
 /** The second one has keys and signatures. */
 test.each([3, 19])("seed %d gives the same run each time", async (seed) => {
@@ -18,7 +21,7 @@ test.each([3, 19])("seed %d gives the same run each time", async (seed) => {
 
 test("no seed breaks an invariant, and every kind of fault happens", async () => {
   const fired = new Set<string>();
-  for (let seed = 1_001; seed <= 1_000 + SEEDS; seed++) {
+  for (const seed of [...SEEDS, ...WRONG_CLOCK_SEEDS]) {
     const result = await run(wholePlanOf(seed));
     expect(result, `npm run simulate -- --seed ${seed}`).toMatchObject({
       violation: undefined,
@@ -31,8 +34,4 @@ test("no seed breaks an invariant, and every kind of fault happens", async () =>
 test.each(KEPT_SEEDS)("seed $seed, which found that $found, is well", async ({ seed }) => {
   const plan = planOf(seed, 0, false);
   expect((await run(plan)).violation).toBeUndefined();
-});
-
-test.each([183, 368])("seed %d forgets no removal because of a wrong clock", async (seed) => {
-  expect((await run(wholePlanOf(seed))).violation).toBeUndefined();
 });

@@ -135,13 +135,16 @@ export const gatewaySchema = z.strictObject({
   ),
   // The default fits the 30 s that Kubernetes allows for a stop, and the 90 s of the systemd unit.
   closeTimeout: setting(
-    agentSchema.shape.closeTimeout.unwrap().default(20_000),
+    agentSchema.shape.closeTimeout,
     "<duration> at shutdown, maximum time to wait for open requests and WebSockets. Keep it below the supervisor's stop timeout",
     LIVE,
   ),
 });
 
-type Settings = Omit<z.infer<typeof gatewaySchema>, "subscribe" | "services" | "traces">;
+type Settings = Omit<
+  z.infer<typeof gatewaySchema>,
+  "subscribe" | "services" | "traces" | "closeTimeout"
+>;
 
 /** The configuration of `weir gateway`. `gatewaySettings` derives its public ports. */
 export interface GatewayConfig extends Settings, ProxyConfig {

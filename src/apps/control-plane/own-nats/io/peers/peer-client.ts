@@ -5,8 +5,8 @@ import { causeInWords } from "../../../../../io/grpc/client/api-error.ts";
 import type { ChannelAccess } from "../../../../../io/grpc/client/channel-access.ts";
 import { connectService, unverifiedAccess } from "../../../../../io/grpc/client/identity-client.ts";
 import { tcpProber } from "../../../../../io/probe/tcp-prober.ts";
-import type { PeerTransport } from "./peer-protocol.ts";
 import { ConnectError } from "../../core/peer-report.ts";
+import type { PeerTransport } from "./peer-protocol.ts";
 
 const CONNECT_TIMEOUT_MS = 2_000;
 
