@@ -1,6 +1,7 @@
 import { MeshError } from "../core/model/mesh-error.ts";
 import type { Random } from "../core/model/random.ts";
 import { Backoff } from "../core/resilience/backoff.ts";
+import { peerTimeout } from "../core/resilience/peer-timeout.ts";
 import type { StreamDependencies } from "../ports/client-dependencies.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Destination, ReplicaAddress } from "../ports/destination.ts";
@@ -182,7 +183,7 @@ export class ConnectionLoop {
     const { replicas, resolver } = this.#options;
     const attempt = ++this.#attempt;
     const isCurrent = () => attempt === this.#attempt && !this.#isStopped;
-    this.#setTimer(CONNECT_WATCHDOG_MS, () =>
+    this.#awaitServer(CONNECT_WATCHDOG_MS, () =>
       this.#failed(`no answer within ${CONNECT_WATCHDOG_MS / 1000} s`, {
         ...NO_DETAILS,
         code: "TIMEOUT",
@@ -252,7 +253,7 @@ export class ConnectionLoop {
 
   #alive(): void {
     if (this.#welcomedAtMs === undefined) return;
-    this.#setTimer(this.#lifeTimeoutMs, () =>
+    this.#awaitServer(this.#lifeTimeoutMs, () =>
       this.#failed(`no message for ${Math.round(this.#lifeTimeoutMs / 1000)} s`),
     );
   }
@@ -337,12 +338,14 @@ export class ConnectionLoop {
   }
 
   #wait(delayMs: number): void {
-    if (!this.#isStopped) this.#setTimer(delayMs, () => this.#connect());
+    if (this.#isStopped) return;
+    this.#cancelTimer();
+    this.#cancelTimer = this.#options.clock.after(delayMs, () => this.#connect());
   }
 
-  #setTimer(delayMs: number, task: () => void): void {
+  #awaitServer(timeoutMs: number, expire: () => void): void {
     this.#cancelTimer();
-    this.#cancelTimer = this.#options.clock.after(delayMs, task);
+    this.#cancelTimer = peerTimeout(this.#options.clock, timeoutMs, expire);
   }
 }
 

@@ -1,9 +1,8 @@
+import { peerTimeout } from "../core/resilience/peer-timeout.ts";
 import type { ProbeResult } from "../ports/prober.ts";
 import { errorParts } from "./error-text.ts";
 import { fileShortage } from "./open-files.ts";
-
-/** A pause of this process, however long, uses up one part of the timeout, so it does not fail a healthy instance. */
-const TIMEOUT_PARTS = 4;
+import { systemClock } from "./system-clock.ts";
 
 /** Callbacks that end a running probe. */
 export interface OpenProbe {
@@ -29,7 +28,7 @@ export function settleProbe(
     const settle: OpenProbe["settle"] = (ok, detail, more) => {
       if (isSettled) return;
       isSettled = true;
-      clearInterval(timer);
+      cancelTimeout();
       signal.removeEventListener("abort", onAbort);
       close?.();
       resolve({ ok, detail, ...more });
@@ -40,12 +39,8 @@ export function settleProbe(
       else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     };
     const onAbort = (): void => settle(false, "the probe was cancelled");
-    let partsLeft = TIMEOUT_PARTS;
-    const timer = setInterval(
-      () => {
-        if (--partsLeft === 0) settle(false, `no answer within ${timeoutMs} ms`);
-      },
-      Math.ceil(timeoutMs / TIMEOUT_PARTS),
+    const cancelTimeout = peerTimeout(systemClock, timeoutMs, () =>
+      settle(false, `no answer within ${timeoutMs} ms`),
     );
     signal.addEventListener("abort", onAbort);
     if (signal.aborted) {

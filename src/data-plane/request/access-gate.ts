@@ -12,6 +12,7 @@ import {
   rulesFor,
 } from "../../core/identity/access-rules.ts";
 import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import {
   type CallerTraffic,
   SERVED_NOTHING,
@@ -120,7 +121,7 @@ export class AccessGate {
       this.#waiting.delete(once);
       resume();
     };
-    const cancel = this.#deps.clock.after(SERVICE_WAIT_MS, once);
+    const cancel = peerTimeout(this.#deps.clock, SERVICE_WAIT_MS, once);
     this.#waiting.add(once);
   }
 

@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Random } from "../../core/model/random.ts";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
@@ -81,7 +82,7 @@ class BalancedService implements ChannelService, CalledService {
     this.clientKey = clientKey;
     this.#router = ownRouter({ table, random, caller }, String(clientKey));
     this.#entries = new RoutedEntries(table, entry, () => this.#changed());
-    this.#cancelTimer = clock.after(FIRST_ANSWER_MS, () => this.#overdue());
+    this.#cancelTimer = peerTimeout(clock, FIRST_ANSWER_MS, () => this.#overdue());
     if (this.state === "known") this.#cancelTimer();
     this.#refresh();
   }

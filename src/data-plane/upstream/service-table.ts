@@ -7,6 +7,7 @@ import type { SecurityMode } from "../../core/identity/trust.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import type { ServiceDefaults } from "../../core/model/instance.ts";
 import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../../core/model/names.ts";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
@@ -136,7 +137,7 @@ export class ServiceTable implements WatchedServices, Requests {
         cancel();
         resolve(upstream);
       };
-      const cancel = this.#options.clock.after(timeoutMs, () => {
+      const cancel = peerTimeout(this.#options.clock, timeoutMs, () => {
         waiters.delete(answered);
         resolve(undefined);
       });

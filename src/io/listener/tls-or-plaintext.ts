@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
+import { systemClock } from "../system-clock.ts";
 
 /** How a port that takes both tells TLS from plaintext. */
 export interface TlsOrPlaintext {
@@ -29,7 +31,6 @@ export function detectTls(
   detected: (isTls: boolean) => void,
 ): void {
   let bytes: Buffer = Buffer.alloc(0);
-  let isSettled = false;
   const settle = (isTls: boolean): void => {
     stop();
     socket.off("data", received).off("close", stop).pause();
@@ -42,17 +43,14 @@ export function detectTls(
     if (isTls !== undefined) settle(isTls);
   };
   const stop = (): void => {
-    isSettled = true;
-    clearTimeout(timer);
+    cancelTimeout();
   };
   const plaintextAfterMs = silenceMs?.();
   const expire = (): void => {
-    if (isSettled) return;
     if (plaintextAfterMs === undefined) socket.destroy();
     else settle(false);
   };
-  // After a pause of this process, bytes that have arrived are only reported after the timers.
-  const timer = setTimeout(() => setImmediate(expire), plaintextAfterMs ?? MAX_SILENCE_MS);
+  const cancelTimeout = peerTimeout(systemClock, plaintextAfterMs ?? MAX_SILENCE_MS, expire);
   socket.on("data", received).once("close", stop);
 }
 

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { joinHostPort } from "../../core/model/host-port.ts";
 import type { Random } from "../../core/model/random.ts";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { dial } from "../listener/dial.ts";
 import { shuffled } from "./shuffled.ts";
@@ -111,7 +112,7 @@ function greet(
         if (--openCount === 0) fail(error);
       });
     });
-    const cancelTimeout = clock.after(timeoutMs, () => {
+    const cancelTimeout = peerTimeout(clock, timeoutMs, () => {
       const how = plain.connecting
         ? "it does not answer: check the network and firewalls"
         : "it accepts connections but sends nothing: is it overloaded or frozen?";

@@ -1,3 +1,4 @@
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import type { Clock } from "../../ports/clock.ts";
 
 /** An operation took longer than its limit. */
@@ -18,7 +19,7 @@ export function withinTime<T>(
   what: string,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(limitMs, () => {
+    const cancel = peerTimeout(clock, limitMs, () => {
       reject(new TimedOutError(`${what} took longer than ${limitMs} ms`));
     });
     work.then(resolve, reject).finally(cancel);

@@ -15,3 +15,14 @@ test("an infinite delay never ends, and cancels the former one", () => {
   vi.advanceTimersByTime(50);
   expect(task).toHaveBeenCalledTimes(1);
 });
+
+test("a pause of the process leaves time to read the response that arrived during it", async () => {
+  vi.useRealTimers();
+  const task = vi.fn();
+  new LazyTimer(task).start(100);
+  const overdue = new Promise((resolve) => setTimeout(resolve, 101));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150);
+  await overdue;
+  expect(task).not.toHaveBeenCalled();
+  await vi.waitFor(() => expect(task).toHaveBeenCalledOnce(), 20_000);
+});

@@ -1,14 +1,18 @@
+import { timeoutStepMs } from "../../core/resilience/peer-timeout.ts";
+
 /** Node's timers take 31 bits of milliseconds, and fire at once when given more. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**
  * A timer for the whole life of a connection. Restarting it costs a tenth of creating one, and stopping it
- * costs nothing.
+ * costs nothing. A pause of this process does not use up the delay; see `timeoutStepMs`.
  */
 export class LazyTimer {
   readonly #task: () => void;
   #timer: NodeJS.Timeout | undefined;
   #delayMs = 0;
+  #step = 0;
+  #stepMs = 0;
   #isRunning = false;
 
   constructor(task: () => void) {
@@ -23,14 +27,14 @@ export class LazyTimer {
     }
     this.#isRunning = true;
     // Remaining times have fractions; rounded, most are equal, and the timer can be reused.
-    const wholeMs = Math.max(1, Math.round(delayMs));
-    if (this.#timer !== undefined && wholeMs === this.#delayMs) {
-      this.#timer.refresh();
-      return;
-    }
-    clearTimeout(this.#timer);
-    this.#delayMs = wholeMs;
-    this.#timer = setTimeout(run, wholeMs, this);
+    this.#delayMs = Math.max(1, Math.round(delayMs));
+    this.#step = 0;
+    this.fire();
+  }
+
+  /** Starts the previous delay again, unless `end` was called. */
+  restart(): void {
+    if (this.#timer !== undefined) this.start(this.#delayMs);
   }
 
   stop(): void {
@@ -44,10 +48,19 @@ export class LazyTimer {
     this.#timer = undefined;
   }
 
+  /** Starts the next step of the delay, or runs the task after the last step. */
   fire(): void {
     if (!this.#isRunning) return;
-    this.#isRunning = false;
-    this.#task();
+    const stepMs = timeoutStepMs(this.#delayMs, this.#step++);
+    if (stepMs === undefined) {
+      this.#isRunning = false;
+      this.#task();
+    } else if (this.#timer !== undefined && stepMs === this.#stepMs) this.#timer.refresh();
+    else {
+      clearTimeout(this.#timer);
+      this.#stepMs = stepMs;
+      this.#timer = setTimeout(run, stepMs, this);
+    }
   }
 }
 

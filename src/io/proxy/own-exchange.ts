@@ -1,8 +1,10 @@
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { type HeaderList, headerLines } from "../../core/routing/message-changes.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { CallResult, OwnCall } from "../../ports/filter-dependencies.ts";
 import type { Refusal } from "../http1/refusal.ts";
 import { RequestHead } from "../http1/request-head.ts";
+import { systemClock } from "../system-clock.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 import type { ExchangeClient } from "./http1/exchange-client.ts";
 import { Http1Exchange } from "./http1/http1-exchange.ts";
@@ -46,7 +48,7 @@ class OwnClient implements ExchangeClient, AnswerUser {
   idleTimeoutMs = 0;
   isGone = false;
   readonly #reader = new AnswerReader({ isHead: false, isOld: false, asksForReport: false }, this);
-  readonly #deadline: NodeJS.Timeout;
+  readonly #cancelDeadline: () => void;
   readonly #maxBodyBytes: number;
   readonly #done: (result: CallResult) => void;
   readonly #parts: Buffer[] = [];
@@ -65,7 +67,9 @@ class OwnClient implements ExchangeClient, AnswerUser {
     this.exchange.timeoutMs = timeoutMs;
     this.#maxBodyBytes = maxBodyBytes;
     this.#done = done;
-    this.#deadline = setTimeout(() => this.#leave(`no response within ${timeoutMs} ms`), timeoutMs);
+    this.#cancelDeadline = peerTimeout(systemClock, timeoutMs, () =>
+      this.#leave(`no response within ${timeoutMs} ms`),
+    );
   }
 
   write(text: string, part: Buffer = NOTHING): void {
@@ -123,7 +127,7 @@ class OwnClient implements ExchangeClient, AnswerUser {
   #end(result: CallResult): void {
     if (this.isGone) return;
     this.isGone = true;
-    clearTimeout(this.#deadline);
+    this.#cancelDeadline();
     this.timer.end();
     this.#done(result);
   }

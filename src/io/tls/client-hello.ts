@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
+import { systemClock } from "../system-clock.ts";
 
 /** Source of all layouts: RFC 8446, 4.1.2 and 5.1, and RFC 6066, 3. */
 const HANDSHAKE_RECORD = 22;
@@ -80,7 +82,6 @@ export function awaitServerName(
     pieces.length = 0;
     named(name);
   };
-  const timer = setTimeout(() => socket.destroy(), timeoutMs);
-  const stop = (): void => clearTimeout(timer);
+  const stop = peerTimeout(systemClock, timeoutMs, () => socket.destroy());
   socket.on("data", received).once("close", stop).resume();
 }

@@ -1,5 +1,7 @@
 import type { Socket } from "node:net";
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import type { TlsDial, TlsDialer } from "../../../io/identity/endpoint-tls.ts";
+import { systemClock } from "../../../io/system-clock.ts";
 
 /** Bounds a frozen peer; the request's own timeout is usually shorter. */
 const HANDSHAKE_TIMEOUT_MS = 4_000;
@@ -13,9 +15,9 @@ export function secured(
 ): Promise<Socket> {
   const protocols = dial.tls.kind === "mesh" && dial.tls.isTcp ? [] : [version];
   const secure = dialer.connect({ ...dial, protocols, options: { socket } });
-  const timer = setTimeout(() => {
+  const cancelTimeout = peerTimeout(systemClock, HANDSHAKE_TIMEOUT_MS, () => {
     secure.destroy(new Error(`no TLS handshake within ${HANDSHAKE_TIMEOUT_MS} ms`));
-  }, HANDSHAKE_TIMEOUT_MS);
+  });
   return new Promise<Socket>((resolve, reject) => {
     secure.on("error", reject);
     secure.once("close", () => reject(new Error("it closed the connection in the TLS handshake")));
@@ -24,5 +26,5 @@ export function secured(
       secure.alpnProtocol = version;
       resolve(secure);
     });
-  }).finally(() => clearTimeout(timer));
+  }).finally(() => cancelTimeout());
 }

@@ -4,6 +4,8 @@ import {
   type ServerInterceptor,
 } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
+import { systemClock } from "../../system-clock.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
 
@@ -27,19 +29,19 @@ export function smallCalls(finished: FinishedCalls): ServerInterceptor {
     limitMessages(call);
     // Handlers of streams see them from the start, and limit the wait themselves.
     if (requestStream) return call as unknown as ServerInterceptingCall;
-    const timer = setTimeout(() => {
+    const cancelTimeout = peerTimeout(systemClock, MAX_SMALL_MS, () => {
       const failure = toServiceError(tooSlow());
       finished.of(path)(failure.code);
       call.sendStatus(failure);
-    }, MAX_SMALL_MS);
+    });
     return new ServerInterceptingCall(call, {
       start: (next) =>
         next({
           onReceiveHalfClose(pass) {
-            clearTimeout(timer);
+            cancelTimeout();
             pass();
           },
-          onCancel: () => clearTimeout(timer),
+          onCancel: cancelTimeout,
         }),
     });
   };

@@ -1,6 +1,8 @@
 import type { Socket } from "node:net";
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
 import { closeIfInReserve } from "../../open-files.ts";
+import { systemClock } from "../../system-clock.ts";
 import type { MuxStream } from "../mux/mux-stream.ts";
 import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
@@ -98,7 +100,7 @@ export class EndpointConnection implements RequestCarrier {
   /** For protocols that write frames directly. */
   readonly socket: Socket & { readonly isDeaf?: boolean };
   readonly #owner: ConnectionOwner;
-  #connectTimer: NodeJS.Timeout;
+  #cancelTimeout: () => void;
   #error: Error | undefined;
 
   constructor(
@@ -113,15 +115,15 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, received });
     // A stream is accepted by the other agent, and not by its kernel.
-    this.#connectTimer = this.#limit(
+    this.#cancelTimeout = this.#limit(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
       "connection",
     );
     this.socket.on("connect", () => {
-      clearTimeout(this.#connectTimer);
+      this.#cancelTimeout();
       if (closeIfInReserve(this.socket, "dialled")) return;
       if (target.tls === undefined || stream !== undefined) this.#connected();
-      else this.#connectTimer = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
+      else this.#cancelTimeout = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
     });
     this.socket.on("secureConnect", () => {
       if (!hasTunnelStatus(this.socket)) this.#connected();
@@ -133,7 +135,7 @@ export class EndpointConnection implements RequestCarrier {
       this.#error = error;
     });
     this.socket.on("close", () => {
-      clearTimeout(this.#connectTimer);
+      this.#cancelTimeout();
       owner.closed(this, this.#error);
       this.user?.closed(this.#error);
     });
@@ -189,19 +191,14 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.destroy(why === undefined ? undefined : new Error(why));
   }
 
-  #limit(timeoutMs: number, what: string): NodeJS.Timeout {
-    const timer = setTimeout(() => {
-      // After a pause of this process, a connection that is open already is only reported after the timers.
-      setImmediate(() => {
-        if (this.isConnected || timer !== this.#connectTimer) return;
-        this.socket.destroy(new Error(`no ${what} within ${timeoutMs} ms`));
-      });
-    }, timeoutMs);
-    return timer;
+  #limit(timeoutMs: number, what: string): () => void {
+    return peerTimeout(systemClock, timeoutMs, () =>
+      this.socket.destroy(new Error(`no ${what} within ${timeoutMs} ms`)),
+    );
   }
 
   #connected(): void {
-    clearTimeout(this.#connectTimer);
+    this.#cancelTimeout();
     this.isConnected = true;
     this.#owner.connected(this);
   }

@@ -170,8 +170,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const { upload, client } = this.#context;
     switch (this.#phase) {
       case "connecting":
-        // After a pause of this process, a connection that is open already is only reported after the timers.
-        setImmediate(() => this.#phase === "connecting" && this.#connectOverdue());
+        this.#connectOverdue();
         return;
       case "asked":
         this.#headOverdue();

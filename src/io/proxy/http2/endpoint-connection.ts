@@ -1,4 +1,6 @@
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import { errorText } from "../../error-text.ts";
+import { systemClock } from "../../system-clock.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { SWEEP_INTERVAL_MS } from "../endpoint/pools-by-process.ts";
 import { listBytes } from "./block-fields.ts";
@@ -79,7 +81,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
   /** Runs until the endpoint's settings arrive. */
-  readonly #readyTimer: NodeJS.Timeout;
+  readonly #cancelReadyTimeout: () => void;
   #isReady = false;
   readonly #users = new StreamTable<AnswerUser>();
   #nextId = 1;
@@ -93,10 +95,10 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     super(connection.socket);
     this.connection = connection;
     this.#owner = owner;
-    this.#readyTimer = setTimeout(() => {
+    this.#cancelReadyTimeout = peerTimeout(systemClock, readyTimeoutMs, () => {
       connection.destroy(`it sent no HTTP/2 settings within ${readyTimeoutMs} ms`);
-    }, readyTimeoutMs);
-    connection.socket.once("close", () => clearTimeout(this.#readyTimer));
+    });
+    connection.socket.once("close", this.#cancelReadyTimeout);
     connection.user = this;
     this.output.bytes(PREFACE);
     this.greet([[ENABLE_PUSH, 0]]);
@@ -186,7 +188,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
       return;
     }
     this.#isReady = true;
-    clearTimeout(this.#readyTimer);
+    this.#cancelReadyTimeout();
     this.#owner.ready(this);
   }
 

@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
+import { systemClock } from "../../system-clock.ts";
 import { type ProxyHeader, readProxyHeader } from "./proxy-protocol.ts";
 
 /** Enough for the retransmission of a lost packet. Source: proxy-protocol.txt, 2. */
@@ -15,7 +17,7 @@ export function awaitProxyHeader(
 ): void {
   let bytes: Buffer = Buffer.alloc(0);
   const settle = (header: ProxyHeader | string): void => {
-    clearTimeout(timer);
+    cancelTimeout();
     socket.off("data", received);
     socket.off("end", ended);
     socket.pause();
@@ -30,10 +32,10 @@ export function awaitProxyHeader(
     if (header !== undefined) settle(header);
   };
   const ended = (): void => settle("it ended before its PROXY header did");
-  const timer = setTimeout(() => {
+  const cancelTimeout = peerTimeout(systemClock, HEADER_TIMEOUT_MS, () => {
     settle(`its PROXY header did not come within ${HEADER_TIMEOUT_MS} ms`);
-  }, HEADER_TIMEOUT_MS);
+  });
   socket.on("data", received);
   socket.on("end", ended);
-  socket.once("close", () => clearTimeout(timer));
+  socket.once("close", cancelTimeout);
 }

@@ -2,8 +2,10 @@ import { CallCredentials, status as Code, type experimental, Metadata } from "@g
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import { grpcCodeOfStatus } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../../../core/resilience/outcome.ts";
+import { peerTimeout } from "../../../../core/resilience/peer-timeout.ts";
 import { LATE } from "../../../../core/routing/fault.ts";
 import type { HeaderChanges } from "../../../../core/routing/message-changes.ts";
+import { systemClock } from "../../../../io/system-clock.ts";
 import type { CallRoute } from "../../../../ports/channel-balancing.ts";
 import type { CallListener } from "./mesh-answer.ts";
 
@@ -43,7 +45,7 @@ export class RuledAttempt {
   start(create: CreateCall, ...[metadata, host, , listener, number]: Parameters<CreateCall>): Call {
     const { path, changes, handling } = this.#route.decision;
     change(metadata, changes?.request);
-    let timer: NodeJS.Timeout | undefined;
+    let cancelTimeout: (() => void) | undefined;
     let hasHead = false;
     const changing: CallListener = {
       onReceiveMetadata: (head) => {
@@ -53,7 +55,7 @@ export class RuledAttempt {
       },
       onReceiveMessage: (message: unknown) => listener.onReceiveMessage(message),
       onReceiveStatus: (status) => {
-        clearTimeout(timer);
+        cancelTimeout?.();
         if (!hasHead) change(status.metadata, changes?.response);
         listener.onReceiveStatus(status);
       },
@@ -61,7 +63,7 @@ export class RuledAttempt {
     const call = create(metadata, changes?.host ?? host, path, changing, number);
     if (handling.attemptTimeoutMs !== undefined) {
       const end = () => call.cancelWithStatus(Code.DEADLINE_EXCEEDED, "the attempt timed out");
-      timer = setTimeout(end, handling.attemptTimeoutMs - this.#delayMs);
+      cancelTimeout = peerTimeout(systemClock, handling.attemptTimeoutMs - this.#delayMs, end);
     }
     return call;
   }

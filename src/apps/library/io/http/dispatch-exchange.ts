@@ -11,6 +11,7 @@ import {
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
 import type { AttemptEnd } from "../../../../core/resilience/outcome.ts";
 import type { MessageChanges } from "../../../../core/routing/message-changes.ts";
+import { LazyTimer } from "../../../../io/proxy/lazy-timer.ts";
 import type {
   AddedHeader,
   AttemptLimits,
@@ -80,7 +81,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   /** Present while an attempt runs. */
   #listener: AttemptListener | undefined;
   #controller: Controller | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #timer = new LazyTimer(() => this.deadlinePassed());
   /** The key of the endpoint, if the attempt shares its connection with others. */
   #sharedKey: string | undefined;
   /** The key of the pool, if the attempt occupies a whole connection. */
@@ -182,7 +183,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#wasSent = false;
     const { headersTimeout, bodyTimeout } = this.#options;
     const allowedMs = headersTimeout ? Math.min(timeoutMs, headersTimeout) : timeoutMs;
-    this.#timer = setTimeout(onDeadline, allowedMs, this);
+    this.#timer.start(allowedMs);
     const options = {
       ...this.#options,
       path,
@@ -234,7 +235,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   deadlinePassed(): void {
     if (this.#body?.isStream === true && this.#bytesSent !== this.#bytesSeen) {
       this.#bytesSeen = this.#bytesSent;
-      this.#timer?.refresh();
+      this.#timer.restart();
       return;
     }
     // The connection may be dead, and cancelling a stream does not close it.
@@ -262,7 +263,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   }
 
   onRequestSent(): void {
-    if (this.#listener !== undefined) this.#timer?.refresh();
+    if (this.#listener !== undefined) this.#timer.restart();
     this.#handler.onRequestSent?.();
   }
 
@@ -283,7 +284,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     }
     if (status >= 200) {
       this.#status = status;
-      this.#stopTimer();
+      this.#timer.end();
       this.#listener.headReceived?.();
       this.hasLength = headers["content-length"] !== undefined;
       if (
@@ -303,7 +304,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #drop(inner: Controller): void {
     const listener = this.#listener;
     this.#listener = undefined;
-    this.#stopTimer();
+    this.#timer.end();
     inner.abort(ATTEMPT_OVER);
     setImmediate(() => listener?.attemptEnded("refused", 0, "a rule retries its status"));
   }
@@ -348,7 +349,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       return;
     }
     this.#status = status;
-    this.#stopTimer();
+    this.#timer.end();
     changeParsed(headers, this.#changes?.response);
     addTo(headers, this.#added);
     this.#isOver = true;
@@ -376,7 +377,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #end(end: AttemptEnd, status: number, detail: string): void {
     const listener = this.#listener;
     this.#listener = undefined;
-    this.#stopTimer();
+    this.#timer.end();
     listener?.attemptEnded(end, status, detail);
   }
 
@@ -385,21 +386,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#isOver = true;
     this.#handler.onResponseError?.(this, error);
   }
-
-  #stopTimer(): void {
-    clearTimeout(this.#timer);
-    // Refreshing it would start it again.
-    this.#timer = undefined;
-  }
 }
 
 /** Shared by all requests: its stack is never read, and creating an error costs microseconds. */
 const ATTEMPT_OVER = new Error("the attempt is over");
-
-/** Not a closure, so that a request costs one timer and nothing else. */
-function onDeadline(exchange: DispatchExchange): void {
-  exchange.deadlinePassed();
-}
 
 /** WebSockets and tunnels use HTTP/1.1, as few servers take them over HTTP/2. */
 function usesHttp2({ protocol }: AttemptTarget, options: Dispatcher.DispatchOptions): boolean {

@@ -1,0 +1,37 @@
+const PARTS = 4;
+
+/** A last, minimal step makes the event loop read its sockets once more, because after a pause it runs timers first. */
+const LAST_STEP_MS = 1;
+
+/**
+ * Divides the wait for a peer into consecutive timers whose delays add up to `timeoutMs`. A pause of this process uses up
+ * only one of them, however long the pause is, so the peer keeps the rest of its time.
+ *
+ * @param step counts from 0
+ * @returns the delay of that step, or `undefined` when the peer has timed out
+ */
+export function timeoutStepMs(timeoutMs: number, step: number): number | undefined {
+  const partMs = Math.floor((timeoutMs - LAST_STEP_MS) / PARTS);
+  if (partMs < 1) return step === 0 ? timeoutMs : undefined;
+  if (step === 0) return timeoutMs - LAST_STEP_MS - (PARTS - 1) * partMs;
+  if (step < PARTS) return partMs;
+  return step === PARTS ? LAST_STEP_MS : undefined;
+}
+
+/** The timers of a `Clock`. */
+interface Timers {
+  after(delayMs: number, task: () => void): () => void;
+}
+
+/** Calls `expire` when a peer has had `timeoutMs` to respond. Returns a function that cancels the timeout. */
+export function peerTimeout(timers: Timers, timeoutMs: number, expire: () => void): () => void {
+  let cancel: (() => void) | undefined;
+  let step = 0;
+  const next = (): void => {
+    const delayMs = timeoutStepMs(timeoutMs, step++);
+    if (delayMs === undefined) expire();
+    else cancel = timers.after(delayMs, next);
+  };
+  next();
+  return () => cancel?.();
+}
