@@ -31,6 +31,7 @@ import {
   CHANGES,
   EUREKA,
   EUREKA_INSTANCE,
+  IDENTITY_CALLS,
   MESSAGES,
   NACOS,
   OPEN,
@@ -194,7 +195,9 @@ test("no way into a control plane is missing here", () => {
     Object.values(definition).map(({ path }) => path.slice(1)),
   );
   const known = [...Object.keys(CALLS), ...[...MESSAGES, ...XDS].map(([path]) => path)];
-  expect(new Set(known)).toEqual(new Set(methods.filter((path) => !OPEN.test(path))));
+  // callers.test.ts covers the calls that need a cluster with identities.
+  const guarded = methods.filter((path) => !OPEN.test(path) && !(path in IDENTITY_CALLS));
+  expect(new Set(known)).toEqual(new Set(guarded));
   const pages = { ...probePages(plane, () => false), ...adminPages(plane, NO_ALARMS) };
   const paths = Object.keys(PAGES).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(Object.keys(pages)));
