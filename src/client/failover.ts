@@ -69,7 +69,7 @@ const IS_REPEATABLE: {
 };
 
 /** The replica refused the call without applying it. */
-const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED"]);
+const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED", "OVERLOADED"]);
 
 type Call = (api: ControlPlaneApi) => Promise<unknown>;
 

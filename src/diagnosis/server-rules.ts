@@ -184,6 +184,19 @@ export const SERVER_RULES: readonly Rule[] = [
     ),
   },
   {
+    id: "server-overloaded",
+    severity: "warning",
+    title: "A replica receives more work than its CPU can handle",
+    why: "New connections and calls wait, and are rejected if they wait too long. Open streams and lease renewals go first.",
+    find: ofProcess(({ isOverloaded }, { replicaId }) =>
+      onlyIf(isOverloaded, () => ({
+        subject: `server ${replicaId}`,
+        what: "Within the last 20 s, connections or requests arrived faster than the replica could start them.",
+        fix: "curl -s localhost:7401/metrics | grep weir_grpc_server_handled_total    # find the busiest method. Raise the CPU limit, or add a replica",
+      })),
+    ),
+  },
+  {
     id: "heap-near-limit",
     severity: "warning",
     title: "The control plane's heap is nearly full (80 %, error: 95 %)",

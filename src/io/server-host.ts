@@ -5,6 +5,7 @@ import type { ListenerState, ProcessState, StateDirectoryState } from "../api/se
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
 import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
+import { isOverloaded } from "./listener/admission.ts";
 import { countOpenFiles, openFilesLimit } from "./open-files.ts";
 
 /** Ten samples a second find every lag that a user would notice. */
@@ -61,6 +62,7 @@ export class NodeServerHost implements ServerHost {
     const heap = getHeapStatistics();
     return {
       eventLoopLagMs: this.#lag.maxMs(),
+      isOverloaded: isOverloaded(),
       heapUsedBytes: heap.used_heap_size,
       heapLimitBytes: heap.heap_size_limit,
       openFiles: countOpenFiles(),

@@ -26,6 +26,7 @@ export const quietHost: ServerHost = {
   stateDirectory: () => ({ path: "", freeBytes: 0, totalBytes: 0, problem: "" }),
   process: () => ({
     eventLoopLagMs: 0,
+    isOverloaded: false,
     heapUsedBytes: 0,
     heapLimitBytes: 0,
     openFiles: 0,

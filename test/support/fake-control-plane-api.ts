@@ -76,6 +76,7 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
     stateDirectory: { path: "/var/lib/weir", freeBytes: 5e10, totalBytes: 1e11, problem: "" },
     process: {
       eventLoopLagMs: 2,
+      isOverloaded: false,
       heapUsedBytes: 5e7,
       heapLimitBytes: 4e9,
       openFiles: 30,

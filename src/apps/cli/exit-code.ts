@@ -30,6 +30,7 @@ const CODES: Readonly<Partial<Record<MeshErrorCode, number>>> = {
   // The control plane is shutting down or has not caught up: it cannot serve this call now.
   DRAINING: EXIT.unreachable,
   NOT_SYNCED: EXIT.unreachable,
+  OVERLOADED: EXIT.unreachable,
   PERMISSION_DENIED: EXIT.denied,
   UNAUTHENTICATED: EXIT.denied,
   ETAG_MISMATCH: EXIT.conflict,

@@ -24,6 +24,8 @@ export type MeshErrorCode =
   | "DRAINING"
   /** This replica has not caught up with its peers, so it cannot rule out that the resource exists. */
   | "NOT_SYNCED"
+  /** The replica had no CPU time for the call, and did not process it. */
+  | "OVERLOADED"
   | "PROTOCOL_VIOLATION"
   | "SLOW_WATCHER"
   | "STORAGE_FAILED"

@@ -5,6 +5,7 @@ const TRANSIENT: ReadonlySet<MeshErrorCode> = new Set([
   "TIMEOUT",
   "DRAINING",
   "NOT_SYNCED",
+  "OVERLOADED",
 ]);
 
 /** Whether the same request may succeed a moment later, or at another replica. */

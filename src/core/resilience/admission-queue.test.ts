@@ -1,16 +1,16 @@
-import { expect, test } from "vitest";
-import { AdmissionQueue } from "./admission-queue.ts";
+import { expect, test, vi } from "vitest";
+import { type AdmissionLoop, AdmissionQueue } from "./admission-queue.ts";
 
 const POLICY = {
   perTurn: 8,
-  oldestPerTurn: 1,
+  oldestEvery: 8,
   newestFirstAfterMs: 100,
   maxWaitMs: 1_000,
   maxWaiting: 5_000,
 };
 
 /** Each turn takes 10 ms, so the capacity is 800 items per second. */
-function aQueue(policy = POLICY) {
+function aQueue(policy = POLICY, more: Partial<AdmissionLoop> = {}) {
   let nowMs = 0;
   let count = 0;
   const turns: (() => void)[] = [];
@@ -19,6 +19,7 @@ function aQueue(policy = POLICY) {
   const queue = new AdmissionQueue(policy, {
     nowMs: () => nowMs,
     nextTurn: (task) => turns.push(task),
+    ...more,
   });
   const arrive = (items: number) => {
     for (let i = 0; i < items; i++) {
@@ -73,4 +74,33 @@ test("a full queue rejects its oldest work", () => {
   const { arrive, rejected } = aQueue({ ...POLICY, maxWaiting: 2 });
   arrive(12);
   expect(rejected).toEqual([8, 9]);
+});
+
+test.each([
+  { requestsPerTurn: 100, connections: 20 },
+  { requestsPerTurn: 50, connections: 10 },
+  { requestsPerTurn: 10, connections: 160 },
+])(
+  "beside $requestsPerTurn preferred requests per turn, 20 turns start $connections connections",
+  (row) => {
+    const requests = aQueue({ ...POLICY, perTurn: 100 });
+    const connections = aQueue(POLICY, { yieldsTo: () => requests.queue });
+    connections.arrive(500);
+    for (let turn = 0; turn < 24; turn++) {
+      if (turn === 4) connections.started.length = 0;
+      requests.run(1, row.requestsPerTurn);
+      connections.run(1);
+    }
+    expect(connections.started).toHaveLength(row.connections);
+  },
+);
+
+test("only a lasting backlog is reported as an overload", () => {
+  const overloaded = vi.fn();
+  const { arrive, run } = aQueue(POLICY, { overloaded });
+  arrive(300);
+  run(100);
+  expect(overloaded).not.toHaveBeenCalled();
+  run(100, 24);
+  expect(overloaded).toHaveBeenCalled();
 });

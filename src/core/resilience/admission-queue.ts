@@ -12,8 +12,8 @@ export interface AdmissionPolicy {
   readonly perTurn: number;
   /** When the oldest work has waited this long, the newest work goes first, because its client is still waiting. */
   readonly newestFirstAfterMs: number;
-  /** While the newest work goes first, this much of each turn's quota still goes to the oldest work, so that a short backlog drains. */
-  readonly oldestPerTurn: number;
+  /** While the newest work goes first, every nth start still goes to the oldest work, so that a short backlog drains. */
+  readonly oldestEvery: number;
   readonly maxWaitMs: number;
   readonly maxWaiting: number;
 }
@@ -23,8 +23,15 @@ export interface AdmissionLoop {
   readonly nowMs: () => number;
   /** Runs the task after the events that have already arrived. */
   readonly nextTurn: (task: () => void) => void;
+  /** Called repeatedly while the process is overloaded. */
+  readonly overloaded?: (() => void) | undefined;
   /** A further condition for starting work. */
   readonly hasRoom?: () => boolean;
+  /**
+   * Returns a queue that takes precedence for now. While that queue is busy, this queue starts only one piece of work
+   * for each of that queue's quotas.
+   */
+  readonly yieldsTo?: () => AdmissionQueue | undefined;
 }
 
 /** The state of a queue, for metrics. */
@@ -33,6 +40,12 @@ export interface AdmissionStats {
   readonly oldestWaitMs: number;
   readonly rejected: number;
 }
+
+/** An ordinary burst is admitted within a few turns of the event loop. */
+const OVERLOADED_WAIT_MS = 500;
+
+/** A queue is busy when it uses this share of one quota within two turns. */
+const BUSY_SHARE = 0.75;
 
 /**
  * Limits how much new work starts in each turn of the event loop. Work that has started is never delayed, so it finishes before more
@@ -44,6 +57,9 @@ export class AdmissionQueue {
   /** Oldest first. */
   readonly #waiting: { readonly work: WaitingWork; readonly sinceMs: number }[] = [];
   #started = 0;
+  #total = 0;
+  /** The `#total` of the preferred queue at the previous two turns, and when this queue last started work. */
+  readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
   #rejected = 0;
   #isTurnAwaited = false;
 
@@ -60,8 +76,9 @@ export class AdmissionQueue {
   /** Returns true if the caller may start its work now. Otherwise, the caller must call `enqueue`. */
   tryStart(): boolean {
     if (this.#waiting.length > 0 || !this.#hasQuota()) return false;
+    this.#count();
     // Awaiting a turn costs a system call, so light traffic shares one count across many turns.
-    if (4 * ++this.#started >= this.#policy.perTurn) this.awaitTurn();
+    if (4 * this.#started >= this.#policy.perTurn) this.awaitTurn();
     return true;
   }
 
@@ -86,23 +103,48 @@ export class AdmissionQueue {
   readonly #turn = (): void => {
     this.#isTurnAwaited = false;
     this.#started = 0;
+    this.#observePreferred();
     if (this.#waiting.length === 0) return;
-    const { maxWaitMs, newestFirstAfterMs, oldestPerTurn } = this.#policy;
+    const { maxWaitMs, newestFirstAfterMs, oldestEvery } = this.#policy;
     const nowMs = this.#loop.nowMs();
+    if (this.#oldestWaitMs(nowMs) >= OVERLOADED_WAIT_MS) this.#loop.overloaded?.();
     while (this.#oldestWaitMs(nowMs) >= maxWaitMs) this.#rejectOldest();
     const isNewestFirst = this.#oldestWaitMs(nowMs) >= newestFirstAfterMs;
     while (this.#waiting.length > 0 && this.#hasQuota()) {
-      const next =
-        isNewestFirst && this.#started >= oldestPerTurn
-          ? this.#waiting.pop()
-          : this.#waiting.shift();
-      if (next?.work.start()) this.#started++;
+      const takesNewest = isNewestFirst && (this.#total + 1) % oldestEvery !== 0;
+      const next = takesNewest ? this.#waiting.pop() : this.#waiting.shift();
+      if (next?.work.start()) this.#count();
     }
     if (this.#waiting.length > 0) this.awaitTurn();
   };
 
   #hasQuota(): boolean {
-    return this.#started < this.#policy.perTurn && this.#loop.hasRoom?.() !== false;
+    return (
+      this.#started < this.#policy.perTurn && this.#loop.hasRoom?.() !== false && !this.#mustYield()
+    );
+  }
+
+  #count(): void {
+    this.#started++;
+    this.#total++;
+    const preferred = this.#loop.yieldsTo?.();
+    if (preferred !== undefined) this.#preferred.atLastStart = preferred.#total;
+  }
+
+  /** Compares two turns, because a request and its response arrive in different turns. */
+  #observePreferred(): void {
+    const preferred = this.#loop.yieldsTo?.();
+    if (preferred === undefined) return;
+    const seen = this.#preferred;
+    seen.isBusy = preferred.#total - seen.twoTurnsAgo >= preferred.#policy.perTurn * BUSY_SHARE;
+    seen.twoTurnsAgo = seen.oneTurnAgo;
+    seen.oneTurnAgo = preferred.#total;
+  }
+
+  #mustYield(): boolean {
+    const { isBusy, atLastStart } = this.#preferred;
+    const preferred = isBusy ? this.#loop.yieldsTo?.() : undefined;
+    return preferred !== undefined && preferred.#total - atLastStart < preferred.#policy.perTurn;
   }
 
   #oldestWaitMs(nowMs: number): number {

@@ -30,6 +30,7 @@ const GRPC_CODES = {
   UNAUTHENTICATED: Code.UNAUTHENTICATED,
   DRAINING: Code.UNAVAILABLE,
   NOT_SYNCED: Code.UNAVAILABLE,
+  OVERLOADED: Code.UNAVAILABLE,
   // Another replica can serve the call now, or this one once its disk has space again.
   STORAGE_FAILED: Code.UNAVAILABLE,
   PROTOCOL_VIOLATION: Code.FAILED_PRECONDITION,

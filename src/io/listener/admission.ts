@@ -1,42 +1,75 @@
-import type { Socket } from "node:net";
+import type { Server, Socket } from "node:net";
 import {
   type AdmissionLoop,
   AdmissionQueue,
   type AdmissionStats,
 } from "../../core/resilience/admission-queue.ts";
+import { BacklogLimit } from "../../core/resilience/backlog-limit.ts";
+
+/** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
+const REPORTED_MS = 20_000;
+
+let overloadedAtMs = Number.NEGATIVE_INFINITY;
 
 /** The event loop of this process. */
 export const EVENT_LOOP: AdmissionLoop = {
   nowMs: () => performance.now(),
   nextTurn: (task) => void setImmediate(task),
+  overloaded() {
+    overloadedAtMs = performance.now();
+  },
 };
 
-/** All proxy ports of a process share the queues, because they share the event loop. Each quota takes about 10 ms. */
-const HANDSHAKES = new AdmissionQueue(
-  { perTurn: 8, oldestPerTurn: 1, newestFirstAfterMs: 2_000, maxWaitMs: 30_000, maxWaiting: 8_192 },
-  EVENT_LOOP,
+/** Keeps a socket supplied with connections between two turns. */
+const MIN_BACKLOG = 2;
+
+const REQUEST_LIMITS = {
+  oldestEvery: 32,
+  newestFirstAfterMs: 1_000,
+  maxWaitMs: 10_000,
+  maxWaiting: 10_000,
+};
+
+/** The HTTP requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
+export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, EVENT_LOOP);
+
+/** The unary calls of all gRPC ports. */
+export const CALLS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, EVENT_LOOP);
+
+/** The new connections of all proxy ports. */
+const CONNECTIONS = new AdmissionQueue(
+  { perTurn: 8, oldestEvery: 16, newestFirstAfterMs: 1_000, maxWaitMs: 30_000, maxWaiting: 8_192 },
+  { ...EVENT_LOOP, yieldsTo: () => duringFlood(REQUESTS) },
 );
 
-/** The HTTP requests of all proxy ports. */
-export const REQUESTS = new AdmissionQueue(
-  {
-    perTurn: 192,
-    oldestPerTurn: 24,
-    newestFirstAfterMs: 1_000,
-    maxWaitMs: 10_000,
-    maxWaiting: 10_000,
-  },
-  EVENT_LOOP,
-);
+/** The ports whose connections arrive faster than this process accepts them. */
+const FLOODED = new Set<BacklogLimit>();
+
+/** During a flood of connections, the work of open connections goes first. The rest of a finite burst is admitted at full speed. */
+export function duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
+  return FLOODED.size > 0 ? preferred : undefined;
+}
+
+/** Keeps the kernel's accept queues of a port short while the port is flooded. */
+export function limitBacklog(sockets: readonly Server[], fullLength: number): void {
+  const limit = new BacklogLimit(EVENT_LOOP, (length) => {
+    if (Number.isFinite(length)) FLOODED.add(limit);
+    else FLOODED.delete(limit);
+    const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));
+    // Linux lets a second listen(2) change the backlog, but Node's public method rejects the call.
+    for (const socket of sockets) Reflect.get(socket, "_handle")?.listen?.(each);
+  });
+  for (const socket of sockets) socket.on("connection", () => limit.accepted());
+}
 
 /** Calls `open` when the queue admits the connection. A rejected connection is reset, which is cheap and makes its client back off. */
-export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () => void): void {
+export function admitConnection(socket: Socket, open: () => void, queue = CONNECTIONS): void {
   if (queue.tryStart()) return void open();
   // A connection that breaks while it waits must not end the process.
-  socket.on("error", () => undefined);
+  socket.on("error", ignore);
   queue.enqueue({
     start() {
-      if (socket.destroyed) return false;
+      if (closeIfAbandoned(socket)) return false;
       open();
       return true;
     },
@@ -46,10 +79,26 @@ export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () 
 
 /** Calls `begin` when the process has time for a TLS handshake. The handshake's timeout must start only then. */
 export function admitHandshake(socket: Socket, begin: () => void): void {
-  admitConnection(HANDSHAKES, socket, begin);
+  if (FLOODED.size === 0) return void admitConnection(socket, begin);
+  socket.on("error", ignore);
+  // The client may have left while the connection was in the kernel's queue. The next turn reads its end.
+  setImmediate(setImmediate, () => closeIfAbandoned(socket) || admitConnection(socket, begin));
+}
+
+/** Node emits `end` only after the buffered bytes were consumed. A socket that is not being read never counts as ended. */
+function closeIfAbandoned(socket: Socket): boolean {
+  if (Reflect.get(socket, "_readableState")?.ended === true) socket.destroy();
+  return socket.destroyed;
 }
 
 /** Returns the state of the queues by kind of work. */
 export function admissionStats(): Record<string, AdmissionStats> {
-  return { handshake: HANDSHAKES.stats, request: REQUESTS.stats };
+  return { connection: CONNECTIONS.stats, request: REQUESTS.stats };
 }
+
+/** Whether work has recently arrived faster than this process could start it. */
+export function isOverloaded(): boolean {
+  return performance.now() - overloadedAtMs < REPORTED_MS;
+}
+
+function ignore(): void {}

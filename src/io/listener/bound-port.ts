@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { type HostPort, joinHostPort, overlaps } from "../../core/model/host-port.ts";
 import type { BindOptions } from "../../ports/listener.ts";
 import { errorParts } from "../error-text.ts";
+import { limitBacklog } from "./admission.ts";
 import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
@@ -131,6 +132,8 @@ async function withFurtherSockets(
   const sockets = [first, ...(await Promise.all(further)).flat()];
   // For example out of file descriptors: one connection is lost, but the listener keeps working.
   for (const one of sockets) one.on("error", (error) => process.emitWarning(error));
+  // Only the ports that expect crowds have several sockets. On a database's port, an ignored connection could cause a failover.
+  if (sockets.length > 1) limitBacklog(sockets, BACKLOG);
   return sockets;
 }
 

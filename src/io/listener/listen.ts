@@ -6,7 +6,7 @@ import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { errorParts } from "../error-text.ts";
 import { closeIfInReserve } from "../open-files.ts";
-import { admitHandshake } from "./admission.ts";
+import { admitConnection, admitHandshake } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
@@ -34,8 +34,8 @@ export interface ListenOptions extends SocketOptions {
   readonly tls?: TlsOptions | undefined;
   /** In place of `certificates`, for a port that reads something before the handshake. */
   readonly acceptor?: Acceptor;
-  /** TLS handshakes wait for admission. Admin ports leave this off, so that they respond during an overload. */
-  readonly queuesHandshakes?: boolean;
+  /** The step before which a new connection waits for admission. Admin ports leave this out, so that they respond during an overload. */
+  readonly admission?: "read" | "handshake";
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -95,11 +95,15 @@ export async function listen(
   let waiting: Promise<void> | undefined = options.serveAfter?.then(() => {
     waiting = undefined;
   });
-  const serve = (socket: Socket): void => {
+  const open = (socket: Socket): void => {
     // This gives the paused socket the state of a new one: it reads, and bytes flow once there is a reader.
     Object.assign(socket, { readableFlowing: null }).read(0);
     server.emit("connection", socket);
   };
+  const serve =
+    options.admission === "read"
+      ? (socket: Socket) => admitConnection(socket, () => open(socket))
+      : open;
   const held = await holdPort(wanted, options, (socket) => {
     if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
@@ -161,9 +165,10 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   // Node reports failed and slow handshakes, but leaves their sockets open.
   secure.on("tlsClientError", (_error, socket) => socket.destroy());
   const begin = (socket: Socket): void => void secure.emit("connection", socket);
-  const handshake = port.queuesHandshakes
-    ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
-    : begin;
+  const handshake =
+    port.admission === "handshake"
+      ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
+      : begin;
   const server = alsoPlaintext
     ? mixedServer(handshake, alsoPlaintext, accept)
     : createServer({ noDelay: true }, handshake);

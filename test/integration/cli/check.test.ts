@@ -149,6 +149,7 @@ test("a machine that runs out of everything, with a wrong clock", async () => {
     stateDirectory: () => ({ path: "/state", freeBytes: 1e6, totalBytes: 1e11, problem: "" }),
     process: () => ({
       eventLoopLagMs: 700,
+      isOverloaded: false,
       heapUsedBytes: 9e8,
       heapLimitBytes: 1e9,
       openFiles: 900,

@@ -199,8 +199,8 @@ export const AGENTS_FAULTS: readonly Fault[] = [
   },
   {
     id: "agent-overloaded",
-    change: agent({ admissionWaitMs: 3_000 }),
-    says: /waiting for 3s/,
+    change: agent({ isOverloaded: true }),
+    says: /arrived faster/,
     mends: /--workers/,
   },
   {

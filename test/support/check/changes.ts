@@ -46,6 +46,7 @@ export const process = (of: Partial<ProcessState>): Change =>
   server({
     process: {
       eventLoopLagMs: 1,
+      isOverloaded: false,
       heapUsedBytes: 1e6,
       heapLimitBytes: 1e9,
       openFiles: 10,

@@ -171,7 +171,7 @@ export function agentPages(of: Partial<AgentPages> = {}): AgentPages {
     instances: [{ key: "default/orders/a", status: "registered", health: "healthy", detail: "" }],
     listener: { address: "127.0.0.1:15001", port: { kind: "http1", detail: "it speaks HTTP/1.1" } },
     certificates: [{ file: "shop.crt", expiresAtMs: WALL_MS + 15 * 86_400_000 }],
-    admissionWaitMs: 0,
+    isOverloaded: false,
     openFiles: { count: 0, limit: 0 },
     retries: [{ service: "default/orders", made: 100, refused: 1 }],
     ...of,

@@ -85,6 +85,12 @@ export const SERVER_FAULTS: readonly Fault[] = [
     says: /60000 of at most 65536/,
     mends: /LimitNOFILE/,
   },
+  {
+    id: "server-overloaded",
+    change: process({ isOverloaded: true }),
+    says: /arrived faster/,
+    mends: /add a replica/,
+  },
   { id: "event-loop-lag", change: process({ eventLoopLagMs: 300 }), says: /300ms/, mends: /top/ },
   {
     id: "event-loop-lag",

@@ -28,6 +28,7 @@ test("the admin port shows which endpoints this agent cannot connect to, and why
       openFiles: 0,
       openFilesLimit: 0,
       admission: {},
+      isOverloaded: false,
     },
   });
   const pages = adminPages({

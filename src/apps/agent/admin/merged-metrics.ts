@@ -15,6 +15,7 @@ const SUMMED_GAUGES = new Set([
 const LARGEST_GAUGES = new Set([
   "weir_agent_ejected_endpoints",
   "weir_agent_admission_wait_seconds",
+  "weir_agent_overloaded",
   "process_open_fds",
 ]);
 

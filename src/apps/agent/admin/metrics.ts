@@ -20,6 +20,7 @@ export interface ProcessStats {
   readonly openFilesLimit: number;
   /** The admission queues, by kind of work. */
   readonly admission: Readonly<Record<string, AdmissionStats>>;
+  readonly isOverloaded: boolean;
 }
 
 export interface MetricsInput {
@@ -269,13 +270,18 @@ function admission(text: MetricsText, process: ProcessStats): void {
       value: read(stats),
     }));
   text.gauge(
+    "weir_agent_overloaded",
+    "1 if connections or requests arrived faster than the process could start them within the last 20 s.",
+    one(process.isOverloaded ? 1 : 0),
+  );
+  text.gauge(
     "weir_agent_admission_wait_seconds",
-    "How long the oldest TLS handshake or request has been waiting for CPU time. The kind label is handshake or request.",
+    "How long the oldest new connection or request has been waiting for CPU time. The kind label is connection or request.",
     byKind(({ oldestWaitMs }) => oldestWaitMs / 1_000),
   );
   text.counter(
     "weir_agent_admission_rejected_total",
-    "TLS handshakes and requests that were rejected because the process was overloaded.",
+    "New connections and requests that were rejected because the process was overloaded.",
     byKind(({ rejected }) => rejected),
   );
 }

@@ -94,7 +94,8 @@ function metricsOf(programs: readonly Program[], isFileInForce: boolean): Metric
   const sources = programs.flatMap(({ config: { program }, running }) =>
     running ? [{ program, families: running.application.proxy.metrics() }] : [],
   );
-  const isOfProcess = ({ name }: MetricFamily): boolean => /^process_|_admission_/.test(name);
+  const isOfProcess = ({ name }: MetricFamily): boolean =>
+    /^process_|_admission_|_overloaded$/.test(name);
   const labelled = sources.map(({ program, families }) =>
     families
       .filter((family) => !isOfProcess(family))

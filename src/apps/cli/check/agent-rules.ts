@@ -10,9 +10,6 @@ const MIN_REFUSED = 10;
 /** Above one in ten, the budget is exhausted permanently and not only during spikes. */
 const REFUSED_SHARE = 0.1;
 
-/** An ordinary burst is admitted within a few turns of the event loop. */
-const OVERLOADED_WAIT_MS = 250;
-
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
@@ -127,10 +124,10 @@ export const AGENT_RULES: readonly CheckRule[] = [
     severity: "warning",
     title: "The agent or gateway receives more work than its CPU can handle",
     why: "New connections and requests wait, and are rejected if they wait too long.",
-    find: ofAgent(({ id, admissionWaitMs }) =>
-      onlyIf(admissionWaitMs >= OVERLOADED_WAIT_MS, () => ({
+    find: ofAgent(({ id, isOverloaded }) =>
+      onlyIf(isOverloaded, () => ({
         subject: `agent ${id}`,
-        what: `A TLS handshake or a request has been waiting for ${formatDuration(admissionWaitMs)}.`,
+        what: "Within the last 20 s, connections or requests arrived faster than the process could start them.",
         fix: "weir agent --workers 2    # use more cores, raise the CPU limit, or add another gateway",
       })),
     ),

@@ -117,9 +117,8 @@ export interface AgentPages {
   readonly listener: { readonly address: string; readonly port: PortAnswer } | undefined;
   /** Of its ports. */
   readonly certificates: readonly { readonly file: string; readonly expiresAtMs: number }[];
+  readonly isOverloaded: boolean;
   /** Both are 0 when unknown. */
-  /** How long the oldest handshake or request has been waiting for CPU time. */
-  readonly admissionWaitMs: number;
   readonly openFiles: { readonly count: number; readonly limit: number };
   readonly retries: readonly {
     readonly service: string;

@@ -89,7 +89,7 @@ async function gatherPages(
     instances: instances?.instances ?? [],
     listener: await listenerOf(probe, address, listen),
     certificates: certificatesOf(metrics?.body ?? ""),
-    admissionWaitMs: admissionWaitOf(metrics?.body ?? ""),
+    isOverloaded: /^weir_agent_overloaded 1$/m.test(metrics?.body ?? ""),
     openFiles: openFilesOf(metrics?.body ?? ""),
     retries: retriesOf(metrics?.body ?? ""),
   };
@@ -133,11 +133,6 @@ function certificatesOf(metrics: string): AgentPages["certificates"] {
     file,
     expiresAtMs: Number(seconds) * 1_000,
   }));
-}
-
-function admissionWaitOf(metrics: string): number {
-  const samples = metrics.matchAll(/^weir_agent_admission_wait_seconds\{.*\} (\S+)$/gm);
-  return Math.max(0, ...Array.from(samples, ([, seconds]) => Number(seconds) * 1_000));
 }
 
 function openFilesOf(metrics: string): AgentPages["openFiles"] {

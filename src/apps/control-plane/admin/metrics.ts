@@ -98,6 +98,11 @@ function resourceMetrics(text: MetricsText, { policyStore, process }: ServerReso
   const isWritable = policyStore.isWritable ? 1 : 0;
   text.gauge("weir_policies_writable", "1 while policies can be changed.", one(isWritable));
   text.gauge(
+    "weir_overloaded",
+    "1 if connections or requests arrived faster than the process could start them within the last 20 s.",
+    one(process.isOverloaded ? 1 : 0),
+  );
+  text.gauge(
     "nodejs_eventloop_lag_seconds",
     "Maximum event loop delay within the last 10 to 20 s.",
     one(process.eventLoopLagMs / 1_000),

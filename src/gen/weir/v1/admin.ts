@@ -363,6 +363,8 @@ export interface ProcessState {
   openFiles: number;
   /** The maximum number of open files and sockets. */
   openFilesLimit: number;
+  /** True if connections or calls arrived faster than the process could start them within the last 20 s. */
+  isOverloaded: boolean;
 }
 
 /** The response of AdminService.GetStatus. */
@@ -1756,7 +1758,14 @@ export const StateDirectory: MessageFns<StateDirectory> = {
 };
 
 function createBaseProcessState(): ProcessState {
-  return { eventLoopLag: undefined, heapUsedBytes: 0n, heapLimitBytes: 0n, openFiles: 0, openFilesLimit: 0 };
+  return {
+    eventLoopLag: undefined,
+    heapUsedBytes: 0n,
+    heapLimitBytes: 0n,
+    openFiles: 0,
+    openFilesLimit: 0,
+    isOverloaded: false,
+  };
 }
 
 export const ProcessState: MessageFns<ProcessState> = {
@@ -1781,6 +1790,9 @@ export const ProcessState: MessageFns<ProcessState> = {
     }
     if (message.openFilesLimit !== 0) {
       writer.uint32(40).uint32(message.openFilesLimit);
+    }
+    if (message.isOverloaded !== false) {
+      writer.uint32(48).bool(message.isOverloaded);
     }
     return writer;
   },
@@ -1836,6 +1848,14 @@ export const ProcessState: MessageFns<ProcessState> = {
             }
 
             message.openFilesLimit = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isOverloaded = reader.bool();
             continue;
           }
         }

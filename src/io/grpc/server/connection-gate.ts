@@ -1,6 +1,10 @@
 import type { Socket } from "node:net";
-import { type AdmissionPolicy, AdmissionQueue } from "../../../core/resilience/admission-queue.ts";
-import { admitConnection } from "../../listener/admission.ts";
+import {
+  type AdmissionLoop,
+  type AdmissionPolicy,
+  AdmissionQueue,
+} from "../../../core/resilience/admission-queue.ts";
+import { admitConnection, CALLS, duringFlood } from "../../listener/admission.ts";
 import { BrokenConnections } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
@@ -16,14 +20,12 @@ export const PATIENCE_MS = 4_000;
 /** Each may hold 64 KiB of received data: 512 MiB at worst, and 40 MB in a reconnect storm. */
 export const MAX_WAITING = 8_192;
 
-export interface ConnectionGateOptions {
+export interface ConnectionGateOptions
+  extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded"> {
   /** Hands an admitted connection to the server. */
   readonly open: (socket: Socket) => void;
   /** No connection is admitted while these are full. */
   readonly handshakes: PendingHandshakes;
-  readonly nowMs: () => number;
-  /** Runs the task in the next turn of the event loop, after what has arrived meanwhile. */
-  readonly nextTurn: (task: () => void) => void;
   /** Runs the task some milliseconds later. */
   readonly later: (task: () => void) => void;
 }
@@ -31,7 +33,7 @@ export interface ConnectionGateOptions {
 const POLICY: AdmissionPolicy = {
   perTurn: MAX_OPENED_A_TURN,
   newestFirstAfterMs: 0,
-  oldestPerTurn: 0,
+  oldestEvery: Number.POSITIVE_INFINITY,
   maxWaitMs: PATIENCE_MS,
   maxWaiting: MAX_WAITING,
 };
@@ -53,7 +55,9 @@ export class ConnectionGate {
     this.#options = options;
     this.#queue = new AdmissionQueue(POLICY, {
       nowMs: options.nowMs,
+      overloaded: options.overloaded,
       nextTurn: (turn) => this.#schedule(turn),
+      yieldsTo: () => duringFlood(CALLS),
       hasRoom: () => this.#broken.isEmpty && !options.handshakes.isFull,
     });
   }
@@ -64,7 +68,7 @@ export class ConnectionGate {
 
   admit(socket: Socket): void {
     if (this.#isClosed) socket.destroy();
-    else admitConnection(this.#queue, socket, () => this.#open(socket));
+    else admitConnection(socket, () => this.#open(socket), this.#queue);
   }
 
   /** Closes waiting connections and refuses new ones. */

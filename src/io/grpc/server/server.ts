@@ -4,6 +4,7 @@ import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import { newServer } from "../../listener/listen.ts";
 import { portSecurity } from "../../listener/port-security.ts";
 import { authenticators } from "./authenticate.ts";
+import { withAdmission } from "./call-admission.ts";
 import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
 import { listenGated } from "./gated-listener.ts";
@@ -65,7 +66,7 @@ export async function startGrpcServer(
   for (const { definition, handlers } of services) {
     server.addService(
       withFieldLimit(definition),
-      trackingHandshake(definition, handlers, handshakes, finished),
+      trackingHandshake(definition, withAdmission(definition, handlers), handshakes, finished),
     );
   }
   // Connections pass a gate first, because grpc-js accepts any number of them at once.

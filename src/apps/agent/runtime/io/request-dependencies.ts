@@ -1,5 +1,5 @@
 import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
-import { admissionStats } from "../../../../io/listener/admission.ts";
+import { admissionStats, isOverloaded } from "../../../../io/listener/admission.ts";
 import { systemNetwork } from "../../../../io/local-network.ts";
 import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
 import { whyNotHttp } from "../../../../io/probe/http-detector.ts";
@@ -74,6 +74,7 @@ function processStats() {
     cpuSeconds: (user + system) / 1e6,
     uptimeSeconds: process.uptime(),
     admission: admissionStats(),
+    isOverloaded: isOverloaded(),
     openFiles: countOpenFiles(),
     openFilesLimit: openFilesLimit(),
   };

@@ -1,0 +1,38 @@
+import { expect, test } from "vitest";
+import { BacklogLimit } from "./backlog-limit.ts";
+
+function aPort() {
+  let nowMs = 0;
+  const turns: (() => void)[] = [];
+  const lengths: number[] = [];
+  const loop = { nowMs: () => nowMs, nextTurn: (task: () => void) => turns.push(task) };
+  const limit = new BacklogLimit(loop, (length) => lengths.push(length));
+  const run = (turnCount: number, acceptedPerTurn: number, turnMs = 10) => {
+    for (let i = 0; i < turnCount; i++) {
+      for (let n = 0; n < acceptedPerTurn; n++) limit.accepted();
+      nowMs += turnMs;
+      for (const task of turns.splice(0)) task();
+    }
+  };
+  return { run, lengths, turns };
+}
+
+test("a flood shortens the queue to 200 ms of work until the queue is empty", () => {
+  const { run, lengths, turns } = aPort();
+  run(50, 8);
+  run(25, 8, 20);
+  run(1, 0);
+  expect(lengths).toEqual([160, 80, Number.POSITIVE_INFINITY]);
+  expect(turns).toEqual([]);
+});
+
+test("short bursts and pauses of the process leave the queue unchanged", () => {
+  const { run, lengths } = aPort();
+  for (let i = 0; i < 5; i++) {
+    run(49, 8);
+    run(1, 0);
+  }
+  run(2, 8, 5_000);
+  run(1, 0);
+  expect(lengths).toEqual([]);
+});

@@ -1,0 +1,64 @@
+import type { AdmissionLoop } from "./admission-queue.ts";
+
+/** A burst that is accepted within this time may use the whole backlog. */
+const INTERVAL_MS = 500;
+
+/** A pause of the process between a few connections is not a flood. */
+const MIN_ACCEPTED = 32;
+
+/** How long a connection waits in the shortened queue. */
+const TARGET_WAIT_MS = 200;
+
+/**
+ * Shortens the kernel's accept queue while a port cannot keep up. That queue is first in, first out, so under lasting
+ * overload it would deliver only connections whose clients have given up. A full queue makes the kernel ignore new
+ * connection requests, which costs this process nothing. Clients repeat their requests after a second.
+ */
+export class BacklogLimit {
+  readonly #loop: AdmissionLoop;
+  readonly #resize: (length: number) => void;
+  /** The start of the current interval. It is `undefined` after a turn in which no connection was waiting. */
+  #sinceMs: number | undefined;
+  #accepted = 0;
+  #acceptedBeforeTurn = 0;
+  #isLimited = false;
+
+  /** @param resize sets the length of the queue. `Infinity` restores its full length. */
+  constructor(loop: AdmissionLoop, resize: (length: number) => void) {
+    this.#loop = loop;
+    this.#resize = resize;
+  }
+
+  /** Counts a connection that was taken from the kernel's queue. */
+  accepted(): void {
+    if (this.#sinceMs === undefined) {
+      this.#beginInterval();
+      this.#loop.nextTurn(this.#turn);
+    }
+    this.#accepted++;
+  }
+
+  readonly #turn = (): void => {
+    if (this.#sinceMs === undefined || this.#accepted === this.#acceptedBeforeTurn) {
+      if (this.#isLimited) this.#resize(Number.POSITIVE_INFINITY);
+      this.#isLimited = false;
+      this.#sinceMs = undefined;
+      return;
+    }
+    this.#acceptedBeforeTurn = this.#accepted;
+    const elapsedMs = this.#loop.nowMs() - this.#sinceMs;
+    if (elapsedMs >= INTERVAL_MS && this.#accepted >= MIN_ACCEPTED) {
+      this.#loop.overloaded?.();
+      this.#isLimited = true;
+      this.#resize(Math.ceil((this.#accepted * TARGET_WAIT_MS) / elapsedMs));
+      this.#beginInterval();
+    }
+    this.#loop.nextTurn(this.#turn);
+  };
+
+  #beginInterval(): void {
+    this.#sinceMs = this.#loop.nowMs();
+    this.#accepted = 0;
+    this.#acceptedBeforeTurn = 0;
+  }
+}

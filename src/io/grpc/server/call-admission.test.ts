@@ -1,0 +1,44 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { status } from "@grpc/grpc-js";
+import { afterEach, expect, test, vi } from "vitest";
+import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
+import { CALLS } from "../../listener/admission.ts";
+import { fromServiceError } from "../status.ts";
+import { withAdmission } from "./call-admission.ts";
+
+afterEach(() => turn());
+
+function aBusyServer() {
+  const handlers = { register: vi.fn(), renew: vi.fn(), attach: vi.fn() };
+  while (CALLS.tryStart());
+  return { handlers, service: withAdmission(RegistryServiceService, handlers) as typeof handlers };
+}
+
+test("renewals and streams overtake a waiting call", async () => {
+  const { handlers, service } = aBusyServer();
+  const counts = () => Object.values(handlers).map(({ mock }) => mock.calls.length);
+  for (const call of Object.values(service)) call({ cancelled: false });
+  expect(counts()).toEqual([0, 1, 1]);
+  await turn();
+  expect(counts()).toEqual([1, 1, 1]);
+});
+
+test("a call that is cancelled while it waits is counted, but not processed", async () => {
+  const { handlers, service } = aBusyServer();
+  const [call, finished] = [{ cancelled: false }, vi.fn()];
+  service.register(call, vi.fn(), finished);
+  call.cancelled = true;
+  await turn();
+  expect(handlers.register).not.toHaveBeenCalled();
+  expect(finished.mock.calls).toEqual([[status.CANCELLED]]);
+});
+
+test("a rejected call names the overload", () => {
+  const { handlers, service } = aBusyServer();
+  const [respond, finished] = [vi.fn(), vi.fn()];
+  service.register({ cancelled: false }, respond, finished);
+  CALLS.rejectAll();
+  expect(handlers.register).not.toHaveBeenCalled();
+  expect(finished.mock.calls).toEqual([[status.UNAVAILABLE]]);
+  expect(fromServiceError(respond.mock.calls[0]?.[0]).code).toBe("OVERLOADED");
+});

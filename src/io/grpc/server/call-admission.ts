@@ -1,0 +1,49 @@
+import { status as Code, type ServiceDefinition } from "@grpc/grpc-js";
+import { MeshError } from "../../../core/model/mesh-error.ts";
+import { CALLS } from "../../listener/admission.ts";
+import { toServiceError } from "../status.ts";
+import type { CountEnd } from "./finished-calls.ts";
+
+/** A delay of these calls would expire leases and certificates, or hide the overload from operators and other replicas. */
+const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|GetStatus)$/;
+
+const OVERLOADED = new MeshError(
+  "OVERLOADED",
+  "this replica is overloaded and did not process the call; retry later, or use another replica",
+  { retryAfterMs: 1_000 },
+);
+
+type Handle = (
+  call: { readonly cancelled: boolean },
+  respond: (failure: unknown) => void,
+  finished: CountEnd,
+) => void;
+
+/** Makes unary calls wait until the process has time for them. Streams and urgent calls never wait. */
+export function withAdmission(definition: ServiceDefinition, handlers: object): object {
+  const entries = Object.entries(handlers as Record<string, Handle>).map(([name, handle]) => {
+    const method = definition[name];
+    const isUnary = method !== undefined && !method.requestStream && !method.responseStream;
+    return [name, isUnary && !URGENT.test(method.path) ? admitted(handle) : handle];
+  });
+  return Object.fromEntries(entries);
+}
+
+function admitted(handle: Handle): Handle {
+  const failure = toServiceError(OVERLOADED);
+  return (call, respond, finished) => {
+    if (CALLS.tryStart()) return handle(call, respond, finished);
+    CALLS.enqueue({
+      start() {
+        const { cancelled } = call;
+        if (cancelled) finished(Code.CANCELLED);
+        else handle(call, respond, finished);
+        return !cancelled;
+      },
+      reject() {
+        finished(call.cancelled ? Code.CANCELLED : failure.code);
+        if (!call.cancelled) respond(failure);
+      },
+    });
+  };
+}
