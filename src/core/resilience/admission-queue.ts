@@ -44,9 +44,6 @@ export interface AdmissionStats {
 /** An ordinary burst is admitted within a few turns of the event loop. */
 const OVERLOADED_WAIT_MS = 500;
 
-/** A queue is busy when it uses this share of one quota within two turns. */
-const BUSY_SHARE = 0.75;
-
 /**
  * Limits how much new work starts in each turn of the event loop. Work that has started is never delayed, so it finishes before more
  * work starts, and timers and control streams run between the turns. Work holds no slot, so a slow client cannot block other clients.
@@ -131,12 +128,12 @@ export class AdmissionQueue {
     if (preferred !== undefined) this.#preferred.atLastStart = preferred.#total;
   }
 
-  /** Compares two turns, because a request and its response arrive in different turns. */
+  /** A busy queue uses up a quota within two turns. One turn would not do, because a request and its response arrive in different turns. */
   #observePreferred(): void {
     const preferred = this.#loop.yieldsTo?.();
     if (preferred === undefined) return;
     const seen = this.#preferred;
-    seen.isBusy = preferred.#total - seen.twoTurnsAgo >= preferred.#policy.perTurn * BUSY_SHARE;
+    seen.isBusy = preferred.#total - seen.twoTurnsAgo >= preferred.#policy.perTurn;
     seen.twoTurnsAgo = seen.oneTurnAgo;
     seen.oneTurnAgo = preferred.#total;
   }

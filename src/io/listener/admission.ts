@@ -36,11 +36,21 @@ export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, 
 /** The unary calls of all gRPC ports. */
 export const CALLS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, EVENT_LOOP);
 
-/** The new connections of all proxy ports. */
+const CONNECTION_LIMITS = {
+  oldestEvery: 16,
+  newestFirstAfterMs: 1_000,
+  maxWaitMs: 30_000,
+  maxWaiting: 8_192,
+};
+
+/** The new connections of all proxy ports. They wait before anything is read, which is when they are cheapest to reject. */
 const CONNECTIONS = new AdmissionQueue(
-  { perTurn: 8, oldestEvery: 16, newestFirstAfterMs: 1_000, maxWaitMs: 30_000, maxWaiting: 8_192 },
+  { ...CONNECTION_LIMITS, perTurn: 16 },
   { ...EVENT_LOOP, yieldsTo: () => duringFlood(REQUESTS) },
 );
+
+/** Handshakes have their own quota, because many silent connections may begin theirs at the same moment. */
+const HANDSHAKES = new AdmissionQueue({ ...CONNECTION_LIMITS, perTurn: 8 }, EVENT_LOOP);
 
 /** The ports whose connections arrive faster than this process accepts them. */
 const FLOODED = new Set<BacklogLimit>();
@@ -79,10 +89,11 @@ export function admitConnection(socket: Socket, open: () => void, queue = CONNEC
 
 /** Calls `begin` when the process has time for a TLS handshake. The handshake's timeout must start only then. */
 export function admitHandshake(socket: Socket, begin: () => void): void {
-  if (FLOODED.size === 0) return void admitConnection(socket, begin);
+  const admit = (): void => admitConnection(socket, begin, HANDSHAKES);
+  if (FLOODED.size === 0) return void admit();
   socket.on("error", ignore);
   // The client may have left while the connection was in the kernel's queue. The next turn reads its end.
-  setImmediate(setImmediate, () => closeIfAbandoned(socket) || admitConnection(socket, begin));
+  setImmediate(setImmediate, () => closeIfAbandoned(socket) || admit());
 }
 
 /** Node emits `end` only after the buffered bytes were consumed. A socket that is not being read never counts as ended. */
@@ -93,7 +104,7 @@ function closeIfAbandoned(socket: Socket): boolean {
 
 /** Returns the state of the queues by kind of work. */
 export function admissionStats(): Record<string, AdmissionStats> {
-  return { connection: CONNECTIONS.stats, request: REQUESTS.stats };
+  return { connection: CONNECTIONS.stats, handshake: HANDSHAKES.stats, request: REQUESTS.stats };
 }
 
 /** Whether work has recently arrived faster than this process could start it. */

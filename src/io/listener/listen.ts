@@ -34,8 +34,8 @@ export interface ListenOptions extends SocketOptions {
   readonly tls?: TlsOptions | undefined;
   /** In place of `certificates`, for a port that reads something before the handshake. */
   readonly acceptor?: Acceptor;
-  /** The step before which a new connection waits for admission. Admin ports leave this out, so that they respond during an overload. */
-  readonly admission?: "read" | "handshake";
+  /** New connections and their TLS handshakes wait for admission. Admin ports leave this off, so that they respond during an overload. */
+  readonly usesAdmission?: boolean;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -100,10 +100,9 @@ export async function listen(
     Object.assign(socket, { readableFlowing: null }).read(0);
     server.emit("connection", socket);
   };
-  const serve =
-    options.admission === "read"
-      ? (socket: Socket) => admitConnection(socket, () => open(socket))
-      : open;
+  const serve = options.usesAdmission
+    ? (socket: Socket) => admitConnection(socket, () => open(socket))
+    : open;
   const held = await holdPort(wanted, options, (socket) => {
     if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
@@ -165,10 +164,9 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   // Node reports failed and slow handshakes, but leaves their sockets open.
   secure.on("tlsClientError", (_error, socket) => socket.destroy());
   const begin = (socket: Socket): void => void secure.emit("connection", socket);
-  const handshake =
-    port.admission === "handshake"
-      ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
-      : begin;
+  const handshake = port.usesAdmission
+    ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
+    : begin;
   const server = alsoPlaintext
     ? mixedServer(handshake, alsoPlaintext, accept)
     : createServer({ noDelay: true }, handshake);

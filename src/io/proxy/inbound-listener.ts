@@ -74,7 +74,7 @@ function secured(
         certificates: mesh.certificates,
         tls: MESH_SERVER_TLS,
         alsoPlaintext,
-        admission: "handshake",
+        usesAdmission: true,
       }
     : {};
 }

@@ -46,6 +46,7 @@ const PORT = {
   protocols: ["h2", "http/1.1"],
   takeOver: false,
   socketCount: 8,
+  usesAdmission: true,
 } as const;
 
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
@@ -92,14 +93,7 @@ export class ProxyListener {
       this.#mesh === undefined
         ? PORT.protocols
         : [RENEWAL_PROTOCOL, MUX_PROTOCOL, ...PORT.protocols];
-    const admission = this.#context.scheme === "https" ? "handshake" : "read";
-    const port: ListenOptions = {
-      ...PORT,
-      protocols,
-      admission,
-      certificates: this.#certificates,
-      ...options,
-    };
+    const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
     const listener = await listen(address, port, (socket) => this.#accept(socket));
     return this.#opened(listener);
   }

@@ -276,12 +276,12 @@ function admission(text: MetricsText, process: ProcessStats): void {
   );
   text.gauge(
     "weir_agent_admission_wait_seconds",
-    "How long the oldest new connection or request has been waiting for CPU time. The kind label is connection or request.",
+    "How long the oldest work has been waiting for CPU time. The kind label is connection, handshake or request.",
     byKind(({ oldestWaitMs }) => oldestWaitMs / 1_000),
   );
   text.counter(
     "weir_agent_admission_rejected_total",
-    "New connections and requests that were rejected because the process was overloaded.",
+    "New connections, TLS handshakes and requests that were rejected because the process was overloaded.",
     byKind(({ rejected }) => rejected),
   );
 }
