@@ -90,7 +90,7 @@ export async function startProgram(
   running.add(child);
   let output = "";
   const keep = (text: Buffer): void => {
-    output = (output + text.toString()).slice(-4_000);
+    output = (output + text.toString()).slice(-64_000);
   };
   child.stdout.on("data", keep);
   child.stderr.on("data", keep);

@@ -1,93 +1,77 @@
-import { readFileSync, rmSync } from "node:fs";
-import { h2load } from "../proxy/h2load.ts";
+import { setTimeout as delay } from "node:timers/promises";
+import { Clients, DEADLINE_MS, type Workload } from "./clients.ts";
+import { withCpuLimit } from "./cpu-limit.ts";
 
-/** A response that takes longer is useless to its client. */
-const DEADLINE_SECONDS = 3;
-const PEAK_SECONDS = 5;
-const OVERLOAD_SECONDS = 15;
+const OVERLOAD_FACTOR = 3;
 
-/** Goodput counts only after the backlog has built up. */
-const BUILD_UP_SECONDS = 5;
+/** The CPU limit keeps the peak near this rate, so that the load generator can offer a multiple of it. */
+const WANTED_PEAK = 800;
+const CPU_SHARE = { min: 0.05, max: 0.2 };
 
-/** A gateway does not serve names under `.weir`. */
-export const SITE = "shop.example.com";
+/** Enough to saturate a port without a backlog. */
+const PEAK_CONCURRENCY = 64;
 
-/** How h2load loads one kind of port. */
-export interface Workload {
-  /** The protocol and the URL. */
-  readonly target: readonly string[];
-  /** Saturates the port without a backlog. */
-  readonly peak: readonly string[];
-  /** Offers a fixed rate. */
-  readonly paced: (perSecond: number) => readonly string[];
+/** Each phase runs for `leadMs` before its responses count. */
+const WARM_UP = { leadMs: 8_000, countMs: 2_000 };
+const OVERLOAD = { leadMs: 2 * DEADLINE_MS, countMs: 12_000 };
+
+/** Long enough for the queues to fill and to reject their oldest work. */
+const LONG_OVERLOAD = { leadMs: 35_000, countMs: 25_000 };
+
+/** A workload, and the process that serves it. */
+export interface Target extends Workload {
+  readonly pid: number;
 }
 
-/** Requests on persistent connections. A client has at most `streams` requests in flight. */
-export function requests(target: readonly string[], clients: number, streams = 1): Workload {
-  return {
-    target,
-    peak: ["-c64", `-D${PEAK_SECONDS}`],
-    paced: (perSecond) => [
-      `-c${clients}`,
-      `-m${streams}`,
-      `--rps=${perSecond / clients}`,
-      `-D${OVERLOAD_SECONDS}`,
-    ],
+/** Successful responses per second. */
+export interface Goodput {
+  readonly peak: number;
+  readonly overloaded: number;
+}
+
+/**
+ * Saturates `twin` while it overloads `subject`. The speed of a shared machine drifts too much to measure the peak at another time.
+ * The subject gets three requests for each response of the twin, however slowly the subject responds.
+ */
+export async function measureGoodput(
+  subject: Target,
+  twin: Target,
+  isLong: boolean,
+): Promise<Goodput> {
+  const [crowd, reference] = [new Clients(subject), new Clients(twin)];
+  let phase: "warm-up" | "overload" | "over" = "warm-up";
+  const warmUp = (): void => void (phase === "warm-up" && crowd.send(warmUp));
+  const saturate = (): void => {
+    if (phase !== "over") reference.send(saturate);
+    if (phase === "overload") for (let i = 0; i < OVERLOAD_FACTOR; i++) crowd.send();
   };
-}
-
-/** Visitors that each open a TLS connection, send one request, and give up at the deadline. */
-export function visitors(url: string): Workload {
-  return {
-    target: ["--h1", url],
-    peak: ["-c600", "-n600"],
-    paced(perSecond) {
-      const perPeriod = Math.ceil(perSecond / 20);
-      const count = perPeriod * 20 * OVERLOAD_SECONDS;
-      return [
-        `-c${count}`,
-        `-n${count}`,
-        `-r${perPeriod}`,
-        "--rate-period=50ms",
-        `-T${DEADLINE_SECONDS}`,
-      ];
-    },
+  for (let i = 0; i < PEAK_CONCURRENCY; i++) {
+    warmUp();
+    saturate();
+  }
+  const wantedShare = WANTED_PEAK / (await successRate(reference, WARM_UP));
+  const share = Math.min(CPU_SHARE.max, Math.max(CPU_SHARE.min, wantedShare));
+  const measure = async (): Promise<Goodput> => {
+    phase = "overload";
+    const times = isLong ? LONG_OVERLOAD : OVERLOAD;
+    const [peak, overloaded] = await Promise.all([
+      successRate(reference, times),
+      successRate(crowd, times),
+    ]);
+    return { peak, overloaded };
   };
+  try {
+    return await withCpuLimit(twin.pid, share, () => withCpuLimit(subject.pid, share, measure));
+  } finally {
+    phase = "over";
+    crowd.close();
+    reference.close();
+  }
 }
 
-/** Returns the successful responses per second at saturation. */
-export async function peakOf({ target, peak }: Workload, logFile: string): Promise<number> {
-  const ends = await successes([...peak, ...target], logFile);
-  return ends.length / (ends.at(-1) ?? 1);
-}
-
-/** Returns the timely, successful responses per second while `perSecond` are offered. */
-export async function goodputOf(
-  { target, paced }: Workload,
-  perSecond: number,
-  logFile: string,
-): Promise<number> {
-  const ends = await successes([...paced(perSecond), ...target], logFile);
-  return (
-    ends.filter((end) => end >= BUILD_UP_SECONDS && end < OVERLOAD_SECONDS).length /
-    (OVERLOAD_SECONDS - BUILD_UP_SECONDS)
-  );
-}
-
-/** Returns when each timely, successful response ended, in seconds since the start. */
-async function successes(flags: readonly string[], logFile: string): Promise<number[]> {
-  rmSync(logFile, { force: true });
-  const startUs = Date.now() * 1_000;
-  await h2load(
-    [`--log-file=${logFile}`, ...flags],
-    flags.at(-1)?.startsWith("https:") ? SITE : undefined,
-  );
-  return readFileSync(logFile, "utf8")
-    .split("\n")
-    .flatMap((line) => {
-      const [sentUs = 0, status, durationUs = 0] = line.split("\t").map(Number);
-      return status === 200 && durationUs <= DEADLINE_SECONDS * 1e6
-        ? (sentUs + durationUs - startUs) / 1e6
-        : [];
-    });
+async function successRate(clients: Clients, { leadMs, countMs }: typeof WARM_UP): Promise<number> {
+  await delay(leadMs);
+  const [before, startMs] = [clients.successes, performance.now()];
+  await delay(countMs);
+  return (1_000 * (clients.successes - before)) / (performance.now() - startMs);
 }

@@ -9,6 +9,10 @@ import { freePort } from "../../test/support/free-port.ts";
 import { type Server, startProgram } from "../processes.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { instance } from "../proxy/weir.ts";
+import { DEADLINE_MS } from "./clients.ts";
+
+/** A gateway does not serve names under `.weir`. */
+export const SITE = "shop.example.com";
 
 const ROUTE = {
   kind: "Route",
@@ -18,6 +22,8 @@ const ROUTE = {
 
 /** A Weir process with its metrics. */
 export interface Subject extends Server {
+  /** Asks the admin port, as an orchestrator does. */
+  isReady(): Promise<boolean>;
   /** Returns the sum of all series of a metric. */
   total(metric: string): Promise<number>;
 }
@@ -60,10 +66,14 @@ export async function startMesh(
       ...flags,
     ];
     const isReady = async () =>
-      (await fetch(`http://${admin}/${name === "server" ? "readyz" : "ready"}`)).ok;
+      (
+        await fetch(`http://${admin}/${name === "server" ? "readyz" : "ready"}`, {
+          signal: AbortSignal.timeout(DEADLINE_MS),
+        })
+      ).ok;
     const program = await startProgram(name, command, address, isReady);
     cleanup.defer(program.stop);
-    return { ...program, total: (metric) => totalAt(admin, metric) };
+    return { ...program, isReady, total: (metric) => totalAt(admin, metric) };
   };
   const jsonFile = (name: string, content: object): string => {
     writeFileSync(join(folder, name), JSON.stringify(content));
@@ -72,7 +82,10 @@ export async function startMesh(
   const server = await start("server", "--listen", ["--settle-after=0s"]);
   const controlPlane = `--control-plane=${server.address}`;
   const inbound = await freeAddress();
-  const direct = backends.map((backend, index) => instance(backend, index, "http1"));
+  const direct = backends.map((backend, index) => ({
+    ...instance(backend, index, "http1"),
+    probe: { http: "/" },
+  }));
   const instances = [...direct.slice(1), { ...direct[0], service: "behind", inbound }];
   const agent = await start("agent", "--listen", [
     controlPlane,
