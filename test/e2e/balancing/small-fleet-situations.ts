@@ -105,8 +105,8 @@ export const SITUATIONS: readonly Situation[] = [
   {
     name: "mixed-routes",
     weights: EQUAL,
-    percentOf: "requests at one instance, in the most uneven 500 in a row",
-    right: [40, 60],
+    percentOf: "requests at the busier instance, on average over runs of 500",
+    right: [50, 58],
     async run(send) {
       const random = seededRandom(7);
       const anyRoute = () => send({ all: { afterMs: random() < 0.05 ? 500 : 5 } });
@@ -114,7 +114,8 @@ export const SITUATIONS: readonly Situation[] = [
       const shares = [0, 500, 1_000, 1_500].map((at) =>
         percent(replies.slice(at, at + 500), isOfB),
       );
-      return 50 + Math.max(...shares.map((share) => Math.abs(share - 50)));
+      // The balancer draws at random, so a single run deviates by about four points, and sometimes by three times that.
+      return 50 + shares.reduce((sum, share) => sum + Math.abs(share - 50), 0) / shares.length;
     },
   },
   {
