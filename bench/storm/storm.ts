@@ -1,14 +1,16 @@
 /** All watchers of a cluster lose their connections at once, and one replica is killed; see README.md. */
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import { EMPTY_DIGEST } from "../../src/core/model/digest.ts";
 import { DiscoveryServiceClient, type ResolveResponse } from "../../src/gen/weir/v1/discovery.ts";
-import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
+import { checkOut } from "../../test/e2e/upgrade/upgrade-release.ts";
 import { waitUntil } from "../../test/support/wait-until.ts";
 import { type Replica, startCluster } from "../cluster.ts";
 import { median, round } from "../median.ts";
-import { collectGarbage, cpuMs, residentBytes } from "../processes.ts";
+import { collectGarbage, cpuMs, pathOf, residentBytes } from "../processes.ts";
 import { Remote } from "../remote.ts";
 import type { BenchResult } from "../result.ts";
 import { connectRegistry, register, registerMany } from "../watch/registry.ts";
@@ -43,7 +45,7 @@ export interface StormOptions {
   readonly quick: boolean;
   /** `0` for the default. */
   readonly watchers: number;
-  /** A commit whose servers face the same clients in every second storm. */
+  /** A commit whose servers and clients run every second storm. */
   readonly beside: string | undefined;
   readonly say: (line: string) => void;
 }
@@ -77,22 +79,27 @@ export async function storm({
   ...options
 }: StormOptions): Promise<BenchResult> {
   const watchers = options.watchers || (options.quick ? QUICK_WATCHERS : WATCHERS);
-  const former = beside && earlierRelease({ directory: tmpdir(), note: say }, beside, undefined);
+  const former = beside && temporaryCheckout(beside);
   const [storms, formerStorms]: [Storm[], Storm[]] = [[], []];
   for (let i = 0; i < Math.min(rounds, MAX_ROUNDS); i++) {
     say(`storm ${i + 1} of ${Math.min(rounds, MAX_ROUNDS)}: opening ${watchers} watchers`);
-    const one = await raise(watchers, say);
+    const one = await raise(watchers, say, pathOf(".."));
     say(describe(one));
     storms.push(one);
     if (!former) continue;
-    const other = await raise(watchers, say, former.main);
-    say(`with the servers of ${beside}: ${describe(other)}`);
+    const other = await raise(watchers, say, former);
+    say(`${beside}: ${describe(other)}`);
     formerStorms.push(other);
   }
   const of = (read: (each: Storm) => number, some = storms) => round(median(some.map(read)));
   return {
     figures: {
       to_95_ms: of(({ to95Ms }) => to95Ms),
+      ...(former && {
+        to_95_ratio_former: round(
+          of(({ to95Ms }) => to95Ms) / of(({ to95Ms }) => to95Ms, formerStorms),
+        ),
+      }),
       to_100_ms: of(({ to100Ms }) => to100Ms),
       resumed_share: Math.min(...storms.map(({ answers }) => resumedShare(answers))),
       unchanged_snapshots: Math.max(...storms.map(({ answers }) => answers.unchangedSnapshot)),
@@ -116,11 +123,23 @@ export async function storm({
   };
 }
 
-async function raise(watchers: number, say: (line: string) => void, main?: string): Promise<Storm> {
+function temporaryCheckout(commit: string): string {
+  const checkout = mkdtempSync(join(tmpdir(), "weir-bench-storm-"));
+  process.once("exit", () => rmSync(checkout, { recursive: true, force: true }));
+  checkOut(commit, checkout);
+  return checkout;
+}
+
+async function raise(
+  watchers: number,
+  say: (line: string) => void,
+  checkout: string,
+): Promise<Storm> {
+  const main = join(checkout, "src/apps/cli/main.ts");
   const cluster = await startCluster({ preload: "lag-on-signal.ts", main });
   const clients = Array.from(
     { length: CLIENTS },
-    () => new Remote<StormCommand>("storm/client.ts"),
+    () => new Remote<StormCommand>(join(checkout, "bench/storm/client.ts")),
   );
   const [a, b, c] = cluster.replicas;
   let stopChanges = () => Promise.resolve();

@@ -40,6 +40,7 @@ export const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
   // An agent beside an application must reach the control plane, whatever proxy the application uses.
   "grpc.enable_http_proxy": 0,
   // The caller decides when to retry.
+  "grpc.enable_retries": 0,
   "grpc.initial_reconnect_backoff_ms": 200,
   "grpc.max_reconnect_backoff_ms": 5_000,
 };
