@@ -1,4 +1,5 @@
 /** The plot of docs/reference/balancing.md: how much worse than the best possible p99 each policy is, in each scenario. */
+import { svg, text } from "../svg.ts";
 
 export interface PlotRow {
   readonly scenario: string;
@@ -44,10 +45,7 @@ export function plot(title: string, rows: readonly PlotRow[]): string {
       parts.push(`<rect ${place} fill="${COLOURS[policy]}"/>`);
     }
   }
-  const size = `width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}"`;
-  const style = `font-family="sans-serif" font-size="12"`;
-  const ground = `<rect width="100%" height="100%" fill="#fff"/>`;
-  return `<svg xmlns="http://www.w3.org/2000/svg" ${size} ${style}>\n${[ground, ...parts].join("\n")}\n</svg>\n`;
+  return svg(WIDTH, height, parts);
 }
 
 function legend(policies: readonly string[]): string[] {
@@ -60,8 +58,4 @@ function legend(policies: readonly string[]): string[] {
 
 function xOf(ratio: number): number {
   return Math.round(LEFT + ((ratio - 1) / (MAX_RATIO - 1)) * (WIDTH - LEFT - 20));
-}
-
-function text(x: number, y: number, words: string, weight = "normal"): string {
-  return `<text x="${x}" y="${y}" fill="#222" font-weight="${weight}">${words}</text>`;
 }
