@@ -194,6 +194,10 @@ export interface Exchange {
   readonly isOwn?: boolean;
   /** The process is overloaded, and the handler must reject the request without sending it. */
   isShed?: boolean;
+  /** The request has waited for admission for so much of its client's timeout that a missed deadline is not the instance's fault. */
+  isDelayed?: boolean;
+  /** The client has cancelled the request, or has closed at least its sending side. Default: `false`. */
+  readonly seemsAbandoned?: boolean;
   /** Added by `reject` and `respond`, unless the response has headers of these names. */
   ownHeaders?: HeaderList | undefined;
   /** Sent by `reject` and `respond` in place of their message, except to gRPC clients. */

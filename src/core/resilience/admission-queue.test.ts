@@ -36,7 +36,10 @@ function aQueue(policy = POLICY, more: Partial<AdmissionLoop> = {}) {
       for (const task of turns.splice(0)) task();
     }
   };
-  return { queue, turns, started, rejected, arrive, run };
+  const pause = (ms: number) => {
+    nowMs += ms;
+  };
+  return { queue, turns, started, rejected, arrive, run, pause };
 }
 
 test("light traffic never waits", () => {
@@ -103,4 +106,22 @@ test("only a lasting backlog is reported as an overload", () => {
   expect(overloaded).not.toHaveBeenCalled();
   run(100, 24);
   expect(overloaded).toHaveBeenCalled();
+});
+
+test("the order of arrival returns after a pause of the process", () => {
+  const { arrive, run, pause, started } = aQueue();
+  arrive(56);
+  run(5, 8);
+  pause(200);
+  run(100, 8);
+  expect(Math.max(...started.slice(-400).map(({ waitedMs }) => waitedMs))).toBeLessThan(100);
+});
+
+test("rejections that enqueue further work do not recurse", () => {
+  const { queue } = aQueue({ ...POLICY, maxWaiting: 1 });
+  let left = 50_000;
+  const work = { start: () => true, reject: (): void => void (--left > 0 && queue.enqueue(work)) };
+  queue.enqueue(work);
+  queue.enqueue(work);
+  expect(queue.stats).toMatchObject({ waiting: 1, rejected: 50_000 });
 });

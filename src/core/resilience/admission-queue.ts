@@ -1,7 +1,7 @@
 /** Work that has arrived but has not started, such as a TLS handshake or a request. */
 export interface WaitingWork {
   /** Returns false if the work has become unnecessary, so that it uses none of the turn's quota. */
-  start(): boolean;
+  start(waitedMs: number): boolean;
   /** Must be much cheaper than `start`. */
   reject(): void;
 }
@@ -10,7 +10,7 @@ export interface WaitingWork {
 export interface AdmissionPolicy {
   /** How much work starts in one turn of the event loop. */
   readonly perTurn: number;
-  /** When the oldest work has waited this long, the newest work goes first, because its client is still waiting. */
+  /** When the backlog is this long, the newest work goes first, because its client is still waiting. */
   readonly newestFirstAfterMs: number;
   /** While the newest work goes first, every nth start still goes to the oldest work, so that a short backlog drains. */
   readonly oldestEvery: number;
@@ -59,6 +59,8 @@ export class AdmissionQueue {
   readonly #preferred = { oneTurnAgo: 0, twoTurnsAgo: 0, atLastStart: 0, isBusy: false };
   #rejected = 0;
   #isTurnAwaited = false;
+  #isTrimming = false;
+  #turnAtMs = 0;
 
   constructor(policy: AdmissionPolicy, loop: AdmissionLoop) {
     this.#policy = policy;
@@ -82,8 +84,12 @@ export class AdmissionQueue {
   /** Starts or rejects the work in a later turn. A full queue rejects its oldest work. */
   enqueue(work: WaitingWork): void {
     this.#waiting.push({ work, sinceMs: this.#loop.nowMs() });
-    if (this.#waiting.length > this.#policy.maxWaiting) this.#rejectOldest();
     this.awaitTurn();
+    // A rejection can enqueue its client's next request, so recursion could exhaust the stack.
+    if (this.#isTrimming) return;
+    this.#isTrimming = true;
+    while (this.#waiting.length > this.#policy.maxWaiting) this.#rejectOldest();
+    this.#isTrimming = false;
   }
 
   rejectAll(): void {
@@ -99,6 +105,7 @@ export class AdmissionQueue {
 
   readonly #turn = (): void => {
     this.#isTurnAwaited = false;
+    const startedBefore = Math.max(1, this.#started);
     this.#started = 0;
     this.#observePreferred();
     if (this.#waiting.length === 0) return;
@@ -106,11 +113,14 @@ export class AdmissionQueue {
     const nowMs = this.#loop.nowMs();
     if (this.#oldestWaitMs(nowMs) >= OVERLOADED_WAIT_MS) this.#loop.overloaded?.();
     while (this.#oldestWaitMs(nowMs) >= maxWaitMs) this.#rejectOldest();
-    const isNewestFirst = this.#oldestWaitMs(nowMs) >= newestFirstAfterMs;
+    // The oldest wait alone would never end this mode, because the mode itself makes the oldest work wait.
+    const drainMs = (this.#waiting.length * (nowMs - this.#turnAtMs)) / startedBefore;
+    const isNewestFirst = Math.min(drainMs, this.#oldestWaitMs(nowMs)) >= newestFirstAfterMs;
+    this.#turnAtMs = nowMs;
     while (this.#waiting.length > 0 && this.#hasQuota()) {
       const takesNewest = isNewestFirst && (this.#total + 1) % oldestEvery !== 0;
       const next = takesNewest ? this.#waiting.pop() : this.#waiting.shift();
-      if (next?.work.start()) this.#count();
+      if (next?.work.start(nowMs - next.sinceMs)) this.#count();
     }
     if (this.#waiting.length > 0) this.awaitTurn();
   };

@@ -6,7 +6,7 @@ function aPort() {
   const turns: (() => void)[] = [];
   const lengths: number[] = [];
   const loop = { nowMs: () => nowMs, nextTurn: (task: () => void) => turns.push(task) };
-  const limit = new BacklogLimit(loop, (length) => lengths.push(length));
+  const limit = new BacklogLimit(loop, 8, (length) => lengths.push(length));
   const run = (turnCount: number, acceptedPerTurn: number, turnMs = 10) => {
     for (let i = 0; i < turnCount; i++) {
       for (let n = 0; n < acceptedPerTurn; n++) limit.accepted();
@@ -26,12 +26,13 @@ test("a flood shortens the queue to 200 ms of work until the queue is empty", ()
   expect(turns).toEqual([]);
 });
 
-test("short bursts and pauses of the process leave the queue unchanged", () => {
+test("steady arrivals, short bursts and pauses of the process leave the queue unchanged", () => {
   const { run, lengths } = aPort();
   for (let i = 0; i < 5; i++) {
     run(49, 8);
     run(1, 0);
   }
+  run(500, 4);
   run(2, 8, 5_000);
   run(1, 0);
   expect(lengths).toEqual([]);

@@ -16,16 +16,18 @@ const TARGET_WAIT_MS = 200;
  */
 export class BacklogLimit {
   readonly #loop: AdmissionLoop;
+  readonly #socketCount: number;
   readonly #resize: (length: number) => void;
-  /** The start of the current interval. It is `undefined` after a turn in which no connection was waiting. */
+  /** The start of the current interval. It is `undefined` while the port keeps up. */
   #sinceMs: number | undefined;
   #accepted = 0;
   #acceptedBeforeTurn = 0;
   #isLimited = false;
 
   /** @param resize sets the length of the queue. `Infinity` restores its full length. */
-  constructor(loop: AdmissionLoop, resize: (length: number) => void) {
+  constructor(loop: AdmissionLoop, socketCount: number, resize: (length: number) => void) {
     this.#loop = loop;
+    this.#socketCount = socketCount;
     this.#resize = resize;
   }
 
@@ -39,7 +41,9 @@ export class BacklogLimit {
   }
 
   readonly #turn = (): void => {
-    if (this.#sinceMs === undefined || this.#accepted === this.#acceptedBeforeTurn) {
+    // Each socket yields one connection per turn. If half of them had none, the port keeps up.
+    const keepsUp = 2 * (this.#accepted - this.#acceptedBeforeTurn) <= this.#socketCount;
+    if (this.#sinceMs === undefined || keepsUp) {
       if (this.#isLimited) this.#resize(Number.POSITIVE_INFINITY);
       this.#isLimited = false;
       this.#sinceMs = undefined;

@@ -192,8 +192,8 @@ export class ProxiedRequest implements AttemptListener {
     const nowMs = this.#context.clock.nowMs();
     this.#trace?.attemptEnded(end, status, nowMs);
     // Recorded before a retry, so that its pick takes it into account.
-    const { traffic, timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
-    const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
+    const { traffic } = this.#exchange;
+    const outcome = this.#outcomeOf(end, status, nowMs);
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
@@ -320,6 +320,12 @@ export class ProxiedRequest implements AttemptListener {
     const timeoutMs = this.#attemptEndsAtMs - nowMs;
     const route = decision ?? this.#route ?? { path: this.#exchange.path, strippedPrefix: "" };
     this.#exchange.attempt(target, service.limitsFor(load), route, timeoutMs, this);
+  }
+
+  #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
+    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
+    if ((status === 504 || end === "timed-out") && this.#exchange.isDelayed) return "cancelled";
+    return outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {

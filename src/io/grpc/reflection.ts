@@ -7,6 +7,7 @@ import {
   ServerReflectionService as V1,
 } from "../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
+import { LazyTimer } from "../proxy/lazy-timer.ts";
 import { DescriptorIndex } from "./descriptor-index.ts";
 import { duplex, type UnexpectedError } from "./server/handler.ts";
 import type { GrpcService } from "./server/server.ts";
@@ -31,13 +32,14 @@ export function reflectionServices(
   const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
     (stream) => {
       // Clients open another stream when they have more questions.
-      const timer = setTimeout(() => stream.fail(tooSlow()), MAX_SMALL_MS);
+      const timer = new LazyTimer(() => stream.fail(tooSlow()));
+      timer.start(MAX_SMALL_MS);
       return {
         message(request) {
-          timer.refresh();
+          timer.restart();
           stream.write(answer(index, request));
         },
-        closed: () => clearTimeout(timer),
+        closed: () => timer.end(),
       };
     },
     unexpected,

@@ -5,6 +5,8 @@
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
+import { systemClock } from "../system-clock.ts";
 
 /** The ALPN protocol of a renewal. An agent that knows it never passes such a connection to its application. */
 export const RENEWAL_PROTOCOL = "weir-renew";
@@ -63,12 +65,12 @@ export async function answerRenewal(
 
 /** Also closes the connection after `TIMEOUT_MS`. Never rejects. */
 function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
-  const timer = setTimeout(() => socket.destroy(), TIMEOUT_MS).unref();
+  const cancelTimeout = peerTimeout(systemClock, TIMEOUT_MS, () => socket.destroy());
   let line = "";
   return new Promise((resolve) => {
     socket.on("error", () => undefined);
     socket.once("close", () => {
-      clearTimeout(timer);
+      cancelTimeout();
       resolve(new Set());
     });
     socket.on("data", (bytes: Buffer) => {

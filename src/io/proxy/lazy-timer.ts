@@ -19,6 +19,14 @@ export class LazyTimer {
     this.#task = task;
   }
 
+  /** The part of the delay that has begun. It excludes pauses of this process. */
+  get begunMs(): number {
+    let totalMs = 0;
+    for (let step = 0; step < this.#step; step++)
+      totalMs += timeoutStepMs(this.#delayMs, step) ?? 0;
+    return totalMs;
+  }
+
   /** Runs the task after `delayMs`, unless `stop` or `start` is called before. Delays above 24 days never end. */
   start(delayMs: number): void {
     if (delayMs > MAX_TIMER_MS) {

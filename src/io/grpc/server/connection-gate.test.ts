@@ -2,7 +2,13 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { beforeEach, expect, test } from "vitest";
 import { MAX_CLEANED_A_TURN } from "./broken-connections.ts";
-import { ConnectionGate, MAX_OPENED_A_TURN, MAX_WAITING, PATIENCE_MS } from "./connection-gate.ts";
+import {
+  ConnectionGate,
+  MAX_OPENED_A_TURN,
+  MAX_WAITING,
+  OPENED_AFTER_A_PAUSE,
+  PATIENCE_MS,
+} from "./connection-gate.ts";
 import { HANDSHAKE_MS, MAX_PENDING, PendingHandshakes } from "./pending-handshakes.ts";
 
 class FakeSocket extends EventEmitter {
@@ -141,31 +147,28 @@ test("a closed gate closes waiting and new connections", () => {
   expect(cutOff()).toEqual([MAX_OPENED_A_TURN, MAX_OPENED_A_TURN + 1]);
 });
 
-test("no connection is admitted while too many handshakes are pending", () => {
-  come(MAX_PENDING + 2);
+test("while too many handshakes are pending, a few connections are admitted after each pause", () => {
+  come(2 * MAX_PENDING);
   while (turns.length > 0) turn();
   expect(opened).toHaveLength(MAX_PENDING);
   pause();
-  expect(opened).toHaveLength(MAX_PENDING);
-  speak(0);
-  pause();
-  expect(opened).toHaveLength(MAX_PENDING + 1);
+  expect(opened).toHaveLength(MAX_PENDING + OPENED_AFTER_A_PAUSE);
   // A second request on the same connection frees no place.
-  speak(0);
+  for (let i = 0; i < 80; i++) speak(i % 40);
   pause();
-  expect(opened).toHaveLength(MAX_PENDING + 1);
+  expect(opened).toHaveLength(MAX_PENDING + 40);
 });
 
 test("a silent connection holds its place for a limited time", () => {
   come(MAX_PENDING);
   while (turns.length > 0) turn();
   nowMs = HANDSHAKE_MS - 1;
-  come(1);
+  come(40);
   turn();
   expect(opened).toHaveLength(MAX_PENDING);
   nowMs = HANDSHAKE_MS;
   pause();
-  expect(opened).toHaveLength(MAX_PENDING + 1);
+  expect(opened).toHaveLength(MAX_PENDING + 40);
 });
 
 test("of many that break at once, a few are cleaned up each turn, in order, before new ones are admitted", () => {

@@ -14,6 +14,9 @@ import type { PendingHandshakes } from "./pending-handshakes.ts";
  */
 export const MAX_OPENED_A_TURN = 64;
 
+/** Admitted even while too many handshakes are pending, so that silent clients cannot keep other clients out. */
+export const OPENED_AFTER_A_PAUSE = 8;
+
 /** Clients give up after 5 s without an answer, so a connection that waited this long is not worth admitting. */
 export const PATIENCE_MS = 4_000;
 
@@ -24,7 +27,7 @@ export interface ConnectionGateOptions
   extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded"> {
   /** Hands an admitted connection to the server. */
   readonly open: (socket: Socket) => void;
-  /** No connection is admitted while these are full. */
+  /** Few connections are admitted while these are full. */
   readonly handshakes: PendingHandshakes;
   /** Runs the task some milliseconds later. */
   readonly later: (task: () => void) => void;
@@ -49,6 +52,7 @@ export class ConnectionGate {
   readonly #options: ConnectionGateOptions;
   readonly #queue: AdmissionQueue;
   readonly #broken = new BrokenConnections(() => this.#queue.awaitTurn());
+  #spareCount = 0;
   #isClosed = false;
 
   constructor(options: ConnectionGateOptions) {
@@ -58,7 +62,7 @@ export class ConnectionGate {
       overloaded: options.overloaded,
       nextTurn: (turn) => this.#schedule(turn),
       yieldsTo: () => duringFlood(CALLS),
-      hasRoom: () => this.#broken.isEmpty && !options.handshakes.isFull,
+      hasRoom: () => this.#broken.isEmpty && (this.#spareCount > 0 || !options.handshakes.isFull),
     });
   }
 
@@ -83,12 +87,14 @@ export class ConnectionGate {
     const isIdle = this.#broken.isEmpty && handshakes.isFull;
     (isIdle ? later : nextTurn)(() => {
       this.#broken.cleanUpSome();
+      this.#spareCount = isIdle ? OPENED_AFTER_A_PAUSE : 0;
       turn();
       if (!this.#broken.isEmpty) this.#queue.awaitTurn();
     });
   }
 
   #open(socket: Socket): void {
+    this.#spareCount--;
     this.#broken.watch(socket);
     this.#options.handshakes.started(socket);
     this.#options.open(socket);

@@ -92,7 +92,9 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   connected(connection: RequestCarrier): void {
-    this.#timeoutMs = Math.max(1, this.#timeoutMs - (performance.now() - this.#waitsSinceMs));
+    const elapsedMs = performance.now() - this.#waitsSinceMs;
+    const usedMs = Math.min(elapsedMs, this.#context.client.timer.begunMs);
+    this.#timeoutMs = Math.max(1, this.#timeoutMs - usedMs);
     this.#ask(connection);
   }
 

@@ -97,6 +97,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.#attempt?.response.hasLength === true;
   }
 
+  get seemsAbandoned(): boolean {
+    return this.client.isGone || this.#endedAtMs !== undefined;
+  }
+
   get halfClosedForMs(): number | undefined {
     return this.#endedAtMs && performance.now() - this.#endedAtMs;
   }

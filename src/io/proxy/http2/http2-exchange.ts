@@ -104,6 +104,10 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     return this.client.caller;
   }
 
+  get seemsAbandoned(): boolean {
+    return this.stream.isClosed;
+  }
+
   get elapsedMs(): number {
     return this.#arrivedAtMs === 0 ? 0 : performance.now() - this.#arrivedAtMs;
   }

@@ -34,6 +34,7 @@ export class PublicListeners {
   readonly #options: PublicListenersOptions;
   /** The listener keys of the configured ports, in their order. */
   #keys: readonly string[] = [];
+  #addresses: readonly string[] = [];
 
   constructor(options: PublicListenersOptions) {
     this.#options = options;
@@ -56,6 +57,7 @@ export class PublicListeners {
     );
     change.onCommit(() => {
       this.#keys = keys;
+      this.#addresses = ports.map(({ listen }) => listen);
     });
     const httpsPort = (): number =>
       redirectPort ?? portOf(this.#options.addressOf(keys[secure] ?? "") ?? "") ?? HTTPS_PORT;
@@ -90,8 +92,11 @@ export class PublicListeners {
       headTimeoutMs,
       edge: { trusts: edge.trusts, idleTimeoutMs, scheme },
     });
-    const certificatesFor = (name: string) =>
-      this.certificates.chosen(this.#keys.indexOf(key), name);
+    const certificatesFor = (name: string) => {
+      const index = this.#keys.indexOf(key);
+      // Connections may still wait for their handshakes when a reload has replaced this listener.
+      return this.certificates.chosen(index >= 0 ? index : this.#addresses.indexOf(listen), name);
+    };
     const acceptor = publicAcceptor({
       isBalancer: edge.isBalancer ?? (() => false),
       refused: refusalLog(log, listen, route.service),
