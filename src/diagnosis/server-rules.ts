@@ -192,7 +192,7 @@ export const SERVER_RULES: readonly Rule[] = [
       onlyIf(isOverloaded, () => ({
         subject: `server ${replicaId}`,
         what: "Within the last 20 s, connections or requests arrived faster than the replica could start them.",
-        fix: "curl -s localhost:7401/metrics | grep weir_grpc_server_handled_total    # find the busiest method. Raise the CPU limit, or add a replica",
+        fix: "top -H    # on the replica's machine. Raise its CPU limit, or add a replica. The metric weir_grpc_server_handled_total shows the busiest method",
       })),
     ),
   },

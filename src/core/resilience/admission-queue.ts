@@ -61,6 +61,7 @@ export class AdmissionQueue {
   #isTurnAwaited = false;
   #isTrimming = false;
   #turnAtMs = 0;
+  #msPerStart = 0;
 
   constructor(policy: AdmissionPolicy, loop: AdmissionLoop) {
     this.#policy = policy;
@@ -70,6 +71,21 @@ export class AdmissionQueue {
   get stats(): AdmissionStats {
     const oldestWaitMs = this.#oldestWaitMs(this.#loop.nowMs());
     return { waiting: this.#waiting.length, oldestWaitMs, rejected: this.#rejected };
+  }
+
+  /**
+   * Estimates how long the waiting work will take. The oldest wait limits the estimate, so that a fresh burst is not a backlog.
+   * That wait cannot be the estimate itself, because it stays long while the newest work goes first.
+   */
+  get backlogMs(): number {
+    const standingMs = Math.max(0, this.#oldestWaitMs(this.#turnAtMs));
+    return Math.min(this.#waiting.length * this.#msPerStart, 2 * standingMs);
+  }
+
+  /** Counts work that the caller rejects itself because of the backlog. */
+  countRejection(): void {
+    this.#rejected++;
+    this.#loop.overloaded?.();
   }
 
   /** Returns true if the caller may start its work now. Otherwise, the caller must call `enqueue`. */
@@ -113,10 +129,9 @@ export class AdmissionQueue {
     const nowMs = this.#loop.nowMs();
     if (this.#oldestWaitMs(nowMs) >= OVERLOADED_WAIT_MS) this.#loop.overloaded?.();
     while (this.#oldestWaitMs(nowMs) >= maxWaitMs) this.#rejectOldest();
-    // The oldest wait alone would never end this mode, because the mode itself makes the oldest work wait.
-    const drainMs = (this.#waiting.length * (nowMs - this.#turnAtMs)) / startedBefore;
-    const isNewestFirst = Math.min(drainMs, this.#oldestWaitMs(nowMs)) >= newestFirstAfterMs;
+    this.#msPerStart = Math.min(nowMs - this.#turnAtMs, this.#oldestWaitMs(nowMs)) / startedBefore;
     this.#turnAtMs = nowMs;
+    const isNewestFirst = this.backlogMs >= newestFirstAfterMs;
     while (this.#waiting.length > 0 && this.#hasQuota()) {
       const takesNewest = isNewestFirst && (this.#total + 1) % oldestEvery !== 0;
       const next = takesNewest ? this.#waiting.pop() : this.#waiting.shift();

@@ -38,7 +38,7 @@ import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
 import type { AccessGate, Admitted } from "./access-gate.ts";
 import type { TrustedProxies } from "./client-address.ts";
 import { FAILURES } from "./failures.ts";
-import { messageFor, OVERLOADED } from "./refusals.ts";
+import { messageFor } from "./refusals.ts";
 import { DEFAULT_MAX_IN_FLIGHT } from "./request-path.ts";
 
 export interface InboundPathOptions {
@@ -78,8 +78,9 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
 const SHED: OwnResponse = {
   status: 503,
   reason: "UO",
-  message: OVERLOADED,
-  headers: [],
+  // It may reach the visitor of a gateway.
+  message: "503: the instance is overloaded. Retry later.",
+  headers: [[REFUSED_BY, "overload"]],
   by: "overload",
 };
 
@@ -154,7 +155,7 @@ export class InboundPath implements ExchangeHandler {
     // Through a tunnel to a port of HTTP, a caller could claim any identity.
     if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
-    else if (exchange.isShed) this.refuse(exchange, SHED, undefined);
+    else if (exchange.isShed) this.#respond(exchange, SHED);
     else if (gate === undefined) this.#limiter.admit(exchange, undefined);
     else if (gate.isReady) this.#admit(exchange, gate);
     else gate.whenReady(() => this.#admit(exchange, gate));
@@ -192,11 +193,16 @@ export class InboundPath implements ExchangeHandler {
   }
 
   refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void {
-    const { status, reason, headers, by = "" } = response;
+    const { headers, by = "" } = response;
     const message = messageFor(exchange, response);
     if (admitted !== undefined) this.#gate?.ended(admitted);
+    this.#respond(exchange, { ...response, message, headers: [...headers, [REFUSED_BY, by]] });
+  }
+
+  #respond(exchange: Exchange, response: OwnResponse): void {
+    const { status, reason, message } = response;
     if (exchange.respond === undefined) exchange.reject(status, reason, message);
-    else exchange.respond({ ...response, message, headers: [...headers, [REFUSED_BY, by]] });
+    else exchange.respond(response);
     this.record(exchange, response);
   }
 

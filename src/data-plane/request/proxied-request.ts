@@ -197,7 +197,16 @@ export class ProxiedRequest implements AttemptListener {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
-    service.end(load, outcome, beganAtMs, nowMs, respondedAtMs, this.#firstByteAtMs, this.#choice);
+    service.end(
+      load,
+      outcome,
+      beganAtMs,
+      nowMs,
+      respondedAtMs,
+      this.#firstByteAtMs,
+      this.#choice,
+      this.#isOnlyBusy(end, load),
+    );
     const told = this.#refusal;
     const refusal = outcome === "client_error" ? told : undefined;
     this.#refusal = undefined;
@@ -324,8 +333,16 @@ export class ProxiedRequest implements AttemptListener {
 
   #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
-    if ((status === 504 || end === "timed-out") && this.#exchange.isDelayed) return "cancelled";
+    const isLate = status === 504 || end === "timed-out" || end === "client-gone";
+    if (isLate && this.#exchange.isDelayed) return "cancelled";
     return outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
+  }
+
+  /** Whether the endpoint serves other requests, but had no room for this one. */
+  #isOnlyBusy(end: AttemptEnd, load: EndpointLoad): boolean {
+    return end === "pool-full"
+      ? load.heardAtMs > this.#attemptAtMs
+      : this.#refusal?.cause === "overload";
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {

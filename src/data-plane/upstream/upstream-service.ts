@@ -283,15 +283,18 @@ export class UpstreamService {
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
     choice = this.#whole,
+    isOnlyBusy = false,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
     const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
     if (outcome === "success" || outcome === "client_error") load.heardAtMs = nowMs;
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
-    this.#scores.ended(load, outcome, firstByteMs, nowMs);
+    // A busy endpoint is avoided but not ejected, because its load would move to the others.
+    const scored = isOnlyBusy && outcome === "failure" ? "client_error" : outcome;
+    this.#scores.ended(load, scored, firstByteMs, nowMs);
     choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
-    if (outcome === "failure") this.#outliers.failed(load, nowMs);
+    if (scored === "failure") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // The latency of a silent stream says nothing about its endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;

@@ -27,8 +27,18 @@ const NOTHING = new Uint8Array();
 /** Adds Date on a public port, where the gateway is the origin server of its own responses. Source: RFC 9110, 6.6.1. */
 export function datedIfPublic(refusal: Refusal, isPublic: boolean): Refusal {
   if (!isPublic) return refusal;
-  const headers = withDefaults(refusal.headers ?? [], [["date", new Date().toUTCString()]]);
+  const headers = withDefaults(refusal.headers ?? [], dateHeader());
   return { ...refusal, headers };
+}
+
+let date: { readonly second: number; readonly header: HeaderList } | undefined;
+
+/** Formats the date once a second, so that rejections stay cheap. */
+function dateHeader(): HeaderList {
+  const second = Math.floor(Date.now() / 1_000);
+  if (date?.second !== second)
+    date = { second, header: [["date", new Date(second * 1_000).toUTCString()]] };
+  return date.header;
 }
 
 /** The headers and the body of a response of the agent itself, in any version of HTTP. */

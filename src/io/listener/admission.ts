@@ -1,4 +1,5 @@
 import type { Server, Socket } from "node:net";
+import { setImmediate as endOfTurn } from "node:timers/promises";
 import {
   type AdmissionLoop,
   AdmissionQueue,
@@ -20,6 +21,9 @@ export const EVENT_LOOP: AdmissionLoop = {
   },
 };
 
+/** During a lasting flood, an accept queue never empties. */
+const MAX_EMPTYING_MS = 10_000;
+
 /** Keeps a socket supplied with connections between two turns. */
 const MIN_BACKLOG = 2;
 
@@ -30,8 +34,14 @@ const REQUEST_LIMITS = {
   maxWaiting: 10_000,
 };
 
-/** The HTTP requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
+/** The HTTP/1.1 requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
 export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, EVENT_LOOP);
+
+/** The HTTP/2 requests of all proxy ports. They stay in order, because `startStream` keeps their backlog short. */
+export const STREAMS = new AdmissionQueue(
+  { ...REQUEST_LIMITS, perTurn: 128, newestFirstAfterMs: Number.POSITIVE_INFINITY },
+  EVENT_LOOP,
+);
 
 /** The unary calls of all gRPC ports. */
 export const CALLS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, EVENT_LOOP);
@@ -72,6 +82,17 @@ export function limitBacklog(sockets: readonly Server[], fullLength: number): vo
   for (const socket of sockets) socket.on("connection", () => limit.accepted());
 }
 
+/** Waits for a turn in which a port accepts no connection, so that closing the port resets none. */
+export async function emptyAcceptQueue(
+  acceptedCount: () => number,
+  limitMs: number,
+): Promise<void> {
+  const endMs = performance.now() + Math.min(limitMs, MAX_EMPTYING_MS);
+  await endOfTurn();
+  for (let seen = -1; seen !== acceptedCount() && performance.now() < endMs; await endOfTurn())
+    seen = acceptedCount();
+}
+
 /** Calls `open` when the queue admits the connection. A rejected connection is reset, which is cheap and makes its client back off. */
 export function admitConnection(socket: Socket, open: () => void, queue = CONNECTIONS): void {
   if (queue.tryStart()) return void open();
@@ -104,7 +125,12 @@ function closeIfAbandoned(socket: Socket): boolean {
 
 /** Returns the state of the queues by kind of work. */
 export function admissionStats(): Record<string, AdmissionStats> {
-  return { connection: CONNECTIONS.stats, handshake: HANDSHAKES.stats, request: REQUESTS.stats };
+  return {
+    connection: CONNECTIONS.stats,
+    handshake: HANDSHAKES.stats,
+    request: REQUESTS.stats,
+    stream: STREAMS.stats,
+  };
 }
 
 /** Whether work has recently arrived faster than this process could start it. */

@@ -40,6 +40,8 @@ interface BoundPort {
 export interface HeldPort extends HostPort {
   /** The holder gets no connection afterwards. */
   release(): void;
+  /** Whether `release` would close the sockets, which resets the connections in their accept queues. */
+  isLastHolder(): boolean;
   /** See `Listener.setAccepting`. @throws Node's error */
   setAccepting(isAccepting: boolean): Promise<void>;
 }
@@ -87,7 +89,7 @@ export async function holdPort(
     release();
     throw error;
   });
-  return { ...bound, release, setAccepting };
+  return { ...bound, release, setAccepting, isLastHolder: () => holders.length === 1 };
 }
 
 function isWanted({ holders }: BoundPort): boolean {

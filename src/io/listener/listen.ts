@@ -6,7 +6,7 @@ import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { errorParts } from "../error-text.ts";
 import { closeIfInReserve } from "../open-files.ts";
-import { admitConnection, admitHandshake } from "./admission.ts";
+import { admitConnection, admitHandshake, emptyAcceptQueue, isOverloaded } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
@@ -78,6 +78,7 @@ export async function listen(
   const sockets = new Set<Socket>();
   const { maxConnections = Number.POSITIVE_INFINITY } = options;
   let servedCount = 0;
+  let acceptedCount = 0;
   const server = newServer(options, (socket) => {
     socket.allowHalfOpen = true;
     // The `close` event is enough, but an unhandled `error` event would end the process.
@@ -104,6 +105,7 @@ export async function listen(
     ? (socket: Socket) => admitConnection(socket, () => open(socket))
     : open;
   const held = await holdPort(wanted, options, (socket) => {
+    acceptedCount++;
     if (!options.usesReserve && closeIfInReserve(socket, "accepted")) return;
     if (sockets.size >= maxConnections + SPARE_CONNECTIONS) return void socket.destroy();
     sockets.add(socket);
@@ -126,11 +128,17 @@ export async function listen(
         throw listenError(address, { ...options, takeOver: undefined }, error);
       }),
     async stop(graceMs = 0) {
+      const endMs = performance.now() + graceMs;
+      if (graceMs > 0 && options.usesAdmission && isOverloaded() && held.isLastHolder())
+        await emptyAcceptQueue(() => acceptedCount, graceMs / 2);
       isStopped = true;
       held.release();
-      const cut = setTimeout(() => {
-        for (const socket of sockets) socket.destroy();
-      }, graceMs);
+      const cut = setTimeout(
+        () => {
+          for (const socket of sockets) socket.destroy();
+        },
+        Math.max(0, endMs - performance.now()),
+      );
       if (sockets.size > 0) await allClosed.promise;
       clearTimeout(cut);
       server.close();

@@ -54,6 +54,8 @@ const CODE_CLASSES = [
 export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsText();
   const services = [...input.services];
+  // Without traffic, nothing else ends an ejection whose time is over.
+  for (const { upstream } of services) upstream.restoreDue(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
     { labels: { version: input.version }, value: 1 },
   ]);
@@ -276,7 +278,7 @@ function admission(text: MetricsText, process: ProcessStats): void {
   );
   text.gauge(
     "weir_agent_admission_wait_seconds",
-    "How long the oldest work has been waiting for CPU time. The kind label is connection, handshake or request.",
+    "How long the oldest work has been waiting for CPU time. The kind label is connection, handshake, request (HTTP/1.1) or stream (HTTP/2).",
     byKind(({ oldestWaitMs }) => oldestWaitMs / 1_000),
   );
   text.counter(

@@ -128,7 +128,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
       onlyIf(isOverloaded, () => ({
         subject: `agent ${id}`,
         what: "Within the last 20 s, connections or requests arrived faster than the process could start them.",
-        fix: "weir agent --workers 2    # use more cores, raise the CPU limit, or add another gateway",
+        fix: "weir agent --workers 2    # or weir gateway --workers 2. In a container, also raise the CPU limit",
       })),
     ),
   },

@@ -3,6 +3,8 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import { CALLS } from "../../listener/admission.ts";
 import { toServiceError } from "../status.ts";
 import type { CountEnd } from "./finished-calls.ts";
+import { SuspendedConnections } from "./suspended-connections.ts";
+import { http2StreamOf } from "./unread-answers.ts";
 
 /** A delay of these calls would expire leases and certificates, or hide the overload from operators and other replicas. */
 const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|GetStatus)$/;
@@ -12,6 +14,8 @@ const OVERLOADED = new MeshError(
   "this replica is overloaded and did not process the call; retry later, or use another replica",
   { retryAfterMs: 1_000 },
 );
+
+const SUSPENDED = new SuspendedConnections(CALLS);
 
 type Handle = (
   call: { readonly cancelled: boolean },
@@ -33,14 +37,18 @@ function admitted(handle: Handle): Handle {
   const failure = toServiceError(OVERLOADED);
   return (call, respond, finished) => {
     if (CALLS.tryStart()) return handle(call, respond, finished);
+    const session = http2StreamOf(call)?.session;
+    if (session) SUSPENDED.count(session, 1);
     CALLS.enqueue({
       start() {
+        if (session) SUSPENDED.count(session, -1);
         const { cancelled } = call;
         if (cancelled) finished(Code.CANCELLED);
         else handle(call, respond, finished);
         return !cancelled;
       },
       reject() {
+        if (session) SUSPENDED.count(session, -1);
         finished(call.cancelled ? Code.CANCELLED : failure.code);
         if (!call.cancelled) respond(failure);
       },

@@ -11,6 +11,7 @@ import { listenGated } from "./gated-listener.ts";
 import { PendingHandshakes, trackingHandshake } from "./pending-handshakes.ts";
 import { serverCredentials } from "./server-credentials.ts";
 import { smallCalls } from "./small-calls.ts";
+import { MAX_CONCURRENT_STREAMS } from "./suspended-connections.ts";
 
 /** Time that open calls have to end when the server stops. */
 const SHUTDOWN_MS = 2_000;
@@ -33,8 +34,7 @@ export interface RunningGrpcServer {
  * that vanished, and peers that connect and send nothing.
  */
 const SERVER_OPTIONS = {
-  // An agent needs two streams per connection; benches and simulators open more.
-  "grpc.max_concurrent_streams": 1_000,
+  "grpc.max_concurrent_streams": MAX_CONCURRENT_STREAMS,
   // The largest sensible message is a batch of 1,000 registrations with labels.
   "grpc.max_receive_message_length": 4 * 1024 * 1024,
   // By xDS a proxy gets the clusters of all services in one message.

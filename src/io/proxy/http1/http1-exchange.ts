@@ -47,6 +47,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
   readonly head: RequestHead;
   readonly upload: RequestUpload;
   isHalfClosed = false;
+  isShed = false;
   addedLines = "";
   ownHeaders: HeaderList | undefined;
   errorPage: ErrorPage | undefined;

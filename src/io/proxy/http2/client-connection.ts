@@ -4,7 +4,7 @@ import { datedIfPublic } from "../../http1/refusal.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
-import { startRequest } from "../start-request.ts";
+import { startStream } from "../start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isMismatch } from "./body-length.ts";
 import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
@@ -184,7 +184,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
         this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
       stream.openWindow();
     }
-    startRequest(handler, exchange);
+    startStream(handler, exchange);
   }
 
   /** @param block `undefined` if it is invalid. */

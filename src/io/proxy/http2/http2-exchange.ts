@@ -49,6 +49,8 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   grpcStatus: number | undefined;
   ownHeaders: HeaderList | undefined;
   errorPage: ErrorPage | undefined;
+  isShed = false;
+  isDelayed = false;
   hasLength = false;
   webStatus: number | undefined;
   canReplay = true;
@@ -181,11 +183,13 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   }
 
   #refuse(refusal: Refusal): void {
-    const headers = withDefaults(refusal.headers ?? [], this.ownHeaders);
-    const dated = datedIfPublic(
-      { ...refusal, headers, page: this.errorPage },
-      this.client.isPublic,
-    );
+    const { ownHeaders, errorPage: page } = this;
+    // Copying would be much of the cost of shedding a request.
+    const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
+    const whole = isComplete
+      ? refusal
+      : { ...refusal, headers: withDefaults(refusal.headers ?? [], ownHeaders), page };
+    const dated = datedIfPublic(whole, this.client.isPublic);
     refuseStream(this.stream, this.request, dated, this.grpcStatus);
   }
 

@@ -57,6 +57,16 @@ interface Asked {
   readonly isGrpc: boolean;
 }
 
+interface Encoded {
+  readonly head: Buffer;
+  readonly body: Buffer;
+}
+
+/** An overloaded proxy repeats one response, and encoding it would cost as much as relaying the request. */
+let last:
+  | (Encoded & { readonly refusal: Refusal; readonly grpcCode: number | undefined })
+  | undefined;
+
 /** Sends a response from the agent itself. */
 export function refuseStream(
   stream: Http2Stream,
@@ -64,18 +74,39 @@ export function refuseStream(
   refusal: Refusal,
   grpcCode = grpcCodeOf(refusal.status),
 ): void {
+  const form = asked.isGrpc ? grpcCode : undefined;
+  if (last === undefined || last.grpcCode !== form || !isSame(last.refusal, refusal))
+    last = { refusal, grpcCode: form, ...encoded(refusal, form) };
+  const { head, body } = last;
+  const isEnd = asked.method === "HEAD" || body.length === 0;
+  stream.headers(head, isEnd);
+  if (!isEnd) stream.data(body, 0, body.length, true);
+}
+
+function encoded(refusal: Refusal, grpcCode: number | undefined): Encoded {
   const { status, reason, message, headers = [] } = refusal;
-  if (asked.isGrpc) {
+  if (grpcCode !== undefined) {
     const trailers = trailersOnly(grpcCode, reason, message);
     const fields = headers.filter(([name]) => !name.startsWith("content-"));
-    stream.headers(Buffer.concat([trailers, responseBlock(fields)]), true);
-    return;
+    return { head: Buffer.concat([trailers, responseBlock(fields)]), body: Buffer.alloc(0) };
   }
   const { headers: fields, body } = contentOf(refusal);
-  const isEnd = asked.method === "HEAD" || body.length === 0;
-  stream.headers(responseBlock([[":status", String(status)], ...fields]), isEnd);
-  if (!isEnd)
-    stream.data(Buffer.from(body.buffer, body.byteOffset, body.length), 0, body.length, true);
+  const head = responseBlock([[":status", String(status)], ...fields]);
+  return { head, body: Buffer.from(body.buffer, body.byteOffset, body.length) };
+}
+
+function isSame(a: Refusal, b: Refusal): boolean {
+  const [own = [], other = []] = [a.headers, b.headers];
+  return (
+    a.status === b.status &&
+    a.reason === b.reason &&
+    a.message === b.message &&
+    a.body === b.body &&
+    a.page?.text === b.page?.text &&
+    a.page?.contentType === b.page?.contentType &&
+    own.length === other.length &&
+    own.every((field, i) => field[0] === other[i]?.[0] && field[1] === other[i]?.[1])
+  );
 }
 
 /** Encodes the value of `grpc-message`. Source: gRPC over HTTP/2, Status-Message. */
