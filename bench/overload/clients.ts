@@ -1,10 +1,16 @@
 import type { Connection, Protocol } from "./protocols.ts";
 
-/** A client closes its connection when it has no response after this time, which includes connecting. */
+/** A client gives up when it has no response after this time, which includes connecting. */
 export const DEADLINE_MS = 3_000;
 
-/** How clients use a port. */
-export interface Workload {
+/** Sends requests to one port, and counts the timely, successful responses. */
+export interface Clients {
+  readonly successes: number;
+  send(ended?: () => void): void;
+  close(): void;
+}
+
+interface Workload {
   readonly protocol: Protocol;
   readonly reusesConnections: boolean;
 }
@@ -13,8 +19,8 @@ interface Client extends Connection {
   ended?: ((isSuccess: boolean) => void) | undefined;
 }
 
-/** An unlimited pool of connections. A request that finds no idle connection opens a new one. */
-export class Clients {
+/** An unlimited pool of connections that each carry one request at a time. A request that finds no idle connection opens a new one. */
+export class SerialClients implements Clients {
   successes = 0;
   readonly #workload: Workload;
   readonly #all = new Set<Client>();
@@ -24,7 +30,6 @@ export class Clients {
     this.#workload = workload;
   }
 
-  /** Sends one request. */
   send(ended?: () => void): void {
     const client = this.#take();
     const deadline = setTimeout(() => client.socket.destroy(), DEADLINE_MS);

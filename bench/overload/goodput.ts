@@ -1,25 +1,28 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { Clients, DEADLINE_MS, type Workload } from "./clients.ts";
+import { cpuMs } from "../processes.ts";
+import { type Clients, DEADLINE_MS } from "./clients.ts";
 import { withCpuLimit } from "./cpu-limit.ts";
 
 const OVERLOAD_FACTOR = 3;
 
 /** The CPU limit keeps the peak near this rate, so that the load generator can offer a multiple of it. */
 const WANTED_PEAK = 800;
-const CPU_SHARE = { min: 0.05, max: 0.2 };
+const CPU_SHARE = { min: 0.1, max: 0.2 };
 
 /** Enough to saturate a port without a backlog. */
 const PEAK_CONCURRENCY = 64;
 
-/** Each phase runs for `leadMs` before its responses count. */
-const WARM_UP = { leadMs: 8_000, countMs: 2_000 };
+const WARM_UP_MS = 8_000;
+
+/** The overload runs for `leadMs` before its responses count. */
 const OVERLOAD = { leadMs: 2 * DEADLINE_MS, countMs: 12_000 };
 
 /** Long enough for the queues to fill and to reject their oldest work. */
 const LONG_OVERLOAD = { leadMs: 35_000, countMs: 25_000 };
 
-/** A workload, and the process that serves it. */
-export interface Target extends Workload {
+/** A process and its clients. */
+export interface Target {
+  readonly clients: Clients;
   readonly pid: number;
 }
 
@@ -38,7 +41,7 @@ export async function measureGoodput(
   twin: Target,
   isLong: boolean,
 ): Promise<Goodput> {
-  const [crowd, reference] = [new Clients(subject), new Clients(twin)];
+  const [crowd, reference] = [subject.clients, twin.clients];
   let phase: "warm-up" | "overload" | "over" = "warm-up";
   const warmUp = (): void => void (phase === "warm-up" && crowd.send(warmUp));
   const saturate = (): void => {
@@ -49,7 +52,8 @@ export async function measureGoodput(
     warmUp();
     saturate();
   }
-  const wantedShare = WANTED_PEAK / (await successRate(reference, WARM_UP));
+  await delay(WARM_UP_MS);
+  const wantedShare = WANTED_PEAK * (await cpuSecondsPerRequest(twin));
   const share = Math.min(CPU_SHARE.max, Math.max(CPU_SHARE.min, wantedShare));
   const measure = async (): Promise<Goodput> => {
     phase = "overload";
@@ -69,9 +73,18 @@ export async function measureGoodput(
   }
 }
 
-async function successRate(clients: Clients, { leadMs, countMs }: typeof WARM_UP): Promise<number> {
+async function successRate(
+  clients: Clients,
+  { leadMs, countMs }: typeof OVERLOAD,
+): Promise<number> {
   await delay(leadMs);
   const [before, startMs] = [clients.successes, performance.now()];
   await delay(countMs);
   return (1_000 * (clients.successes - before)) / (performance.now() - startMs);
+}
+
+async function cpuSecondsPerRequest({ pid, clients }: Target): Promise<number> {
+  const [beforeMs, before] = [cpuMs(pid), clients.successes];
+  await delay(1_000);
+  return (cpuMs(pid) - beforeMs) / 1_000 / (clients.successes - before);
 }

@@ -2,17 +2,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DiscoveryServiceService, ResolveRequest } from "../../src/gen/weir/v1/discovery.ts";
 import { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
 import { TestCa } from "../../test/support/certificates.ts";
 import { round } from "../median.ts";
 import { startBackends } from "../proxy/backends.ts";
-import { HOST } from "../proxy/subject.ts";
 import type { BenchResult } from "../result.ts";
 import { baselines, measureCrowds } from "./crowd.ts";
 import { measureGoodput } from "./goodput.ts";
-import { type OverloadMesh, SITE, type Subject, startMesh } from "./mesh.ts";
-import { http1, type Protocol, unaryGrpc } from "./protocols.ts";
+import { type OverloadMesh, startMesh } from "./mesh.ts";
+import { WORKLOADS } from "./workloads.ts";
 
 interface OverloadOptions {
   /** `crowd`, or a part of a workload's name. */
@@ -20,26 +18,6 @@ interface OverloadOptions {
   readonly long: boolean;
   readonly say: (line: string) => void;
 }
-
-const RESOLVE = ResolveRequest.encode({
-  ...ResolveRequest.decode(new Uint8Array()),
-  service: "echo",
-}).finish();
-
-const PORTS: Record<string, (mesh: OverloadMesh) => Subject & { readonly protocol: Protocol }> = {
-  gateway: ({ gateway }) => ({ ...gateway, protocol: http1(gateway.address, SITE, true) }),
-  outbound: ({ agent }) => ({ ...agent, protocol: http1(agent.address, HOST) }),
-  inbound: ({ agent, inbound }) => ({ ...agent, protocol: http1(inbound, HOST) }),
-  control_plane: ({ server }) => ({
-    ...server,
-    protocol: unaryGrpc(server.address, DiscoveryServiceService.resolve.path, RESOLVE),
-  }),
-};
-
-const WORKLOADS = Object.entries(PORTS).flatMap(([port, portOf]) => [
-  { name: `${port}_pooled`, portOf, reusesConnections: true },
-  { name: `${port}_unpooled`, portOf, reusesConnections: false },
-]);
 
 /** Runs the benchmark. */
 export async function overload(options: OverloadOptions): Promise<BenchResult> {
@@ -79,10 +57,10 @@ async function goodputFigures(
   const figures: Record<string, number> = {};
   const ratios: number[] = [];
   const probes: Promise<boolean>[] = [];
-  for (const { name, portOf, reusesConnections } of WORKLOADS) {
+  for (const { name, targetIn } of WORKLOADS) {
     if (!name.includes(only)) continue;
-    const subject = { ...portOf(mesh), reusesConnections };
-    const twin = { ...portOf(twinMesh), reusesConnections };
+    const subject = targetIn(mesh);
+    const twin = targetIn(twinMesh);
     const probing = setInterval(() => probes.push(subject.isReady().catch(() => false)), 2_000);
     const { peak, overloaded } = await measureGoodput(subject, twin, long);
     clearInterval(probing);

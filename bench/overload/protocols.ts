@@ -71,18 +71,9 @@ const GREETING = Buffer.concat([
   frameBytes({ type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.of(0x7f, 0, 0, 0) }),
 ]);
 
-/** A unary gRPC call. Only a successful call has a response message. @param message has less than 256 bytes */
-export function unaryGrpc(address: string, path: string, message: Uint8Array): Protocol {
-  const fields = {
-    ":method": "POST",
-    ":scheme": "http",
-    ":path": path,
-    ":authority": address,
-    "content-type": "application/grpc",
-    te: "trailers",
-  };
+/** A unary gRPC call. Only a successful call has a response message. */
+export function unaryGrpc(address: string, fields: Record<string, string>, body: Buffer): Protocol {
   const headers = Buffer.concat(Object.entries(fields).map((field) => literalField(...field)));
-  const body = Buffer.of(0, 0, 0, 0, message.length, ...message);
   return (responded) => {
     const socket = connect(connectOptions(address));
     socket.write(GREETING);
