@@ -125,3 +125,17 @@ test("rejections that enqueue further work do not recurse", () => {
   queue.enqueue(work);
   expect(queue.stats).toMatchObject({ waiting: 1, rejected: 50_000 });
 });
+
+test("a long backlog starts a period of shedding, but a fresh burst or a pause does not", () => {
+  const { queue, arrive, run, pause } = aQueue({ ...POLICY, maxWaitMs: 60_000 });
+  arrive(400);
+  run(2);
+  pause(5_000);
+  run(2);
+  expect(queue.isShedding).toBe(false);
+  run(100, 24);
+  expect(queue.isShedding).toBe(true);
+  run(1_500);
+  arrive(2_000);
+  expect(queue.isShedding).toBe(false);
+});

@@ -45,6 +45,12 @@ export interface AdmissionStats {
 const OVERLOADED_WAIT_MS = 500;
 
 /**
+ * After a long backlog, the queue is kept at one quota for a while, because waiting work survives garbage collections and makes
+ * them expensive. The period ends even while work is rejected, since clients that retry at once would prolong it for ever.
+ */
+const SHEDDING = { backlogMs: 1_000, forMs: 10_000 };
+
+/**
  * Limits how much new work starts in each turn of the event loop. Work that has started is never delayed, so it finishes before more
  * work starts, and timers and control streams run between the turns. Work holds no slot, so a slow client cannot block other clients.
  */
@@ -62,6 +68,8 @@ export class AdmissionQueue {
   #isTrimming = false;
   #turnAtMs = 0;
   #msPerStart = 0;
+  #shedsUntilMs = 0;
+  #longTurns = 0;
 
   constructor(policy: AdmissionPolicy, loop: AdmissionLoop) {
     this.#policy = policy;
@@ -80,6 +88,14 @@ export class AdmissionQueue {
   get backlogMs(): number {
     const standingMs = Math.max(0, this.#oldestWaitMs(this.#turnAtMs));
     return Math.min(this.#waiting.length * this.#msPerStart, 2 * standingMs);
+  }
+
+  /** Whether work that is cheap to reject on arrival should be rejected now. */
+  get isShedding(): boolean {
+    return (
+      this.#waiting.length >= this.#policy.perTurn &&
+      (this.#waiting.at(-1)?.sinceMs ?? 0) < this.#shedsUntilMs
+    );
   }
 
   /** Counts work that the caller rejects itself because of the backlog. */
@@ -131,6 +147,9 @@ export class AdmissionQueue {
     while (this.#oldestWaitMs(nowMs) >= maxWaitMs) this.#rejectOldest();
     this.#msPerStart = Math.min(nowMs - this.#turnAtMs, this.#oldestWaitMs(nowMs)) / startedBefore;
     this.#turnAtMs = nowMs;
+    // A single slow turn is a pause of the process, and says nothing about its capacity.
+    this.#longTurns = this.backlogMs > SHEDDING.backlogMs ? this.#longTurns + 1 : 0;
+    if (this.#longTurns >= 2) this.#shedsUntilMs = nowMs + SHEDDING.forMs;
     const isNewestFirst = this.backlogMs >= newestFirstAfterMs;
     while (this.#waiting.length > 0 && this.#hasQuota()) {
       const takesNewest = isNewestFirst && (this.#total + 1) % oldestEvery !== 0;

@@ -23,7 +23,6 @@ test.each([
 
 test.each([
   [{}, 900, false],
-  [{}, 1_100, true],
   [{ timeoutMs: 1_000 }, 200, false],
   [{ timeoutMs: 1_000 }, 300, true],
 ])("a stream %o behind a backlog of %d ms is shed on arrival: %s", (request, backlogMs, isShed) => {

@@ -5,8 +5,6 @@ import { isOverloaded, REQUESTS, STREAMS } from "../listener/admission.ts";
 /** A shorter wait is no reason to shed a request. A client that has only closed its sending side still expects a response. */
 const BURST_MS = 100;
 
-const MAX_STREAM_BACKLOG_MS = 1_000;
-
 /** Passes an HTTP/1.1 request to its handler when the process has time for it. */
 export function startRequest(handler: ExchangeHandler, exchange: Exchange): void {
   if (REQUESTS.tryStart()) handler.handle(exchange);
@@ -17,8 +15,9 @@ export function startRequest(handler: ExchangeHandler, exchange: Exchange): void
 export function startStream(handler: ExchangeHandler, exchange: Exchange): void {
   if (STREAMS.tryStart()) return void handler.handle(exchange);
   const { timeoutMs = Number.POSITIVE_INFINITY } = exchange;
-  const limitMs = Math.min(MAX_STREAM_BACKLOG_MS, Math.max(BURST_MS, timeoutMs / 4));
-  if (STREAMS.backlogMs <= limitMs) return void enqueue(STREAMS, handler, exchange);
+  const limitMs = Math.max(BURST_MS, timeoutMs / 4);
+  if (!STREAMS.isShedding && STREAMS.backlogMs <= limitMs)
+    return void enqueue(STREAMS, handler, exchange);
   STREAMS.countRejection();
   shed(handler, exchange);
 }
