@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { type AdmissionLoop, AdmissionQueue } from "./admission-queue.ts";
+import { type AdmissionLoop, type AdmissionPolicy, AdmissionQueue } from "./admission-queue.ts";
 
 const POLICY = {
   perTurn: 8,
@@ -10,7 +10,7 @@ const POLICY = {
 };
 
 /** Each turn takes 10 ms, so the capacity is 800 items per second. */
-function aQueue(policy = POLICY, more: Partial<AdmissionLoop> = {}) {
+function aQueue(policy: AdmissionPolicy = POLICY, more: Partial<AdmissionLoop> = {}) {
   let nowMs = 0;
   let count = 0;
   const turns: (() => void)[] = [];
@@ -126,16 +126,23 @@ test("rejections that enqueue further work do not recurse", () => {
   expect(queue.stats).toMatchObject({ waiting: 1, rejected: 50_000 });
 });
 
-test("a long backlog starts a period of shedding, but a fresh burst or a pause does not", () => {
-  const { queue, arrive, run, pause } = aQueue({ ...POLICY, maxWaitMs: 60_000 });
+test("a lasting overload keeps the queue at one quota, but a burst or a pause loses nothing", () => {
+  const { queue, arrive, run, pause, rejected } = aQueue({
+    ...POLICY,
+    maxWaitMs: 60_000,
+    shedsEarly: true,
+  });
   arrive(400);
-  run(2);
+  run(2, 8);
   pause(5_000);
-  run(2);
-  expect(queue.isShedding).toBe(false);
+  run(20, 8);
+  expect(rejected).toEqual([]);
   run(100, 24);
-  expect(queue.isShedding).toBe(true);
+  arrive(24);
+  expect(queue.stats.waiting).toBe(POLICY.perTurn);
   run(1_500);
+  rejected.length = 0;
   arrive(2_000);
-  expect(queue.isShedding).toBe(false);
+  run(250);
+  expect([rejected, queue.stats.waiting]).toEqual([[], 0]);
 });

@@ -16,6 +16,8 @@ export interface AdmissionPolicy {
   readonly oldestEvery: number;
   readonly maxWaitMs: number;
   readonly maxWaiting: number;
+  /** For work whose clients are not slowed by waiting: after a long backlog, arrivals displace older work. */
+  readonly shedsEarly?: boolean;
 }
 
 /** How a queue observes the event loop. */
@@ -48,7 +50,7 @@ const OVERLOADED_WAIT_MS = 500;
  * After a long backlog, the queue is kept at one quota for a while, because waiting work survives garbage collections and makes
  * them expensive. The period ends even while work is rejected, since clients that retry at once would prolong it for ever.
  */
-const SHEDDING = { backlogMs: 1_000, forMs: 10_000 };
+const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3 };
 
 /**
  * Limits how much new work starts in each turn of the event loop. Work that has started is never delayed, so it finishes before more
@@ -90,14 +92,6 @@ export class AdmissionQueue {
     return Math.min(this.#waiting.length * this.#msPerStart, 2 * standingMs);
   }
 
-  /** Whether work that is cheap to reject on arrival should be rejected now. */
-  get isShedding(): boolean {
-    return (
-      this.#waiting.length >= this.#policy.perTurn &&
-      (this.#waiting.at(-1)?.sinceMs ?? 0) < this.#shedsUntilMs
-    );
-  }
-
   /** Counts work that the caller rejects itself because of the backlog. */
   countRejection(): void {
     this.#rejected++;
@@ -115,12 +109,19 @@ export class AdmissionQueue {
 
   /** Starts or rejects the work in a later turn. A full queue rejects its oldest work. */
   enqueue(work: WaitingWork): void {
-    this.#waiting.push({ work, sinceMs: this.#loop.nowMs() });
+    const sinceMs = this.#loop.nowMs();
+    const count = this.#waiting.push({ work, sinceMs });
     this.awaitTurn();
     // A rejection can enqueue its client's next request, so recursion could exhaust the stack.
     if (this.#isTrimming) return;
     this.#isTrimming = true;
-    while (this.#waiting.length > this.#policy.maxWaiting) this.#rejectOldest();
+    const { perTurn, maxWaiting, shedsEarly } = this.#policy;
+    // Each arrival displaces only a little, so that a burst without further arrivals is served whole.
+    const limit =
+      shedsEarly && sinceMs < this.#shedsUntilMs
+        ? Math.max(perTurn, count - SHEDDING.displaced)
+        : maxWaiting;
+    while (this.#waiting.length > limit) this.#rejectOldest();
     this.#isTrimming = false;
   }
 

@@ -37,9 +37,9 @@ const REQUEST_LIMITS = {
 /** The HTTP/1.1 requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
 export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, EVENT_LOOP);
 
-/** The HTTP/2 requests of all proxy ports. They stay in order, because `startStream` keeps their backlog short. */
+/** The HTTP/2 requests of all proxy ports. */
 export const STREAMS = new AdmissionQueue(
-  { ...REQUEST_LIMITS, perTurn: 128, newestFirstAfterMs: Number.POSITIVE_INFINITY },
+  { ...REQUEST_LIMITS, perTurn: 128, shedsEarly: true },
   EVENT_LOOP,
 );
 

@@ -11,13 +11,12 @@ export function startRequest(handler: ExchangeHandler, exchange: Exchange): void
   else enqueue(REQUESTS, handler, exchange);
 }
 
-/** Does the same for HTTP/2. Waiting would not slow a client that multiplexes, so the excess is shed on arrival. */
+/** Does the same for HTTP/2. Waiting would not slow a client that multiplexes, so a call is shed on arrival if its deadline is too near. */
 export function startStream(handler: ExchangeHandler, exchange: Exchange): void {
   if (STREAMS.tryStart()) return void handler.handle(exchange);
   const { timeoutMs = Number.POSITIVE_INFINITY } = exchange;
   const limitMs = Math.max(BURST_MS, timeoutMs / 4);
-  if (!STREAMS.isShedding && STREAMS.backlogMs <= limitMs)
-    return void enqueue(STREAMS, handler, exchange);
+  if (STREAMS.backlogMs <= limitMs) return void enqueue(STREAMS, handler, exchange);
   STREAMS.countRejection();
   shed(handler, exchange);
 }
