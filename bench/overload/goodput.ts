@@ -12,10 +12,11 @@ const CPU_SHARE = { min: 0.1, max: 0.2 };
 /** Enough to saturate a port without a backlog. */
 const PEAK_CONCURRENCY = 64;
 
-const WARM_UP_MS = 8_000;
+const WARM_UP_MS = 4_000;
 
 /** The overload runs for `leadMs` before its responses count. */
 const OVERLOAD = { leadMs: 2 * DEADLINE_MS, countMs: 12_000 };
+const REHEARSAL = { leadMs: 0, countMs: 5_000 };
 
 /** Long enough for the queues to fill and to reject their oldest work. */
 const LONG_OVERLOAD = { leadMs: 35_000, countMs: 25_000 };
@@ -41,6 +42,16 @@ export async function measureGoodput(
   twin: Target,
   isLong: boolean,
 ): Promise<Goodput> {
+  // The first overload makes V8 recompile the request path, which takes half a minute under the CPU limit.
+  await warmUpAndOverload(subject, twin, REHEARSAL);
+  return warmUpAndOverload(subject, twin, isLong ? LONG_OVERLOAD : OVERLOAD);
+}
+
+async function warmUpAndOverload(
+  subject: Target,
+  twin: Target,
+  times: typeof OVERLOAD,
+): Promise<Goodput> {
   const [crowd, reference] = [subject.clients, twin.clients];
   let phase: "warm-up" | "overload" | "over" = "warm-up";
   const warmUp = (): void => void (phase === "warm-up" && crowd.send(warmUp));
@@ -57,7 +68,6 @@ export async function measureGoodput(
   const share = Math.min(CPU_SHARE.max, Math.max(CPU_SHARE.min, wantedShare));
   const measure = async (): Promise<Goodput> => {
     phase = "overload";
-    const times = isLong ? LONG_OVERLOAD : OVERLOAD;
     const [peak, overloaded] = await Promise.all([
       successRate(reference, times),
       successRate(crowd, times),
