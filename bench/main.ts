@@ -12,7 +12,7 @@ interface BenchOptions {
   readonly long: boolean;
   /** Of the storm; `0` for its default. */
   readonly watchers: number;
-  /** Of the storm: a commit whose servers are the peer. */
+  /** For storm and cost: the commit to compare with. */
   readonly beside: string | undefined;
   readonly say: (line: string) => void;
 }
@@ -23,6 +23,7 @@ const BENCHES: Readonly<Record<string, (options: BenchOptions) => Promise<BenchR
   "balancing-laws": async (options) => (await import("./balancing/laws.ts")).balancingLaws(options),
   "balancing-real": async (options) => (await import("./balancing/real.ts")).balancingReal(options),
   cli: async (options) => (await import("./cli/cli.ts")).cli(options),
+  cost: async (options) => (await import("./cost/cost.ts")).cost(options),
   gateway: async (options) => (await import("./gateway/gateway.ts")).gateway(options),
   kubernetes: async (options) => (await import("./kubernetes/kubernetes.ts")).kubernetes(options),
   library: async (options) => (await import("./library/library.ts")).library(options),
@@ -55,6 +56,7 @@ const LONG_ROUNDS = 21;
 
 /** Rounds of the other benches, by default and with `--quick`. */
 const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: number }>> = {
+  cost: { usual: 9, quick: 3 },
   gateway: { usual: 9, quick: 2 },
   kubernetes: { usual: 10, quick: 2 },
   library: { usual: 15, quick: 3 },
@@ -112,7 +114,8 @@ async function main(): Promise<number> {
   const bench = Object.hasOwn(BENCHES, name) ? BENCHES[name] : undefined;
   if (bench === undefined || positionals.length !== 1) return refuse("name one bench");
   const { only, quick, long, beside } = values;
-  if (beside !== undefined && name !== "storm") return refuse("only storm takes --beside");
+  if (beside !== undefined && name !== "storm" && name !== "cost")
+    return refuse("only storm and cost take --beside");
   if (quick && long) return refuse("--quick and --long exclude each other");
   const preset = long ? undefined : ROUNDS[name]?.[quick ? "quick" : "usual"];
   const rounds = Number(values.rounds ?? preset ?? LONG_ROUNDS);

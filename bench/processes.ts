@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { freePort } from "../test/support/free-port.ts";
 import { waitUntil } from "../test/support/wait-until.ts";
 
-/** Java takes its time on a busy machine. */
-const START_TIMEOUT_MS = 60_000;
+/** Java, and Node under valgrind, start slowly on a busy machine. */
+const START_TIMEOUT_MS = 180_000;
 
 /** Running processes, which are killed when the bench ends. */
 const running = new Set<ChildProcess>();

@@ -7,7 +7,7 @@ import { haproxy } from "./haproxy.ts";
 import { loadRound, ROUND_SECONDS } from "./load.ts";
 import { LOADS, type Load, openIdle } from "./loads.ts";
 import { nginx } from "./nginx.ts";
-import { fastifyHttpProxy, httpProxy3 } from "./node.ts";
+import { fastifyHttpProxy, floorRelay, httpProxy3 } from "./node.ts";
 import {
   addRound,
   type Contestant,
@@ -23,6 +23,7 @@ const PEERS: readonly ProxySubject[] = [
   envoy,
   haproxy,
   nginx,
+  floorRelay(),
   httpProxy3,
   fastifyHttpProxy,
   weirInbound,
@@ -92,5 +93,8 @@ function addFigures(
     figures[`ratio_${name}${suffix}`] = round(own.requestsPerSecond / theirs.requestsPerSecond);
     addRound(peers, `${name}_`, suffix, theirs);
   }
+  const [floor, goal] = [rounds.get("floor"), rounds.get(haproxy.name)];
+  if (floor !== undefined && goal !== undefined)
+    peers["floor_ratio_haproxy"] = round(floor.requestsPerSecond / goal.requestsPerSecond);
   addRound(figures, "", suffix, own);
 }

@@ -9,11 +9,25 @@ export interface RunningProxy {
   readonly pid: number;
   /** A second one behind it, whose processor time counts too. */
   readonly secondPid?: number;
+  /** The latest output of the process. */
+  output?(): string;
   stop(): Promise<void>;
 }
 
 export function proxyCpuMs({ pid, secondPid }: Pick<RunningProxy, "pid" | "secondPid">): number {
   return cpuMs(pid) + (secondPid === undefined ? 0 : cpuMs(secondPid));
+}
+
+/** How a Node process is started. */
+export interface Launch {
+  /** A command that starts Node, and becomes it. */
+  readonly launcher?: readonly string[];
+  readonly nodeFlags?: readonly string[];
+}
+
+/** The part of a command that precedes the script. */
+export function nodeCommand({ launcher = [], nodeFlags = [] }: Launch): string[] {
+  return [...launcher, process.execPath, ...nodeFlags];
 }
 
 /** A kind of proxy that the bench can start. */

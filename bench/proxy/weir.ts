@@ -8,7 +8,7 @@ import { ask } from "../../test/support/http-client.ts";
 import { pathOf, type Server, startProgram, startWeirServer } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import { relaysHttp2 } from "./http2-client.ts";
-import { HOST, type ProxySubject, type RunningProxy } from "./subject.ts";
+import { HOST, type Launch, nodeCommand, type ProxySubject, type RunningProxy } from "./subject.ts";
 
 const SERVICE = HOST.slice(0, HOST.indexOf("."));
 
@@ -16,12 +16,10 @@ export const weirSidecar = sidecarFor("http1");
 export const weirHttp2 = sidecarFor("http2");
 export const weirGrpc = sidecarFor("grpc");
 
-interface AgentOptions {
+interface AgentOptions extends Launch {
   /** Default: the sources. */
   readonly program?: string;
   readonly flags?: readonly string[];
-  /** A command that starts it, and becomes it. */
-  readonly launcher?: readonly string[];
 }
 
 /** @param protocol of the backends. */
@@ -87,7 +85,7 @@ export async function startAgent(
   controlPlane: string,
   instances: readonly object[],
   protocol: Protocol,
-  { program = pathOf("../src/apps/cli/main.ts"), flags = [], launcher = [] }: AgentOptions = {},
+  { program = pathOf("../src/apps/cli/main.ts"), flags = [], ...launch }: AgentOptions = {},
 ): Promise<Server> {
   const address = `127.0.0.1:${await freePort()}`;
   const admin = `127.0.0.1:${await freePort()}`;
@@ -95,7 +93,7 @@ export async function startAgent(
   const config = join(directory, "agent.yaml");
   const settings = configuration(instances, controlPlane, address, admin, directory);
   writeFileSync(config, settings);
-  const command = [...launcher, process.execPath, program, "agent", ...flags, "--config", config];
+  const command = [...nodeCommand(launch), program, "agent", ...flags, "--config", config];
   const agent = await startProgram("the agent", command, address, async () => {
     if (protocol !== "http1") return relaysHttp2(address);
     const answer = await ask({ port: Number(address.split(":")[1]) }, { headers: { host: HOST } });

@@ -6,6 +6,7 @@ import { allThreadsMs, residentBytes } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";
 import { envoy } from "../proxy/envoy.ts";
 import { haproxy } from "../proxy/haproxy.ts";
+import { floorRelay } from "../proxy/node.ts";
 import { type Contestant, withProxies } from "../proxy/rounds.ts";
 import { sidecarFor } from "../proxy/weir.ts";
 import type { BenchResult } from "../result.ts";
@@ -25,7 +26,7 @@ interface SidecarOptions {
 
 export async function sidecar(options: SidecarOptions): Promise<BenchResult> {
   const backends = await startBackends();
-  const subjects = [sidecarFor("http1", { program: builtProgram() }), envoy, haproxy];
+  const subjects = [sidecarFor("http1", { program: builtProgram() }), envoy, haproxy, floorRelay()];
   return withProxies(subjects, backends.addresses, (all) => measure(all, options)).finally(
     backends.stop,
   );
@@ -47,7 +48,9 @@ async function measure(
       );
     }
   }
-  const [cpu = 0, envoyCpu = 0, haproxyCpu = 0] = costs.map((all) => round(median(all)));
+  const [cpu = 0, envoyCpu = 0, haproxyCpu = 0, floorCpu = 0] = costs.map((all) =>
+    round(median(all)),
+  );
   const [rss = 0, envoyRss = 0, haproxyRss = 0] = contestants.map(({ proxy }) =>
     round(residentBytes(proxy.pid) / 1e6),
   );
@@ -62,12 +65,14 @@ async function measure(
         cpu_us: cpu,
         cpu_ratio_envoy: round(envoyCpu / cpu),
         cpu_ratio_haproxy: round(haproxyCpu / cpu),
+        cpu_ratio_floor: round(floorCpu / cpu),
       },
       ...{ rss_mb: rss, rss_ratio_envoy: round(rss / envoyRss), idle_cpu_percent: idle },
     },
     peers: {
       ...{ envoy_cpu_us: envoyCpu, envoy_rss_mb: envoyRss, envoy_idle_cpu_percent: envoyIdle },
       ...{ haproxy_cpu_us: haproxyCpu, haproxy_rss_mb: haproxyRss },
+      ...{ floor_cpu_us: floorCpu, floor_cpu_ratio_envoy: round(envoyCpu / floorCpu) },
     },
   };
 }

@@ -53,7 +53,8 @@ export async function steadyLoad(
   return answered;
 }
 
-function onResponse(socket: Socket, listener: (head: string) => void): void {
+/** Calls `listener` after each complete response. */
+export function onResponse(socket: Socket, listener: (head: string) => void): void {
   let text = "";
   socket.setEncoding("latin1").on("data", (piece: string) => {
     text += piece;

@@ -1,0 +1,140 @@
+/** Counts the work per request of this build, an earlier release and the floor; see README.md. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
+import { builtProgram } from "../../test/support/built-program.ts";
+import { median, round } from "../median.ts";
+import { type Backend, startBackends } from "../proxy/backends.ts";
+import type { Figures } from "../proxy/rounds.ts";
+import type { Launch, ProxySubject, RunningProxy } from "../proxy/subject.ts";
+import type { BenchResult } from "../result.ts";
+import { CONNECTIONS, type CountedLoad, openLoad } from "./counted-load.ts";
+import {
+  allocatedBytes,
+  instructions,
+  instrument,
+  requireMeters,
+  systemCalls,
+  underCallgrind,
+  WITH_ALLOCATION_REPORTS,
+} from "./meters.ts";
+import { agentPath, gatewayPath, type RequestPath } from "./paths.ts";
+
+/** Release 0.2.0. */
+const RELEASE = "05138394";
+
+/** Single requests also warm up the code that runs once per turn of the event loop. */
+const WARM_UP = { single: 10_000, concurrent: 30_000 };
+
+/** A round includes several collections of the young generation. */
+const ROUND_REQUESTS = 4_000;
+
+interface CostOptions {
+  readonly rounds: number;
+  readonly only: string;
+  /** A commit that replaces the release. */
+  readonly beside: string | undefined;
+  readonly say: (line: string) => void;
+}
+
+interface Stage extends CostOptions {
+  readonly directory: string;
+  readonly backends: readonly Backend[];
+  readonly path: RequestPath;
+}
+
+export async function cost(options: CostOptions): Promise<BenchResult> {
+  if (!["", "agent", "gateway"].includes(options.only))
+    throw new Error("--only accepts agent or gateway");
+  requireMeters();
+  const backends = await startBackends();
+  const directory = mkdtempSync(join(tmpdir(), "weir-bench-cost-"));
+  try {
+    const path = options.only === "gateway" ? await gatewayPath(directory) : agentPath();
+    return await compare({ ...options, directory, backends: backends.addresses, path }).finally(
+      path.stop,
+    );
+  } finally {
+    await backends.stop();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+async function compare(stage: Stage): Promise<BenchResult> {
+  const { directory, path, say, beside = RELEASE } = stage;
+  const program = builtProgram();
+  const release = earlierRelease({ directory, note: say }, beside, undefined).main;
+  const own = await measure(stage, "weir", (launch) => path.weir(program, launch));
+  const baselines = {
+    release: await measure(stage, "release", (launch) => path.weir(release, launch)),
+    floor: await measure(stage, "floor", path.floor),
+  };
+  const [figures, peers]: [Figures, Figures] = [{ ...own }, {}];
+  for (const [name, theirs] of Object.entries(baselines)) {
+    for (const [key, value] of Object.entries(theirs)) {
+      peers[`${name}_${key}`] = value;
+      if (!key.endsWith("_spread"))
+        figures[`${key}_ratio_${name}`] = round((own[key] ?? 0) / value);
+    }
+  }
+  return { figures, peers };
+}
+
+async function measure(
+  stage: Stage,
+  name: string,
+  subject: (launch: Launch) => ProxySubject,
+): Promise<Figures> {
+  const { directory, rounds, say } = stage;
+  const figures: Figures = {};
+  say(`${name}: warming up under callgrind`);
+  await whenWarm(stage, subject(underCallgrind(directory)), async ({ pid }, load) => {
+    await instrument(pid);
+    for (const [key, inFlight] of Object.entries({
+      instructions: CONNECTIONS,
+      instructions_single: 1,
+    })) {
+      const counts: number[] = [];
+      for (let number = 1; number <= rounds; number++) {
+        const total = await instructions(pid, directory, () => load.send(ROUND_REQUESTS, inFlight));
+        counts.push(Math.round(total / ROUND_REQUESTS));
+        say(`${number} of ${rounds} ${name}: ${counts.at(-1)} ${key}`);
+      }
+      // Compilation and periodic work only ever add instructions, so the cheaper half is the steady state.
+      const steady = counts.filter((count) => count <= median(counts));
+      figures[key] = median(steady);
+      figures[`${key}_spread`] = round(
+        (Math.max(...steady) - Math.min(...steady)) / median(steady),
+      );
+    }
+  });
+  // Valgrind turns each reading of the clock into a system call, so these counts need a process of their own.
+  say(`${name}: counting allocations and system calls`);
+  await whenWarm(stage, subject(WITH_ALLOCATION_REPORTS), async (proxy, load) => {
+    const work = (): Promise<void> => load.send(ROUND_REQUESTS, CONNECTIONS);
+    figures["allocated_bytes"] = Math.round((await allocatedBytes(proxy, work)) / ROUND_REQUESTS);
+    figures["system_calls"] = round((await systemCalls(proxy.pid, work)) / ROUND_REQUESTS);
+    const single = await systemCalls(proxy.pid, () => load.send(ROUND_REQUESTS, 1));
+    figures["system_calls_single"] = round(single / ROUND_REQUESTS);
+  });
+  return figures;
+}
+
+async function whenWarm(
+  { backends, path }: Stage,
+  subject: ProxySubject,
+  use: (proxy: RunningProxy, load: CountedLoad) => Promise<void>,
+): Promise<void> {
+  const proxy = await subject.start(backends);
+  let load: CountedLoad | undefined;
+  try {
+    load = await openLoad(proxy.address, path);
+    await load.send(WARM_UP.single, 1);
+    await load.send(WARM_UP.concurrent, CONNECTIONS);
+    await use(proxy, load);
+  } finally {
+    load?.close();
+    await proxy.stop();
+  }
+}
