@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
 import { builtProgram } from "../../test/support/built-program.ts";
 import { median, round } from "../median.ts";
@@ -29,6 +30,15 @@ const WARM_UP = { single: 10_000, concurrent: 30_000 };
 
 /** A round includes several collections of the young generation. */
 const ROUND_REQUESTS = 4_000;
+
+/** Just enough requests that each periodic traffic report covers every backend. */
+const QUIET = { batches: 20, pauseMs: 500 };
+
+/** The instructions of a period, and its duration. */
+interface Sample {
+  readonly total: number;
+  readonly seconds: number;
+}
 
 interface CostOptions {
   readonly rounds: number;
@@ -91,18 +101,26 @@ async function measure(
   say(`${name}: warming up under callgrind`);
   await whenWarm(stage, subject(underCallgrind(directory)), async ({ pid }, load) => {
     await instrument(pid);
+    const count = async (work: () => Promise<void>): Promise<Sample> => {
+      const startedAtMs = performance.now();
+      const total = await instructions(pid, directory, work);
+      return { total, seconds: (performance.now() - startedAtMs) / 1_000 };
+    };
+    // Valgrind translates all code again after the switch.
+    await load.send(ROUND_REQUESTS, CONNECTIONS);
+    const quiet = await count(() => trickle(load));
     for (const [key, inFlight] of Object.entries({
       instructions: CONNECTIONS,
       instructions_single: 1,
     })) {
       const counts: number[] = [];
       for (let number = 1; number <= rounds; number++) {
-        const total = await instructions(pid, directory, () => load.send(ROUND_REQUESTS, inFlight));
-        counts.push(Math.round(total / ROUND_REQUESTS));
+        const busy = await count(() => load.send(ROUND_REQUESTS, inFlight));
+        counts.push(perRequest(busy, quiet));
         say(`${number} of ${rounds} ${name}: ${counts.at(-1)} ${key}`);
       }
-      // Compilation and periodic work only ever add instructions, so the cheaper half is the steady state.
-      const steady = counts.filter((count) => count <= median(counts));
+      // Some rounds include a late compilation or a full garbage collection, so only the middle half counts.
+      const steady = counts.toSorted((a, b) => a - b).slice(rounds >> 2, rounds - (rounds >> 2));
       figures[key] = median(steady);
       figures[`${key}_spread`] = round(
         (Math.max(...steady) - Math.min(...steady)) / median(steady),
@@ -119,6 +137,20 @@ async function measure(
     figures["system_calls_single"] = round(single / ROUND_REQUESTS);
   });
   return figures;
+}
+
+async function trickle(load: CountedLoad): Promise<void> {
+  for (let batch = 0; batch < QUIET.batches; batch++) {
+    await load.send(CONNECTIONS, CONNECTIONS);
+    await sleep(QUIET.pauseMs);
+  }
+}
+
+/** Subtracts a quiet period of equal duration. Otherwise, the share of periodic work would depend on the machine's speed. */
+function perRequest(busy: Sample, quiet: Sample): number {
+  const scale = busy.seconds / quiet.seconds;
+  const requests = ROUND_REQUESTS - scale * QUIET.batches * CONNECTIONS;
+  return Math.round((busy.total - scale * quiet.total) / requests);
 }
 
 async function whenWarm(
