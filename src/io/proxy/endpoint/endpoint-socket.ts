@@ -6,13 +6,14 @@ import { dialOptions } from "../../listener/dial.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { TUNNEL_STATUS_PROTOCOL } from "../tcp/tunnel-status.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
+import { SharedBuffer } from "./shared-buffer.ts";
 import { READ_BYTES, readTunnel } from "./socket-reader.ts";
 
 /** TCP keep-alive detects dead machines, because streams may be silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
 
 /** Shared by all connections, because bytes are forwarded before the next read. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
+const READ_BUFFER = new SharedBuffer(READ_BYTES);
 
 /** What a pool needs for TLS. */
 export interface PoolTls {
@@ -44,8 +45,8 @@ export function openEndpointSocket(
     keepAliveInitialDelay: KEEP_ALIVE_DELAY_MS,
     allowHalfOpen: true,
   };
-  const callback = (length: number): boolean => received(READ_BUFFER.subarray(0, length));
-  const reading = { ...options, onread: { buffer: READ_BUFFER, callback } };
+  const callback = (length: number): boolean => received(READ_BUFFER.first(length));
+  const reading = { ...options, onread: { buffer: READ_BUFFER.whole, callback } };
   if (tls === undefined) return new EndpointSocket(reading).connect(options);
   invariant(pool !== undefined, "a pool for a target with TLS can dial it");
   const dial = { tls, address, replace: () => pool.retire(key) };
@@ -55,8 +56,8 @@ export function openEndpointSocket(
     const offered = tls.kind === "mesh" && version !== "h2" ? [MUX_PROTOCOL, version] : [version];
     const protocols = isOpaque ? [] : offered;
     const records = new RecordGatherer(received, () => socket.pause());
-    const gather = (length: number): boolean => records.add(READ_BUFFER.subarray(0, length));
-    const onread = { buffer: READ_BUFFER, callback: gather };
+    const gather = (length: number): boolean => records.add(READ_BUFFER.first(length));
+    const onread = { buffer: READ_BUFFER.whole, callback: gather };
     const socket: Socket = pool.dialer.connect({
       ...dial,
       protocols,

@@ -2,12 +2,13 @@ import { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { MuxStream } from "../mux/mux-stream.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
+import { SharedBuffer } from "./shared-buffer.ts";
 
 /** One read takes a body of 64 KiB together with its head. */
 export const READ_BYTES = 112 * 1024;
 
 /** Shared by all clients, because bytes are forwarded before the next read. */
-const READ_BUFFER = Buffer.allocUnsafeSlow(READ_BYTES);
+const READ_BUFFER = new SharedBuffer(READ_BYTES);
 
 /** Where a socket keeps its option `onread`, which Node does not offer for accepted ones. */
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) =>
@@ -56,9 +57,9 @@ export function readTunnel(socket: Socket, received: (bytes: Buffer) => boolean)
 
 function useSharedBuffer(socket: Internals, direct: (bytes: Buffer) => boolean): void {
   if (BUFFER === undefined || CALLBACK === undefined || !socket._handle?.useUserBuffer) return;
-  if (socket[BUFFER] === null) socket._handle.useUserBuffer(READ_BUFFER);
-  socket[BUFFER] = READ_BUFFER;
-  socket[CALLBACK] = (length: number) => direct(READ_BUFFER.subarray(0, length));
+  if (socket[BUFFER] === null) socket._handle.useUserBuffer(READ_BUFFER.whole);
+  socket[BUFFER] = READ_BUFFER.whole;
+  socket[CALLBACK] = (length: number) => direct(READ_BUFFER.first(length));
   // With `onread` a paused socket would read nothing at all, and miss that its client has left.
   (socket as Duplex).pause = Duplex.prototype.pause;
 }

@@ -1,6 +1,7 @@
 import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
 import { BlockPool, blocks } from "../block-pool.ts";
+import { SharedBuffer } from "./shared-buffer.ts";
 
 /** Up to this size head and body are joined before they are written. Size: that of Node's own stack buffer. */
 const MAX_TEXT_BYTES = 16 * 1024;
@@ -8,7 +9,10 @@ const MAX_TEXT_BYTES = 16 * 1024;
 /** Fits the bytes of one read, with a head before them. */
 const BUFFER_BYTES = 128 * 1024;
 
-const JOINED = Buffer.allocUnsafeSlow(2 * MAX_TEXT_BYTES);
+const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
+
+/** Node's types omit the method behind `write(text, "latin1")`. Calling it directly skips the lookup of the encoding, which costs more than the copy. */
+type Latin1Buffer = Buffer & { latin1Write(text: string, offset: number, length: number): number };
 
 /** By size. The spare block is reused as soon as the kernel has taken its bytes, which is usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
@@ -57,7 +61,7 @@ function sendNow(socket: Socket, head: string, part: Buffer): number {
     if (head === "") return writeSync(file, part, 0, part.length);
     if (head.length > MAX_TEXT_BYTES || part.length > MAX_TEXT_BYTES)
       return writevSync(file, [Buffer.from(head, "latin1"), part]);
-    return writeSync(file, JOINED, 0, join(head, part));
+    return writeSync(file, JOINED.whole, 0, join(head, part));
   } catch {
     return 0;
   }
@@ -65,8 +69,8 @@ function sendNow(socket: Socket, head: string, part: Buffer): number {
 
 /** @returns the length in `JOINED` */
 function join(head: string, part: Buffer): number {
-  JOINED.write(head, 0, "latin1");
-  if (part.length > 0) JOINED.set(part, head.length);
+  (JOINED.whole as Latin1Buffer).latin1Write(head, 0, head.length);
+  if (part.length > 0) JOINED.whole.set(part, head.length);
   return head.length + part.length;
 }
 
@@ -82,7 +86,7 @@ function idleDescriptor(
 function writeCopy(socket: Socket, head: string, part: Buffer): void {
   if (part.length <= MAX_TEXT_BYTES) {
     if (head.length <= MAX_TEXT_BYTES && encryptsNow(socket))
-      socket.write(JOINED.subarray(0, join(head, part)));
+      socket.write(JOINED.first(join(head, part)));
     else socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
     return;
   }
