@@ -46,8 +46,20 @@ export function behindEmptyLines(bytes: Uint8Array, from: number): number {
   return at;
 }
 
-/** @returns the head that starts at `start`; `undefined` while it is incomplete. */
-export function headAt(bytes: Buffer, start: number): string | HeadFault | undefined {
+/**
+ * @param previous an earlier result for the same peer. Consecutive heads often have the same length, which saves searching the bytes.
+ * @returns the head that starts at `start`; `undefined` while it is incomplete.
+ */
+export function headAt(
+  bytes: Buffer,
+  start: number,
+  previous = "",
+): string | HeadFault | undefined {
+  if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
+    const text = bytes.toString("latin1", start, start + previous.length);
+    // A shorter head may be followed by other bytes that also end in an empty line.
+    return text === previous ? previous : text.slice(0, text.indexOf(HEAD_END) + HEAD_END.length);
+  }
   const end = bytes.indexOf(HEAD_END_BYTES, start);
   if ((end === -1 ? bytes.length : end) - start > MAX_HEAD_BYTES) {
     return { status: 431, message: `its head is larger than ${MAX_HEAD_BYTES} bytes` };
@@ -58,6 +70,13 @@ export function headAt(bytes: Buffer, start: number): string | HeadFault | undef
     status: 400,
     message: "a line of its head holds a control character, or ends without CR and LF",
   };
+}
+
+function followsEmptyLine(bytes: Buffer, at: number): boolean {
+  if (at > bytes.length) return false;
+  return (
+    bytes[at - 4] === 13 && bytes[at - 3] === 10 && bytes[at - 2] === 13 && bytes[at - 1] === 10
+  );
 }
 
 /**

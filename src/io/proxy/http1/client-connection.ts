@@ -244,12 +244,12 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   /** @returns the position after the head and the received part of its body; `at` if the head is incomplete. */
   #readHead(bytes: Buffer, at: number): number {
     const start = behindEmptyLines(bytes, at);
-    const text = headAt(bytes, start);
+    const text = headAt(bytes, start, this.#lastHead?.text);
     if (text === undefined) {
       if (start < bytes.length && this.#phase === "idle") this.#enter("head");
       return start;
     }
-    if (text === HTTP2_PREFACE_HEAD && this.#answeredCount === 0) {
+    if (this.#answeredCount === 0 && text === HTTP2_PREFACE_HEAD) {
       this.#context.speakHttp2(this.#leave(), Buffer.from(bytes.subarray(start)), this.caller);
       return bytes.length;
     }

@@ -228,6 +228,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   }
 
   #nextWaiter(): ConnectionWaiter<EndpointConnection> | undefined {
+    if (this.#waiting.size === 0) return undefined;
     for (const waiter of this.#waiting) {
       this.#waiting.delete(waiter);
       return waiter;

@@ -45,16 +45,18 @@ export class ResponseHead {
   refusedBy = "";
   /** Why the response cannot be forwarded; `""` if it can. */
   fault = "";
-  readonly #text: string;
+  readonly text: string;
   readonly #request: AnsweredRequest;
   #length = "";
   #coding = "";
   #connection = "";
   #respelled = "";
+  #ending: string | undefined;
+  #completed = "";
 
   /** @param text the complete head with its empty line, one character per byte. */
   constructor(text: string, request: AnsweredRequest) {
-    this.#text = text;
+    this.text = text;
     this.#request = request;
     const lineEnd = text.indexOf("\r\n");
     const code = text.slice(STATUS_AT, STATUS_AT + 3);
@@ -69,15 +71,24 @@ export class ResponseHead {
     return this.bodyKind === "none" ? NO_BODY : new BodyFraming(this.bodyKind, this.bodyBytes);
   }
 
+  /** Returns `lines` followed by `ending`. The result is kept, because V8 copies a newly joined string before it can be written. */
+  completedBy(ending: string): string {
+    if (ending !== this.#ending) {
+      this.#ending = ending;
+      this.#completed = this.lines + ending;
+    }
+    return this.#completed;
+  }
+
   /** Whether parsing `text` would give the same result. */
   isOf(text: string, request: AnsweredRequest): boolean {
     const { isHead, isOld, asksForReport } = this.#request;
     const isSameRequest = request.isHead === isHead && request.isOld === isOld;
-    return text === this.#text && isSameRequest && request.asksForReport === asksForReport;
+    return text === this.text && isSameRequest && request.asksForReport === asksForReport;
   }
 
   #readFields(lineEnd: number): void {
-    const text = this.#text;
+    const text = this.text;
     const end = text.length - 2;
     this.lines = "HTTP/1.1";
     let runStart = "HTTP/1.1".length;
@@ -177,6 +188,10 @@ export class ResponseHead {
 /** Caches an endpoint's latest head. Most responses repeat it, within one second even with the same Date. */
 export class ResponseHeads {
   #last: ResponseHead | undefined;
+
+  get lastText(): string | undefined {
+    return this.#last?.text;
+  }
 
   read(text: string, request: AnsweredRequest): ResponseHead {
     if (this.#last?.isOf(text, request) === true) return this.#last;

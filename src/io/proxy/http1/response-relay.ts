@@ -156,7 +156,7 @@ export class ResponseRelay {
   #readHead(input: Buffer): void {
     let at = 0;
     for (;;) {
-      const text = headAt(input, at);
+      const text = headAt(input, at, this.#heads.lastText);
       if (text === undefined) {
         this.#awaitHead(input, at);
         return;
@@ -237,7 +237,8 @@ export class ResponseRelay {
     this.#relayBody(this.#headText(head), input, 0);
   }
 
-  #headText({ lines, bodyKind, keepsConnection, status, upgrade }: ResponseHead): string {
+  #headText(head: ResponseHead): string {
+    const { lines, bodyKind, keepsConnection, status, upgrade } = head;
     const { isOld, expectsContinue } = this.#request;
     this.isUndelimited = isOld && (bodyKind === "chunked" || bodyKind === "until-close");
     // The rest of the request will not be read, so the client must not send it.
@@ -245,13 +246,12 @@ export class ResponseRelay {
     const coding = !isOld && bodyKind === "until-close" ? "transfer-encoding: chunked\r\n" : "";
     const upgradeHeaders =
       status === 426 && upgrade !== "" ? `connection: upgrade\r\nupgrade: ${upgrade}\r\n` : "";
-    return (
-      this.#changed(lines) +
+    const ending =
       coding +
       upgradeHeaders +
       this.#addedLines(status) +
-      this.#sink.connectionLines(this.isUndelimited || isUnread)
-    );
+      this.#sink.connectionLines(this.isUndelimited || isUnread);
+    return this.changes === undefined ? head.completedBy(ending) : this.#changed(lines) + ending;
   }
 
   /** @param lines the status line, which is no field of any name, and the fields */
