@@ -131,9 +131,8 @@ export class Scorekeeper {
     if (logTimes.count > 0 && this.#usualLogTime.count > 0) {
       const slower = logTimes.value - this.#usualLogTime.value;
       const error = Math.sqrt(this.#variance.value / logTimes.count);
-      const least = MIN_SPEED_PER_SAMPLE ** logTimes.count;
-      load.likelySpeed = Math.max(least, speedOf(slower, TIME_TOLERANCE + LIKELY * error));
-      load.speed = Math.max(least, speedOf(slower, 2 * TIME_TOLERANCE + CERTAIN * error));
+      load.likelySpeed = speedOf(beyond(slower, TIME_TOLERANCE + LIKELY * error), logTimes.count);
+      load.speed = speedOf(beyond(slower, 2 * TIME_TOLERANCE + CERTAIN * error), logTimes.count);
     }
     if (errors.count === 0) return;
     const usual = this.#usualErrors.value;
@@ -142,7 +141,7 @@ export class Scorekeeper {
     // One error proves nothing, however rare errors are.
     const one = 1 / errors.count;
     const more = beyond(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
-    load.reliability = (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;
+    load.reliability = more === 0 ? 1 : (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;
     const isUnusual = excess > 0 || errors.value === 1;
     load.isFailing =
       excess > ERROR_TOLERANCE + Math.max(one, error) || (load.errorsInARow > 0 && isUnusual);
@@ -151,6 +150,8 @@ export class Scorekeeper {
   }
 }
 
-function speedOf(slower: number, tolerance: number): number {
-  return Math.exp(-SLOWNESS_POWER * beyond(slower, tolerance));
+function speedOf(slower: number, samples: number): number {
+  // Most endpoints are within the tolerance, and powers are expensive.
+  if (slower === 0) return 1;
+  return Math.max(MIN_SPEED_PER_SAMPLE ** samples, Math.exp(-SLOWNESS_POWER * slower));
 }

@@ -19,11 +19,20 @@ export function machineOf(registrationId: string): string {
     : "";
 }
 
+/** Every request asks for its endpoint's machine. An endpoint that changes is a new object. */
+const machines = new WeakMap<object, string>();
+
 /** Whether the address of an endpoint would lead to another program on this machine. `false` where either machine is unknown. */
 export function isForeignLoopback(
-  { address, registrationId }: Pick<Endpoint, "address" | "registrationId">,
+  endpoint: Pick<Endpoint, "address" | "registrationId">,
   machine: string,
 ): boolean {
-  const theirs = machineOf(registrationId);
-  return theirs !== "" && machine !== "" && theirs !== machine && isThisMachine(address.value);
+  let theirs = machines.get(endpoint);
+  if (theirs === undefined) {
+    theirs = machineOf(endpoint.registrationId);
+    machines.set(endpoint, theirs);
+  }
+  return (
+    theirs !== "" && machine !== "" && theirs !== machine && isThisMachine(endpoint.address.value)
+  );
 }

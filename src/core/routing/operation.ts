@@ -14,11 +14,20 @@ const WORD = /^(?:[A-Za-z_.$~-][\w.:$~-]{0,63})?$/;
 /** Three digits, a long run with a digit, or the many capitals of a random token. */
 const LOOKS_LIKE_ID = /\d\D*\d\D*\d|(?=[A-Za-z\d]{16})[A-Za-z]*\d|(?:[A-Z][a-z]{0,2}){7}/;
 
+/** Consecutive requests often have the same target. Reusing the name also reuses the hash by which the counters look it up. */
+const latest = { traffic: "", method: "", target: "", name: "" };
+
 /** `shop.v1.Orders/Get`, or `GET /orders/:id`; `""` for a TCP connection. */
 export function operationOf(traffic: Traffic, method: string, target: string): string {
   if (traffic === "tcp") return "";
+  if (target === latest.target && method === latest.method && traffic === latest.traffic)
+    return latest.name;
   const name = traffic === "grpc" ? callName(target) : requestName(method, withoutQuery(target));
-  return name.length > MAX_OPERATION_LENGTH ? OTHER : name;
+  latest.traffic = traffic;
+  latest.method = method;
+  latest.target = target;
+  latest.name = name.length > MAX_OPERATION_LENGTH ? OTHER : name;
+  return latest.name;
 }
 
 /** A named rule that matches paths by an expression names its requests: that is how to fold what looks like no id. */

@@ -80,6 +80,8 @@ export class ServiceTable implements WatchedServices, Requests {
   readonly wantsAll: boolean;
   readonly #options: ServiceTableOptions;
   readonly #entries = new Map<ServiceKey, ServiceEntry>();
+  /** The same entries by namespace and name, so that a request does not have to build and hash a key. */
+  readonly #byName = new Map<string, Map<string, ServiceEntry>>();
   readonly #waiters = new Map<ServiceKey, Set<(upstream: UpstreamService) => void>>();
   /** Listeners for changes of a service's endpoints. */
   readonly #followers = new Map<ServiceKey, Set<() => void>>();
@@ -111,7 +113,7 @@ export class ServiceTable implements WatchedServices, Requests {
 
   /** @returns `undefined` until the service's endpoints have arrived, from a server or from disk. */
   lookup(namespace: string, service: string): UpstreamService | undefined {
-    const entry = this.#entries.get(serviceKey(namespace, service));
+    const entry = this.#byName.get(namespace)?.get(service);
     if (entry === undefined || entry.origin === "waiting") return undefined;
     if (!entry.exists) this.#requested(entry.key);
     return entry.upstream;
@@ -317,6 +319,8 @@ export class ServiceTable implements WatchedServices, Requests {
       isForbiddenReported: false,
     };
     this.#entries.set(key, entry);
+    const named = this.#byName.get(namespace) ?? new Map<string, ServiceEntry>();
+    this.#byName.set(namespace, named.set(service, entry));
     this.#secure(entry);
     return entry;
   }
@@ -335,9 +339,12 @@ export class ServiceTable implements WatchedServices, Requests {
       this.#options.isConfigured?.(key) === true;
     if (isNeeded) return false;
     this.#entries.delete(key);
+    const { namespace, service } = splitServiceKey(key);
+    const named = this.#byName.get(namespace);
+    named?.delete(service);
+    if (named?.size === 0) this.#byName.delete(namespace);
     this.#unused.delete(key);
     this.#waiters.delete(key);
-    const { namespace, service } = splitServiceKey(key);
     this.#options.onForget(namespace, service);
     return true;
   }
