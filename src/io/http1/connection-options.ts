@@ -63,9 +63,9 @@ export function changedFields(lines: string, { removed, lines: added }: HeaderCh
   let runStart = 0;
   for (let at = 0; removed.size > 0 && at < lines.length; ) {
     const end = lines.indexOf("\n", at) + 1 || lines.length;
+    const colon = lines.indexOf(":", at);
     for (const name of removed) {
-      const isNamed = lines[at + name.length] === ":";
-      if (!isNamed || lines.slice(at, at + name.length).toLowerCase() !== name) continue;
+      if (name.length !== colon - at || lines.slice(at, colon).toLowerCase() !== name) continue;
       kept += lines.slice(runStart, at);
       runStart = end;
     }
@@ -74,15 +74,18 @@ export function changedFields(lines: string, { removed, lines: added }: HeaderCh
   return kept + lines.slice(runStart) + added;
 }
 
-/** @returns the value of a field in a head, joined by commas when it is repeated; `""` without one. */
+/**
+ * @param text a head that has been validated.
+ * @param wanted in lower case
+ * @returns the value of a field, joined by commas when it is repeated; `""` without one.
+ */
 export function fieldValue(text: string, wanted: string): string {
   let value = "";
   // Only lines whose name has that length are read: tokens and cookies are long.
   for (let at = text.indexOf("\n") + 1; at > 0; at = text.indexOf("\n", at) + 1) {
-    if (at + wanted.length >= text.length) break;
-    if (text[at + wanted.length] !== ":") continue;
-    reader.begin(text, at, text.length - 2);
-    if (reader.next() && reader.is(wanted)) value = joined(value, reader.value);
+    const colon = text.indexOf(":", at);
+    if (colon - at !== wanted.length || text.slice(at, colon).toLowerCase() !== wanted) continue;
+    value = joined(value, withoutSpaces(text.slice(colon + 1, text.indexOf("\r", colon))));
   }
   return value;
 }

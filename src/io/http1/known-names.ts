@@ -32,11 +32,12 @@ const NAMES = [
 
 export type KnownName = (typeof NAMES)[number];
 
-const BY_TEXT: ReadonlyMap<string, KnownName> = new Map(NAMES.map((name) => [name, name]));
-
 /** Index by first letter and length, which excludes nearly all other names without copying their text. */
-const CANDIDATES = new Uint8Array(32 * 32);
-for (const name of NAMES) CANDIDATES[slotOf(name.charCodeAt(0), name.length)] = 1;
+const CANDIDATES = Array.from({ length: 32 * 32 }, (): KnownName[] | undefined => undefined);
+for (const name of NAMES) {
+  const slot = slotOf(name.charCodeAt(0), name.length);
+  CANDIDATES[slot] = [...(CANDIDATES[slot] ?? []), name];
+}
 
 function slotOf(firstCode: number, length: number): number {
   return ((firstCode & 31) << 5) | (length & 31);
@@ -44,6 +45,8 @@ function slotOf(firstCode: number, length: number): number {
 
 /** @returns the name in lower case; `undefined` for a field that is copied unread. */
 export function knownName(text: string, start: number, end: number): KnownName | undefined {
-  if (CANDIDATES[slotOf(text.charCodeAt(start), end - start)] === 0) return undefined;
-  return BY_TEXT.get(text.slice(start, end).toLowerCase());
+  const candidates = CANDIDATES[slotOf(text.charCodeAt(start), end - start)];
+  if (candidates === undefined) return undefined;
+  const name = text.slice(start, end).toLowerCase();
+  return candidates.find((candidate) => candidate === name);
 }

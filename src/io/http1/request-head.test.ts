@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { endpointHead, withTraceparent } from "../proxy/http1/endpoint-head.ts";
-import { RequestHead } from "./request-head.ts";
+import { headAt, RequestHead } from "./request-head.ts";
 
 const TARGET = {
   address: { kind: "ip", value: "10.0.0.1" },
@@ -106,4 +106,12 @@ test("the agent's traceparent takes the place of the client's, and nothing else 
   expect(withTraceparent("GET /x HTTP/1.1\r\nhost: a\r\n\r\n", "new")).toBe(
     "GET /x HTTP/1.1\r\ntraceparent: new\r\nhost: a\r\n\r\n",
   );
+});
+
+test("the previous head never changes where the next one ends", () => {
+  const bytes = Buffer.from("aaa\r\n\r\nb\r\nc\r\n\r\n\r\n\r\nincomplete\r\n");
+  for (let start = 0; start < bytes.length; start++) {
+    for (let length = 0; length < bytes.length; length++)
+      expect(headAt(bytes, start, `${"a".repeat(length)}\r\n\r\n`)).toEqual(headAt(bytes, start));
+  }
 });

@@ -1,0 +1,16 @@
+import { expect, test } from "vitest";
+import { HeadFields, isNameCode, isValueCode } from "./head-fields.ts";
+
+function isValid(line: string): boolean {
+  const reader = new HeadFields();
+  reader.begin(line, 0, line.length);
+  return reader.next();
+}
+
+test("the reader accepts exactly the characters that names and values allow", () => {
+  for (let code = 0; code <= 256; code++) {
+    const character = String.fromCharCode(code);
+    expect(isValid(`${character}a: b\r\n`), `${code} in a name`).toBe(isNameCode(code));
+    expect(isValid(`a: b${character}c\r\n`), `${code} in a value`).toBe(isValueCode(code));
+  }
+});
