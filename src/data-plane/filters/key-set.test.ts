@@ -126,3 +126,12 @@ test("a clock that is behind the key server's is named, and not followed", async
   expect(keys.wallMs() - clock.wallMs()).toBeGreaterThan(3_599_000);
   expect(warnings).toEqual([expect.stringContaining("clock differs")]);
 });
+
+test("a token that only ends like a cached one is verified by itself", async () => {
+  const { server, start } = aKeyServer();
+  const { ask } = start();
+  const signature = "s".repeat(100);
+  server.keys = `a.${signature}`;
+  expect(await ask(`a.${signature}`)).toBe("good");
+  expect(await ask(`b.${signature}`)).toBe("unknown-key");
+});

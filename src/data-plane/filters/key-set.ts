@@ -29,12 +29,20 @@ const MAX_CACHED_CHARACTERS = 4 * 1_024 * 1_024;
 /** Date has whole seconds, and a response may have been on its way for some. */
 const MAX_CLOCK_OFFSET_MS = 30_000;
 
+/** Hashing a whole token is slow, so the cache finds it by the end of its signature, and then compares all of it. */
+const INDEXED_CHARACTERS = 32;
+
+interface VerifiedToken {
+  readonly token: string;
+  readonly claims: Claims;
+}
+
 /** One content of a key set, with the tokens that it has verified. They are forgotten together. */
 class Keys {
   readonly text: string;
   readonly #keys: VerifyingKeys;
-  #recent = new Map<string, Claims>();
-  #older = new Map<string, Claims>();
+  #recent = new Map<string, VerifiedToken>();
+  #older = new Map<string, VerifiedToken>();
   #characters = 0;
 
   constructor(text: string, keys: VerifyingKeys) {
@@ -43,16 +51,18 @@ class Keys {
   }
 
   known(token: string): Claims | undefined {
-    const recent = this.#recent.get(token);
-    if (recent !== undefined) return recent;
-    const older = this.#older.get(token);
-    if (older !== undefined) this.#keep(token, older);
-    return older;
+    const end = token.slice(-INDEXED_CHARACTERS);
+    const recent = this.#recent.get(end);
+    if (recent?.token === token) return recent.claims;
+    const older = this.#older.get(end);
+    if (older?.token !== token) return undefined;
+    this.#keep(token, older.claims);
+    return older.claims;
   }
 
   async verify(token: string): Promise<Claims | SignatureFault> {
     const result = await this.#keys.verify(token);
-    if (typeof result !== "string" && !this.#recent.has(token)) this.#keep(token, result);
+    if (typeof result !== "string" && this.known(token) === undefined) this.#keep(token, result);
     return result;
   }
 
@@ -61,7 +71,8 @@ class Keys {
     if (this.#characters > MAX_CACHED_CHARACTERS)
       [this.#older, this.#recent, this.#characters] = [this.#recent, new Map(), token.length];
     // Copied, because a slice would keep its request's whole head alive.
-    this.#recent.set(token.split(".").join("."), claims);
+    const copy = token.split(".").join(".");
+    this.#recent.set(copy.slice(-INDEXED_CHARACTERS), { token: copy, claims });
   }
 }
 
