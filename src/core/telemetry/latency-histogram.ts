@@ -132,8 +132,14 @@ export function halfBucketBoundMs(index: number): number {
   return SMALLEST_BOUND_MS * 2 ** (index / (2 * BOUNDS_PER_DOUBLING));
 }
 
+/** A request's latency goes into several histograms in a row, which then share one logarithm. */
+const latest = { latencyMs: SMALLEST_BOUND_MS, half: 0 };
+
 export function halfBucketOf(latencyMs: number): number {
   if (latencyMs <= SMALLEST_BOUND_MS) return 0;
+  if (latencyMs === latest.latencyMs) return latest.half;
   const steps = Math.log2(latencyMs / SMALLEST_BOUND_MS) * 2 * BOUNDS_PER_DOUBLING;
-  return Math.min(2 * BOUND_COUNT, Math.ceil(steps));
+  latest.latencyMs = latencyMs;
+  latest.half = Math.min(2 * BOUND_COUNT, Math.ceil(steps));
+  return latest.half;
 }

@@ -67,6 +67,8 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   #called: UpstreamService | undefined;
   #tried = NOTHING_TRIED;
   #nowMs = 0;
+  /** One request asks for its backend's service several times, so the parts of the latest key are kept. */
+  #latest = { key: "", namespace: "", service: "" };
 
   constructor(options: RouterOptions<Request>) {
     const { table, random, caller, stickyKey, appliesFilters, takesCookies } = options;
@@ -105,7 +107,8 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   /** @returns `undefined` for a service that is not known yet, and is watched from now on */
   serviceOf(key: ServiceKey, called?: UpstreamService): UpstreamService | undefined {
     if (key === called?.key) return called;
-    const { namespace, service } = splitServiceKey(key);
+    if (key !== this.#latest.key) this.#latest = { key, ...splitServiceKey(key) };
+    const { namespace, service } = this.#latest;
     const found = this.#table.lookup(namespace, service);
     if (found === undefined) this.#table.subscribe?.(namespace, service);
     return found;

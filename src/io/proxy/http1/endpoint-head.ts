@@ -35,8 +35,9 @@ export function endpointHead(
   if (isKnown && known.changes === changes && head.passesHost && known.format === format)
     return known.text;
   const reportFormatLine = format === "" ? "" : `${REPORT_FORMAT_HEADER.name}: ${format}\r\n`;
-  const text =
-    newEndpointHead(head, origin, route, target) + reportFormatLine + connectionLines(head);
+  const lines = newEndpointHead(head, origin, route, target);
+  // Unlike `+`, `join` gives a flat string, which Node copies to a socket faster.
+  const text = [lines, reportFormatLine, connectionLines(head)].join("");
   head.passedOn = { path, strippedPrefix, changes, text, format };
   return text;
 }

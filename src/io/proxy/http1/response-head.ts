@@ -71,11 +71,11 @@ export class ResponseHead {
     return this.bodyKind === "none" ? NO_BODY : new BodyFraming(this.bodyKind, this.bodyBytes);
   }
 
-  /** Returns `lines` followed by `ending`. The result is kept, because V8 copies a newly joined string before it can be written. */
+  /** Returns `lines` followed by `ending`. Unlike `+`, `join` gives a flat string, which Node copies to a socket faster. */
   completedBy(ending: string): string {
     if (ending !== this.#ending) {
       this.#ending = ending;
-      this.#completed = this.lines + ending;
+      this.#completed = [this.lines, ending].join("");
     }
     return this.#completed;
   }
