@@ -56,7 +56,7 @@ const LONG_ROUNDS = 21;
 
 /** Rounds of the other benches, by default and with `--quick`. */
 const ROUNDS: Readonly<Record<string, { readonly usual: number; readonly quick: number }>> = {
-  cost: { usual: 9, quick: 3 },
+  cost: { usual: 8, quick: 3 },
   gateway: { usual: 9, quick: 2 },
   kubernetes: { usual: 10, quick: 2 },
   library: { usual: 15, quick: 3 },

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
 import { builtProgram } from "../../test/support/built-program.ts";
-import { median, round } from "../median.ts";
+import { round } from "../median.ts";
 import { type Backend, startBackends } from "../proxy/backends.ts";
 import type { Figures } from "../proxy/rounds.ts";
 import type { Launch, ProxySubject, RunningProxy } from "../proxy/subject.ts";
@@ -119,12 +119,11 @@ async function measure(
         counts.push(perRequest(busy, quiet));
         say(`${number} of ${rounds} ${name}: ${counts.at(-1)} ${key}`);
       }
-      // Some rounds include a late compilation or a full garbage collection, so only the middle half counts.
+      // Some rounds include a full garbage collection, so only the middle half counts.
       const steady = counts.toSorted((a, b) => a - b).slice(rounds >> 2, rounds - (rounds >> 2));
-      figures[key] = median(steady);
-      figures[`${key}_spread`] = round(
-        (Math.max(...steady) - Math.min(...steady)) / median(steady),
-      );
+      const mean = steady.reduce((sum, one) => sum + one) / steady.length;
+      figures[key] = Math.round(mean);
+      figures[`${key}_spread`] = round((Math.max(...steady) - Math.min(...steady)) / mean);
     }
   });
   // Valgrind turns each reading of the clock into a system call, so these counts need a process of their own.

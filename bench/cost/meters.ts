@@ -12,6 +12,21 @@ type Work = () => Promise<void>;
 
 const REPORT_TIMEOUT_MS = 30_000;
 
+/** Code that runs rarely is still being optimised long after the warm-up. */
+const WITHOUT_COMPILER = [
+  "--toggle-collect=v8::internal::Compiler::CompileOptimized(*",
+  "--collect-atstart=yes",
+];
+
+const STEADY_V8 = [
+  // Valgrind runs one thread at a time, so V8's helper threads would finish their work at arbitrary moments.
+  "--single-threaded",
+  // V8 would take the slow process for idle and shrink its heap. This is the size that a busy agent reaches.
+  "--no-memory-reducer",
+  "--min-semi-space-size=4",
+  "--max-semi-space-size=4",
+];
+
 /** @throws Error that names the package to install. */
 export function requireMeters(): void {
   for (const tool of ["valgrind", "strace"]) {
@@ -24,9 +39,8 @@ export function requireMeters(): void {
 export function underCallgrind(directory: string): Launch {
   const output = `--callgrind-out-file=${join(directory, "callgrind.%p")}`;
   return {
-    launcher: ["valgrind", "--tool=callgrind", "--instr-atstart=no", output],
-    // Valgrind runs one thread at a time, so V8's helper threads would finish their work at arbitrary moments.
-    nodeFlags: ["--single-threaded"],
+    launcher: ["valgrind", "--tool=callgrind", "--instr-atstart=no", ...WITHOUT_COMPILER, output],
+    nodeFlags: STEADY_V8,
   };
 }
 
