@@ -33,5 +33,6 @@ export class LogTimeMean extends Mean {
 
 /** What is left of a difference after its tolerance, with its sign. */
 export function beyond(difference: number, tolerance: number): number {
-  return difference - Math.max(-tolerance, Math.min(tolerance, difference));
+  if (Math.abs(difference) <= tolerance) return 0;
+  return difference > 0 ? difference - tolerance : difference + tolerance;
 }

@@ -9,6 +9,7 @@ import {
 } from "./connection-options.ts";
 import { canBeginHead, HeadFields, isNameCode } from "./head-fields.ts";
 import { type KnownName, knownName } from "./known-names.ts";
+import { readLatin1 } from "./latin1.ts";
 import type { Refusal } from "./refusal.ts";
 
 /** Why a request's head is invalid. */
@@ -56,7 +57,7 @@ export function headAt(
   previous = "",
 ): string | HeadFault | undefined {
   if (previous !== "" && followsEmptyLine(bytes, start + previous.length)) {
-    const text = bytes.toString("latin1", start, start + previous.length);
+    const text = readLatin1(bytes, start, start + previous.length);
     // A shorter head may be followed by other bytes that also end in an empty line.
     return text === previous ? previous : text.slice(0, text.indexOf(HEAD_END) + HEAD_END.length);
   }
@@ -64,7 +65,7 @@ export function headAt(
   if ((end === -1 ? bytes.length : end) - start > MAX_HEAD_BYTES) {
     return { status: 431, message: `its head is larger than ${MAX_HEAD_BYTES} bytes` };
   }
-  if (end !== -1) return bytes.toString("latin1", start, end + HEAD_END.length);
+  if (end !== -1) return readLatin1(bytes, start, end + HEAD_END.length);
   if (canBeginHead(bytes, start)) return undefined;
   return {
     status: 400,

@@ -1,5 +1,6 @@
 import { writeSync, writevSync } from "node:fs";
 import type { Socket } from "node:net";
+import { writeLatin1 } from "../../http1/latin1.ts";
 import { BlockPool, blocks } from "../block-pool.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
@@ -10,9 +11,6 @@ const MAX_TEXT_BYTES = 16 * 1024;
 const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
-
-/** Node's types omit the method behind `write(text, "latin1")`. Calling it directly skips the lookup of the encoding, which costs more than the copy. */
-type Latin1Buffer = Buffer & { latin1Write(text: string, offset: number, length: number): number };
 
 /** By size. The spare block is reused as soon as the kernel has taken its bytes, which is usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
@@ -44,7 +42,9 @@ export function writeOut(socket: Socket, bytes: Buffer): boolean {
  * large piece, even if the kernel took all of it.
  */
 export function isFull(socket: Socket): boolean {
-  const { writableLength, writableHighWaterMark } = socket;
+  const { writableLength } = socket;
+  if (writableLength === 0) return false;
+  const { writableHighWaterMark } = socket;
   if (writableLength < writableHighWaterMark) return false;
   // TLS counts its last write until the next turn of the event loop.
   return !("encrypted" in socket) || writableLength >= writableHighWaterMark + BUFFER_BYTES;
@@ -69,7 +69,7 @@ function sendNow(socket: Socket, head: string, part: Buffer): number {
 
 /** @returns the length in `JOINED` */
 function join(head: string, part: Buffer): number {
-  (JOINED.whole as Latin1Buffer).latin1Write(head, 0, head.length);
+  writeLatin1(JOINED.whole, head);
   if (part.length > 0) JOINED.whole.set(part, head.length);
   return head.length + part.length;
 }
