@@ -136,6 +136,11 @@ export class Scorekeeper {
     }
     if (errors.count === 0) return;
     const usual = this.#usualErrors.value;
+    if (usual === 0 && errors.value === 0) {
+      load.reliability = 1;
+      load.isFailing = false;
+      return;
+    }
     const excess = errors.value - usual;
     const error = Math.sqrt((usual * (1 - usual)) / errors.count);
     // One error proves nothing, however rare errors are.

@@ -127,7 +127,8 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     connection.maxIdleSweeps = Math.min(keepAliveSeconds, MAX_KEEP_ALIVE_SECONDS) - 1;
     const isKept =
       connection.isUsable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
-    if (isKept && !this.#longLived.has(connection)) this.#offer(connection);
+    const isLongLived = this.#longLived.size > 0 && this.#longLived.has(connection);
+    if (isKept && !isLongLived) this.#offer(connection);
     else connection.destroy();
   }
 
