@@ -8,6 +8,7 @@ import { NO_IDENTITY } from "../../core/identity/trust.ts";
 import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../core/model/signals.ts";
 import { keepNextTickFast } from "../../io/fast-next-tick.ts";
+import { makePerformanceGlobalFast } from "../../io/fast-performance-global.ts";
 import { ensureReaper, originalEnvironment } from "../../io/first-process.ts";
 import { stopSignal } from "../../io/stop-signals.ts";
 import { systemClock } from "../../io/system-clock.ts";
@@ -224,6 +225,7 @@ process.on("uncaughtException", (error) => {
 });
 
 keepNextTickFast();
+makePerformanceGlobalFast();
 if (process.argv[2] === "kubernetes") (await import("../../io/release-memory.ts")).keepHeapSmall();
 
 const programs = loadablePrograms({

@@ -6,6 +6,7 @@ import { newFastRandom } from "../../../core/model/fast-random.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
+import { makePerformanceGlobalFast } from "../../../io/fast-performance-global.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
 import { programLog } from "../../../io/program-log.ts";
 import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
@@ -185,6 +186,7 @@ async function start({
 }
 
 keepNextTickFast();
+makePerformanceGlobalFast();
 // A supervisor may signal all processes; the primary drains before it stops its workers.
 for (const signal of [...STOP_SIGNALS, "SIGHUP", "SIGUSR2"]) process.on(signal, () => undefined);
 process.on("disconnect", () => process.exit(1));
