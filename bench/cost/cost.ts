@@ -31,6 +31,9 @@ const WARM_UP = { single: 10_000, concurrent: 30_000 };
 /** A round includes several collections of the young generation. */
 const ROUND_REQUESTS = 4_000;
 
+/** A larger spread adds rounds, up to three times the planned number. */
+const MAX_SPREAD = 0.02;
+
 /** Just enough requests that each periodic traffic report covers every backend. */
 const QUIET = { batches: 20, pauseMs: 500 };
 
@@ -114,16 +117,14 @@ async function measure(
       instructions_single: 1,
     })) {
       const counts: number[] = [];
-      for (let number = 1; number <= rounds; number++) {
+      while (needsRound(counts, rounds)) {
         const busy = await count(() => load.send(ROUND_REQUESTS, inFlight));
         counts.push(perRequest(busy, quiet));
-        say(`${number} of ${rounds} ${name}: ${counts.at(-1)} ${key}`);
+        say(`round ${counts.length} ${name}: ${counts.at(-1)} ${key}`);
       }
-      // Some rounds include a full garbage collection, so only the middle half counts.
-      const steady = counts.toSorted((a, b) => a - b).slice(rounds >> 2, rounds - (rounds >> 2));
-      const mean = steady.reduce((sum, one) => sum + one) / steady.length;
+      const { mean, spread } = steadyState(counts, rounds);
       figures[key] = Math.round(mean);
-      figures[`${key}_spread`] = round((Math.max(...steady) - Math.min(...steady)) / mean);
+      figures[`${key}_spread`] = round(spread);
     }
   });
   // Valgrind turns each reading of the clock into a system call, so these counts need a process of their own.
@@ -136,6 +137,18 @@ async function measure(
     figures["system_calls_single"] = round(single / ROUND_REQUESTS);
   });
   return figures;
+}
+
+/** Deoptimised code and full garbage collections only add instructions, so the cheapest rounds show the steady state. */
+function steadyState(counts: readonly number[], rounds: number): { mean: number; spread: number } {
+  const steady = counts.toSorted((a, b) => a - b).slice(0, Math.ceil(rounds / 2));
+  const mean = steady.reduce((sum, count) => sum + count) / steady.length;
+  return { mean, spread: (Math.max(...steady) - Math.min(...steady)) / mean };
+}
+
+function needsRound(counts: readonly number[], rounds: number): boolean {
+  if (counts.length < rounds) return true;
+  return counts.length < 3 * rounds && steadyState(counts, rounds).spread > MAX_SPREAD;
 }
 
 async function trickle(load: CountedLoad): Promise<void> {
