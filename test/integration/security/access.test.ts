@@ -196,7 +196,9 @@ test("no way into a control plane is missing here", () => {
   );
   const known = [...Object.keys(CALLS), ...[...MESSAGES, ...XDS].map(([path]) => path)];
   // callers.test.ts covers the calls that need a cluster with identities.
-  const guarded = methods.filter((path) => !OPEN.test(path) && !(path in IDENTITY_CALLS));
+  const guarded = methods.filter(
+    (path) => !OPEN.test(path) && (path in CALLS || !(path in IDENTITY_CALLS)),
+  );
   expect(new Set(known)).toEqual(new Set(guarded));
   const pages = { ...probePages(plane, () => false), ...adminPages(plane, NO_ALARMS) };
   const paths = Object.keys(PAGES).map((path) => path.split("?")[0]);
