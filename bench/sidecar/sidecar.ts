@@ -16,8 +16,8 @@ const PER_SECOND = 1_000;
 const ROUND_SECONDS = 4;
 const IDLE_SECONDS = 15;
 
-/** The agent compiles its hot paths in the first one. */
-const WARM_UPS = 2;
+/** At this rate, V8 needs five rounds to optimize the request path. */
+const WARM_UPS = 5;
 
 interface SidecarOptions {
   readonly rounds: number;
