@@ -1,13 +1,14 @@
 import { readFileSync } from "node:fs";
 import { status as Code } from "@grpc/grpc-js";
 import { echo } from "../../core/model/text.ts";
+import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import {
   type ServerReflectionRequest,
   type ServerReflectionResponse,
   ServerReflectionService as V1,
 } from "../../gen/grpc/reflection/v1/reflection.ts";
 import { ServerReflectionService as V1Alpha } from "../../gen/grpc/reflection/v1alpha/reflection.ts";
-import { LazyTimer } from "../proxy/lazy-timer.ts";
+import { systemClock } from "../system-clock.ts";
 import { DescriptorIndex } from "./descriptor-index.ts";
 import { duplex, type UnexpectedError } from "./server/handler.ts";
 import type { GrpcService } from "./server/server.ts";
@@ -32,14 +33,16 @@ export function reflectionServices(
   const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
     (stream) => {
       // Clients open another stream when they have more questions.
-      const timer = new LazyTimer(() => stream.fail(tooSlow()));
-      timer.start(MAX_SMALL_MS);
+      const awaitMessage = () =>
+        peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(tooSlow()));
+      let cancelTimeout = awaitMessage();
       return {
         message(request) {
-          timer.restart();
+          cancelTimeout();
+          cancelTimeout = awaitMessage();
           stream.write(answer(index, request));
         },
-        closed: () => timer.end(),
+        closed: () => cancelTimeout(),
       };
     },
     unexpected,
