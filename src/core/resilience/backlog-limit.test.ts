@@ -1,27 +1,37 @@
 import { expect, test } from "vitest";
+import { FakeClock } from "../../../test/support/fake-clock.ts";
 import { BacklogLimit } from "./backlog-limit.ts";
 
 function aPort() {
-  let nowMs = 0;
+  const clock = new FakeClock();
   const turns: (() => void)[] = [];
   const lengths: number[] = [];
-  const loop = { nowMs: () => nowMs, nextTurn: (task: () => void) => turns.push(task) };
+  const loop = {
+    nowMs: () => clock.nowMs(),
+    after: clock.after.bind(clock),
+    nextTurn: (task: () => void) => turns.push(task),
+  };
   const limit = new BacklogLimit(loop, 8, (length) => lengths.push(length));
   const run = (turnCount: number, acceptedPerTurn: number, turnMs = 10) => {
     for (let i = 0; i < turnCount; i++) {
       for (let n = 0; n < acceptedPerTurn; n++) limit.accepted();
-      nowMs += turnMs;
+      clock.advance(turnMs);
       for (const task of turns.splice(0)) task();
     }
   };
   return { run, lengths, turns };
 }
 
-test("a flood shortens the queue to 200 ms of work until the queue is empty", () => {
+test("a flood shortens the queue to 200 ms of work until the port mostly keeps up", () => {
   const { run, lengths, turns } = aPort();
   run(50, 8);
   run(25, 8, 20);
-  run(1, 0);
+  for (let i = 0; i < 20; i++) {
+    run(1, 0);
+    run(20, 8);
+  }
+  expect(lengths).toEqual([160, 80]);
+  run(200, 0);
   expect(lengths).toEqual([160, 80, Number.POSITIVE_INFINITY]);
   expect(turns).toEqual([]);
 });

@@ -6,8 +6,15 @@ const INTERVAL_MS = 500;
 /** A pause of the process between a few connections is not a flood. */
 const MIN_ACCEPTED = 32;
 
+/** A flood has ended when the port has kept up for most of this time. */
+const REVIEW_MS = 1_000;
+
 /** How long a connection waits in the shortened queue. */
 const TARGET_WAIT_MS = 200;
+
+interface BacklogLoop extends AdmissionLoop {
+  readonly after: (delayMs: number, task: () => void) => void;
+}
 
 /**
  * Shortens the kernel's accept queue while a port cannot keep up. That queue is first in, first out, so under lasting
@@ -15,7 +22,7 @@ const TARGET_WAIT_MS = 200;
  * connection requests, which costs this process nothing. Clients repeat their requests after a second.
  */
 export class BacklogLimit {
-  readonly #loop: AdmissionLoop;
+  readonly #loop: BacklogLoop;
   readonly #socketCount: number;
   readonly #resize: (length: number) => void;
   /** The start of the current interval. It is `undefined` while the port keeps up. */
@@ -23,9 +30,12 @@ export class BacklogLimit {
   #accepted = 0;
   #acceptedBeforeTurn = 0;
   #isLimited = false;
+  #turnAtMs = 0;
+  /** How long the port has not kept up since the last review. */
+  #behindMs = 0;
 
   /** @param resize sets the length of the queue. `Infinity` restores its full length. */
-  constructor(loop: AdmissionLoop, socketCount: number, resize: (length: number) => void) {
+  constructor(loop: BacklogLoop, socketCount: number, resize: (length: number) => void) {
     this.#loop = loop;
     this.#socketCount = socketCount;
     this.#resize = resize;
@@ -44,24 +54,37 @@ export class BacklogLimit {
     // Each socket yields one connection per turn. If half of them had none, the port keeps up.
     const keepsUp = 2 * (this.#accepted - this.#acceptedBeforeTurn) <= this.#socketCount;
     if (this.#sinceMs === undefined || keepsUp) {
-      if (this.#isLimited) this.#resize(Number.POSITIVE_INFINITY);
-      this.#isLimited = false;
       this.#sinceMs = undefined;
       return;
     }
     this.#acceptedBeforeTurn = this.#accepted;
-    const elapsedMs = this.#loop.nowMs() - this.#sinceMs;
+    const nowMs = this.#loop.nowMs();
+    this.#behindMs += nowMs - this.#turnAtMs;
+    this.#turnAtMs = nowMs;
+    const elapsedMs = nowMs - this.#sinceMs;
     if (elapsedMs >= INTERVAL_MS && this.#accepted >= MIN_ACCEPTED) {
-      this.#loop.overloaded?.();
-      this.#isLimited = true;
+      if (!this.#isLimited) this.#keepLimited();
       this.#resize(Math.ceil((this.#accepted * TARGET_WAIT_MS) / elapsedMs));
       this.#beginInterval();
     }
     this.#loop.nextTurn(this.#turn);
   };
 
+  /** The short queue sometimes runs empty during a flood. Restoring it then would let in seconds of repeated connection requests. */
+  #keepLimited(): void {
+    this.#isLimited = true;
+    this.#behindMs = 0;
+    this.#loop.overloaded?.();
+    this.#loop.after(REVIEW_MS, () => {
+      this.#isLimited = this.#behindMs >= REVIEW_MS / 3;
+      if (this.#isLimited) this.#keepLimited();
+      else this.#resize(Number.POSITIVE_INFINITY);
+    });
+  }
+
   #beginInterval(): void {
     this.#sinceMs = this.#loop.nowMs();
+    this.#turnAtMs = this.#sinceMs;
     this.#accepted = 0;
     this.#acceptedBeforeTurn = 0;
   }

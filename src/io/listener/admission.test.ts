@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
 import { admitConnection, EVENT_LOOP, limitBacklog } from "./admission.ts";
@@ -23,8 +22,7 @@ test("a flood changes the backlog of the listening socket, and its end restores 
   limitBacklog([server], 4_096);
   for (let i = 0; i < 100; i++) server.emit("connection");
   now.mockReturnValue(1_000);
-  await turn();
-  await turn();
+  await vi.waitFor(() => expect(listen).toHaveBeenCalledTimes(2), 20_000);
   expect(listen.mock.calls).toEqual([[20], [4_096]]);
   expect(listen.mock.results.map(({ value }) => value)).toEqual([0, 0]);
   expect(overloaded).toHaveBeenCalledOnce();

@@ -72,7 +72,8 @@ export function duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefin
 
 /** Keeps the kernel's accept queues of a port short while the port is flooded. */
 export function limitBacklog(sockets: readonly Server[], fullLength: number): void {
-  const limit = new BacklogLimit(EVENT_LOOP, sockets.length, (length) => {
+  const after = (delayMs: number, task: () => void): void => void setTimeout(task, delayMs).unref();
+  const limit = new BacklogLimit({ ...EVENT_LOOP, after }, sockets.length, (length) => {
     if (Number.isFinite(length)) FLOODED.add(limit);
     else FLOODED.delete(limit);
     const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));
