@@ -15,7 +15,7 @@ import type { PendingHandshakes } from "./pending-handshakes.ts";
 export const MAX_OPENED_A_TURN = 64;
 
 /** Admitted even while too many handshakes are pending, so that silent clients cannot keep other clients out. */
-export const OPENED_AFTER_A_PAUSE = 8;
+export const OPENED_AFTER_A_PAUSE = 2;
 
 /** Clients give up after 5 s without an answer, so a connection that waited this long is not worth admitting. */
 export const PATIENCE_MS = 4_000;
