@@ -31,6 +31,8 @@ export interface Target {
 export interface Goodput {
   readonly peak: number;
   readonly overloaded: number;
+  /** The share of its CPU limit that the twin used. A low share means that the load generator limited the peak. */
+  readonly saturation: number;
 }
 
 /**
@@ -43,7 +45,7 @@ export async function measureGoodput(
   isLong: boolean,
 ): Promise<Goodput> {
   // The first overload makes V8 recompile the request path, which takes half a minute under the CPU limit.
-  await warmUpAndOverload(subject, twin, REHEARSAL);
+  if (!isLong) await warmUpAndOverload(subject, twin, REHEARSAL);
   return warmUpAndOverload(subject, twin, isLong ? LONG_OVERLOAD : OVERLOAD);
 }
 
@@ -68,11 +70,13 @@ async function warmUpAndOverload(
   const share = Math.min(CPU_SHARE.max, Math.max(CPU_SHARE.min, wantedShare));
   const measure = async (): Promise<Goodput> => {
     phase = "overload";
+    const beforeMs = cpuMs(twin.pid);
     const [peak, overloaded] = await Promise.all([
       successRate(reference, times),
       successRate(crowd, times),
     ]);
-    return { peak, overloaded };
+    const saturation = (cpuMs(twin.pid) - beforeMs) / (share * (times.leadMs + times.countMs));
+    return { peak, overloaded, saturation };
   };
   try {
     return await withCpuLimit(twin.pid, share, () => withCpuLimit(subject.pid, share, measure));

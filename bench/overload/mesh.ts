@@ -1,15 +1,8 @@
-import { execFile } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { promisify } from "node:util";
-import type { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
-import { builtProgram } from "../../test/support/built-program.ts";
+import type { Protocol } from "../../src/core/model/instance.ts";
 import type { PairFiles } from "../../test/support/certificates.ts";
-import { freePort } from "../../test/support/free-port.ts";
-import { type Server, startProgram } from "../processes.ts";
 import type { Backend } from "../proxy/backends.ts";
 import { instance } from "../proxy/weir.ts";
-import { DEADLINE_MS } from "./clients.ts";
+import { freeAddress, type Programs, type Subject } from "./subject.ts";
 
 /** A gateway does not serve names under `.weir`. */
 export const SITE = "shop.example.com";
@@ -20,16 +13,10 @@ const ROUTE = {
   spec: { rules: [{ backends: [{ service: "echo" }] }] },
 };
 
-/** A Weir process with its metrics. */
-export interface Subject extends Server {
-  /** Asks the admin port, as an orchestrator does. */
-  isReady(): Promise<boolean>;
-  /** Returns the sum of all series of a metric. */
-  total(metric: string): Promise<number>;
-}
+const ACCESS = { kind: "Access", name: "echo", spec: { allow: [{ callers: ["web"] }] } };
 
 /** A replica, a gateway, and an agent that holds the leases of all instances. */
-export interface OverloadMesh {
+export interface PlainMesh {
   readonly server: Subject;
   readonly agent: Subject;
   readonly gateway: Subject;
@@ -37,49 +24,20 @@ export interface OverloadMesh {
   readonly inbound: string;
 }
 
-const freeAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+/** Two agents that use mutual TLS. */
+export interface SecureMesh {
+  readonly caller: Subject;
+  /** Serves several instances, because a caller never ejects the only instance of a service. */
+  readonly callee: Subject;
+}
 
-/** Starts the packaged programs with default settings. */
-export async function startMesh(
-  folder: string,
+/** Starts a mesh without identities. */
+export async function startPlainMesh(
+  programs: Programs,
   backends: readonly Backend[],
   { cert, key }: PairFiles,
-  cleanup: CleanupStack,
-): Promise<OverloadMesh> {
-  const weir = builtProgram();
-  const start = async (
-    name: string,
-    portFlag: string,
-    flags: readonly string[],
-  ): Promise<Subject> => {
-    const [address, admin] = [await freeAddress(), await freeAddress()];
-    const command = [
-      process.execPath,
-      weir,
-      name,
-      portFlag,
-      address,
-      "--admin",
-      admin,
-      "--state-dir",
-      join(folder, name),
-      ...flags,
-    ];
-    const isReady = async () =>
-      (
-        await fetch(`http://${admin}/${name === "server" ? "readyz" : "ready"}`, {
-          signal: AbortSignal.timeout(DEADLINE_MS),
-        })
-      ).ok;
-    const program = await startProgram(name, command, address, isReady);
-    cleanup.defer(program.stop);
-    return { ...program, isReady, total: (metric) => totalAt(admin, metric) };
-  };
-  const jsonFile = (name: string, content: object): string => {
-    writeFileSync(join(folder, name), JSON.stringify(content));
-    return join(folder, name);
-  };
-  const server = await start("server", "--listen", ["--settle-after=0s"]);
+): Promise<PlainMesh> {
+  const server = await programs.start("server", ["--settle-after=0s"]);
   const controlPlane = `--control-plane=${server.address}`;
   const inbound = await freeAddress();
   const direct = backends.map((backend, index) => ({
@@ -87,32 +45,34 @@ export async function startMesh(
     probe: { http: "/" },
   }));
   const instances = [...direct.slice(1), { ...direct[0], service: "behind", inbound }];
-  const agent = await start("agent", "--listen", [
-    controlPlane,
-    "--config",
-    jsonFile("agent.json", { instances }),
-  ]);
-  await promisify(execFile)(process.execPath, [
-    weir,
-    "apply",
-    "-f",
-    jsonFile("route.json", ROUTE),
-    "--server",
-    server.address,
-  ]);
-  const gateway = await start("gateway", "--https", [
-    controlPlane,
-    "--route=edge",
-    "--https-cert",
-    cert,
-    "--https-key",
-    key,
-  ]);
+  const config = programs.jsonFile("agent.json", { instances });
+  const agent = await programs.start("agent", [controlPlane, "--config", config]);
+  const route = programs.jsonFile("route.json", ROUTE);
+  await programs.run("apply", "-f", route, "--server", server.address);
+  const tls = ["--https-cert", cert, "--https-key", key];
+  const gateway = await programs.start("gateway", [controlPlane, "--route=edge", ...tls]);
   return { server, agent, gateway, inbound };
 }
 
-async function totalAt(admin: string, metric: string): Promise<number> {
-  const text = await (await fetch(`http://${admin}/metrics`)).text();
-  const samples = text.matchAll(new RegExp(`^${metric}(?:\\{.*\\})? (\\S+)$`, "gm"));
-  return [...samples].reduce((sum, [, value]) => sum + Number(value), 0);
+/** Starts a strict mesh with an access rule. */
+export async function startSecureMesh(
+  programs: Programs,
+  backends: readonly Backend[],
+  protocol: Protocol,
+): Promise<SecureMesh> {
+  const identity = `--identity=${programs.path("operator")}`;
+  await programs.run("init", "--state-dir", programs.path("server"), identity);
+  const { address } = await programs.start("server", ["--settle-after=0s"]);
+  const operate = (...args: string[]): Promise<string> =>
+    programs.run(...args, "--server", address, identity);
+  await operate("apply", "-f", programs.jsonFile("access.json", ACCESS));
+  const startAgent = async (service: string, instances: readonly object[]): Promise<Subject> => {
+    const config = programs.jsonFile(`${service}.json`, { controlPlane: [address], instances });
+    const token = await operate("token", "create", "--service", service);
+    return programs.start("agent", ["--config", config, "--join", token], service);
+  };
+  const instances: object[] = [];
+  for (const [index, backend] of backends.entries())
+    instances.push({ ...instance(backend, index, protocol), inbound: await freeAddress() });
+  return { callee: await startAgent("echo", instances), caller: await startAgent("web", []) };
 }

@@ -6,11 +6,13 @@ import { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
 import { TestCa } from "../../test/support/certificates.ts";
 import { round } from "../median.ts";
 import { startBackends } from "../proxy/backends.ts";
+import { startHttp2Backends } from "../proxy/h2-backends.ts";
 import type { BenchResult } from "../result.ts";
 import { baselines, measureCrowds } from "./crowd.ts";
 import { measureGoodput } from "./goodput.ts";
-import { type OverloadMesh, startMesh } from "./mesh.ts";
-import { WORKLOADS } from "./workloads.ts";
+import { startPlainMesh, startSecureMesh } from "./mesh.ts";
+import { Programs, type Subject } from "./subject.ts";
+import { type Meshes, WORKLOADS } from "./workloads.ts";
 
 interface OverloadOptions {
   /** `crowd`, or a part of a workload's name. */
@@ -18,6 +20,9 @@ interface OverloadOptions {
   readonly long: boolean;
   readonly say: (line: string) => void;
 }
+
+/** Gives a measurement its own processes, so that its result does not depend on the measurements before it. */
+type WithMeshes = <Result>(measure: (meshes: Meshes) => Promise<Result>) => Promise<Result>;
 
 /** Runs the benchmark. */
 export async function overload(options: OverloadOptions): Promise<BenchResult> {
@@ -32,50 +37,81 @@ export async function overload(options: OverloadOptions): Promise<BenchResult> {
   try {
     const { addresses } = await cleanup.open(startBackends, (backends) => backends.stop());
     const certificate = new TestCa(folder).issue({});
-    const start = () =>
-      startMesh(mkdtempSync(join(folder, "mesh-")), addresses, certificate, cleanup);
-    const meshes = [await start(), await start(), await start()] as const;
-    const gateways = meshes.map(({ gateway }) => gateway);
-    const crowds = ["", "crowd"].includes(only)
-      ? await measureCrowds(gateways, baselines(folder, addresses.slice(1), certificate), say)
-      : undefined;
-    const goodput = only === "crowd" ? {} : await goodputFigures(meshes[0], meshes[1], options);
-    return {
-      figures: { ...crowds?.figures, ...goodput, ...(await damage(meshes)) },
-      peers: crowds?.peers ?? {},
+    const http2 = await cleanup.open(startHttp2Backends, (backends) => backends.stop());
+    const backends = { http1: addresses, http2: http2.addresses };
+    const damage: Record<string, number> = {};
+    const withMeshes: WithMeshes = async (measure) => {
+      const own = new CleanupStack();
+      const subjects: Subject[] = [];
+      const programs = (): Programs =>
+        new Programs(mkdtempSync(join(folder, "mesh-")), own, subjects);
+      try {
+        const result = await measure({
+          plain: () => startPlainMesh(programs(), addresses, certificate),
+          secure: (protocol) => startSecureMesh(programs(), backends[protocol].slice(2), protocol),
+        });
+        for (const [name, count] of Object.entries(await damageOf(subjects)))
+          damage[name] = (damage[name] ?? 0) + count;
+        return result;
+      } finally {
+        await own.close();
+      }
     };
+    const crowds = ["", "crowd"].includes(only)
+      ? await withMeshes(async ({ plain }) => {
+          const gateways = [await plain(), await plain(), await plain()].map(
+            ({ gateway }) => gateway,
+          );
+          return measureCrowds(gateways, baselines(folder, addresses.slice(1), certificate), say);
+        })
+      : undefined;
+    const goodput = only === "crowd" ? {} : await goodputFigures(withMeshes, options);
+    return { figures: { ...crowds?.figures, ...goodput, ...damage }, peers: crowds?.peers ?? {} };
   } finally {
     await cleanup.close();
   }
 }
 
 async function goodputFigures(
-  mesh: OverloadMesh,
-  twinMesh: OverloadMesh,
+  withMeshes: WithMeshes,
   { only, long, say }: OverloadOptions,
 ): Promise<Record<string, number>> {
   const figures: Record<string, number> = {};
+  const saturations: number[] = [];
+  let unreported = 0;
   const ratios: number[] = [];
   const probes: Promise<boolean>[] = [];
   for (const { name, targetIn } of WORKLOADS) {
     if (!name.includes(only)) continue;
-    const subject = targetIn(mesh);
-    const twin = targetIn(twinMesh);
-    const probing = setInterval(() => probes.push(subject.isReady().catch(() => false)), 2_000);
-    const { peak, overloaded } = await measureGoodput(subject, twin, long);
-    clearInterval(probing);
-    say(`${name}: peak ${Math.round(peak)}/s, goodput ${Math.round(overloaded)}/s`);
+    const { peak, overloaded, saturation } = await withMeshes(async (meshes) => {
+      const [subject, twin] = await Promise.all([targetIn(meshes), targetIn(meshes)]);
+      const probing = setInterval(() => probes.push(subject.isReady().catch(() => false)), 2_000);
+      const goodput = await measureGoodput(subject, twin, long);
+      clearInterval(probing);
+      await Promise.all(probes);
+      if ((await subject.total("weir(?:_agent)?_overloaded")) === 0) unreported++;
+      return goodput;
+    });
+    say(
+      `${name}: peak ${Math.round(peak)}/s at ${round(saturation)} of the CPU limit, goodput ${Math.round(overloaded)}/s`,
+    );
+    saturations.push(round(saturation));
     ratios.push(round(overloaded / peak));
     figures[`peak_per_second_${name}`] = Math.round(peak);
     figures[`goodput_ratio_${name}`] = round(overloaded / peak);
   }
   const failed = (await Promise.all(probes)).filter((isReady) => !isReady);
-  return { ...figures, goodput_ratio_min: Math.min(...ratios), failed_probes: failed.length };
+  return {
+    ...figures,
+    goodput_ratio_min: Math.min(...ratios),
+    peak_saturation_min: Math.min(...saturations),
+    unreported_overloads: unreported,
+    failed_probes: failed.length,
+  };
 }
 
 /** All instances and replicas are healthy throughout, so each of these events is a false verdict. */
-async function damage(meshes: readonly OverloadMesh[]): Promise<Record<string, number>> {
-  const subjects = meshes.flatMap(({ server, agent, gateway }) => [server, agent, gateway]);
+async function damageOf(subjects: readonly Subject[]): Promise<Record<string, number>> {
   const logs = subjects.map((subject) => subject.output()).join("");
   const total = async (metric: string): Promise<number> => {
     const totals = await Promise.all(subjects.map((subject) => subject.total(metric)));

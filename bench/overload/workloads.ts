@@ -2,9 +2,10 @@ import { DiscoveryServiceService, ResolveRequest } from "../../src/gen/weir/v1/d
 import { HOST } from "../proxy/subject.ts";
 import { type Clients, SerialClients } from "./clients.ts";
 import type { Target } from "./goodput.ts";
-import { type OverloadMesh, SITE, type Subject } from "./mesh.ts";
+import { type PlainMesh, type SecureMesh, SITE } from "./mesh.ts";
 import { type Http2Request, MultiplexedClients } from "./multiplexed-clients.ts";
 import { http1, type Protocol, unaryGrpc } from "./protocols.ts";
+import type { Subject } from "./subject.ts";
 
 interface Port {
   readonly subject: Subject;
@@ -12,12 +13,18 @@ interface Port {
   readonly http2: Http2Request;
 }
 
-interface Workload {
-  readonly name: string;
-  readonly targetIn: (mesh: OverloadMesh) => Subject & Target;
+/** Starts the meshes that a workload needs. */
+export interface Meshes {
+  plain(): Promise<PlainMesh>;
+  secure(protocol: "http1" | "http2"): Promise<SecureMesh>;
 }
 
-const PORTS: Record<string, (mesh: OverloadMesh) => Port> = {
+interface Workload {
+  readonly name: string;
+  readonly targetIn: (meshes: Meshes) => Promise<Subject & Target>;
+}
+
+const PORTS: Record<string, (mesh: PlainMesh) => Port> = {
   gateway: ({ gateway }) => httpPort(gateway, "https", gateway.address, SITE),
   outbound: ({ agent }) => httpPort(agent, "http", agent.address, HOST),
   inbound: ({ agent, inbound }) => httpPort(agent, "http", inbound, HOST),
@@ -31,15 +38,30 @@ const CLIENTS: Record<string, (port: Port) => Clients> = {
 };
 
 /** Each kind of port with each kind of client. */
-export const WORKLOADS: readonly Workload[] = Object.entries(PORTS).flatMap(([portName, portIn]) =>
+const DIRECT: readonly Workload[] = Object.entries(PORTS).flatMap(([portName, portIn]) =>
   Object.entries(CLIENTS).map(([clientName, clientsOf]) => ({
     name: `${portName}_${clientName}`,
-    targetIn(mesh: OverloadMesh) {
-      const port = portIn(mesh);
+    async targetIn(meshes: Meshes) {
+      const port = portIn(await meshes.plain());
       return { ...port.subject, clients: clientsOf(port) };
     },
   })),
 );
+
+/** The clients reach the overloaded inbound ports through an agent that has CPU time to spare. */
+const THROUGH_CALLER = (["http1", "http2"] as const).map(
+  (protocol): Workload => ({
+    name: `inbound_mtls_${protocol}`,
+    async targetIn(meshes) {
+      const { caller, callee } = await meshes.secure(protocol);
+      const { http2 } = httpPort(caller, "http", caller.address, HOST);
+      return { ...callee, clients: new MultiplexedClients(http2) };
+    },
+  }),
+);
+
+/** All workloads, in the order in which they run. */
+export const WORKLOADS: readonly Workload[] = [...DIRECT, ...THROUGH_CALLER];
 
 function httpPort(subject: Subject, scheme: string, address: string, host: string): Port {
   const http2 = { origin: `${scheme}://${address}`, headers: { ":authority": host } };
