@@ -6,6 +6,7 @@ import {
   type AdmissionStats,
 } from "../../core/resilience/admission-queue.ts";
 import { BacklogLimit } from "../../core/resilience/backlog-limit.ts";
+import { Saturation } from "../../core/resilience/saturation.ts";
 
 /** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
@@ -18,6 +19,17 @@ export const EVENT_LOOP: AdmissionLoop = {
   nextTurn: (task) => void setImmediate(task),
   overloaded() {
     overloadedAtMs = performance.now();
+  },
+};
+
+const SATURATION = new Saturation(() => performance.nodeTiming.idleTime);
+
+/** Requests await turns only while there are many of them, so an idle proxy spends nothing on this measurement. */
+const REQUEST_LOOP: AdmissionLoop = {
+  ...EVENT_LOOP,
+  nextTurn(task) {
+    if (SATURATION.observe(performance.now())) EVENT_LOOP.overloaded?.();
+    setImmediate(task);
   },
 };
 
@@ -35,12 +47,12 @@ const REQUEST_LIMITS = {
 };
 
 /** The HTTP/1.1 requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
-export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, EVENT_LOOP);
+export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, REQUEST_LOOP);
 
 /** The HTTP/2 requests of all proxy ports. */
 export const STREAMS = new AdmissionQueue(
   { ...REQUEST_LIMITS, perTurn: 128, shedsEarly: true },
-  EVENT_LOOP,
+  REQUEST_LOOP,
 );
 
 /** The unary calls of all gRPC ports. */

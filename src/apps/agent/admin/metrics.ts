@@ -273,7 +273,7 @@ function admission(text: MetricsText, process: ProcessStats): void {
     }));
   text.gauge(
     "weir_agent_overloaded",
-    "1 if connections or requests arrived faster than the process could start them within the last 20 s.",
+    "1 if connections or requests saturated the process or arrived faster than it could start them within the last 20 s.",
     one(process.isOverloaded ? 1 : 0),
   );
   text.gauge(

@@ -127,7 +127,7 @@ export const AGENT_RULES: readonly CheckRule[] = [
     find: ofAgent(({ id, isOverloaded }) =>
       onlyIf(isOverloaded, () => ({
         subject: `agent ${id}`,
-        what: "Within the last 20 s, connections or requests arrived faster than the process could start them.",
+        what: "Within the last 20 s, connections or requests saturated the process or arrived faster than it could start them.",
         fix: "weir agent --workers 2    # or weir gateway --workers 2. In a container, also raise the CPU limit",
       })),
     ),

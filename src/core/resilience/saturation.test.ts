@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { Saturation } from "./saturation.ts";
+
+test("only five seconds with hardly any idle time count as saturation", () => {
+  let idleMs = 0;
+  const saturation = new Saturation(() => idleMs);
+  expect(saturation.observe(60_000)).toBe(false);
+  expect(saturation.observe(64_000)).toBe(false);
+  idleMs += 400;
+  expect(saturation.observe(65_000)).toBe(true);
+  idleMs += 600;
+  expect(saturation.observe(70_000)).toBe(false);
+});

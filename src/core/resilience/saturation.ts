@@ -1,0 +1,27 @@
+/** A shorter period without idle time is a burst. */
+const PERIOD_MS = 5_000;
+
+const MAX_IDLE_SHARE = 0.1;
+
+/**
+ * Detects that a process has no time to spare. Its admission queues stay short if its callers limit their connections, because the
+ * backlog then waits in the callers.
+ */
+export class Saturation {
+  readonly #idleMs: () => number;
+  #start: { readonly atMs: number; readonly idleMs: number } | undefined;
+
+  /** @param idleMs returns the total time for which the event loop has waited for events */
+  constructor(idleMs: () => number) {
+    this.#idleMs = idleMs;
+  }
+
+  /** Returns true at the end of each saturated period. */
+  observe(nowMs: number): boolean {
+    const start = this.#start;
+    if (start !== undefined && nowMs - start.atMs < PERIOD_MS) return false;
+    const idleMs = this.#idleMs();
+    this.#start = { atMs: nowMs, idleMs };
+    return start !== undefined && idleMs - start.idleMs < MAX_IDLE_SHARE * (nowMs - start.atMs);
+  }
+}
