@@ -29,6 +29,8 @@ export class EndpointLoad {
   unanswered = 0;
   /** When it last answered anything, or got a request while it had none. */
   heardAtMs = 0;
+  /** When a response of the endpoint last began or ended. */
+  respondedAtMs = Number.NEGATIVE_INFINITY;
   /** Moving average of the time to the first byte, for operators. 0 is unknown. */
   ewmaMs = 0;
   /** When `ewmaMs` was last updated. */
@@ -76,6 +78,11 @@ export class EndpointLoad {
 
   constructor(endpoint: Endpoint) {
     this.endpoint = endpoint;
+  }
+
+  responded(nowMs: number): void {
+    this.heardAtMs = nowMs;
+    this.respondedAtMs = nowMs;
   }
 
   /** Whether clients with a session still get here, although it drains. */

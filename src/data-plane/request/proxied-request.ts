@@ -162,7 +162,7 @@ export class ProxiedRequest implements AttemptListener {
   headReceived(): void {
     if (this.#firstByteAtMs !== undefined || this.#load === undefined) return;
     this.#firstByteAtMs = this.#context.clock.nowMs();
-    this.#load.heardAtMs = this.#firstByteAtMs;
+    this.#load.responded(this.#firstByteAtMs);
     this.#load.unanswered = 0;
   }
 
@@ -197,6 +197,7 @@ export class ProxiedRequest implements AttemptListener {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
+    const isOnlyBusy = this.#isOnlyBusy(end, service, load, nowMs);
     service.end(
       load,
       outcome,
@@ -205,7 +206,7 @@ export class ProxiedRequest implements AttemptListener {
       respondedAtMs,
       this.#firstByteAtMs,
       this.#choice,
-      this.#isOnlyBusy(end, load),
+      isOnlyBusy,
     );
     const told = this.#refusal;
     const refusal = outcome === "client_error" ? told : undefined;
@@ -218,15 +219,13 @@ export class ProxiedRequest implements AttemptListener {
       return;
     }
     if (end === "responded") {
-      if (load.ejection !== undefined) {
-        this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
-      }
+      this.#answered(service, load);
       this.#finish(status, undefined, nowMs, refusal);
       return;
     }
     if (end === "protocol-error")
       this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
-    this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
+    if (!isOnlyBusy) this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
     else this.#giveUp(end, status, nowMs, told);
@@ -255,6 +254,12 @@ export class ProxiedRequest implements AttemptListener {
   #chooseErrorPage(status: number, reason: ReasonFlag): void {
     const pages = this.isPublic ? this.called?.rules?.errorPages : undefined;
     if (pages !== undefined) this.#exchange.errorPage = pages(this.#exchange, status, reason);
+  }
+
+  #answered(service: UpstreamService, load: EndpointLoad): void {
+    if (load.ejection === undefined) return;
+    const { traffic } = this.#exchange;
+    this.#context.ejections.answered({ service, load, traffic }, this.#attemptAtMs);
   }
 
   #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
@@ -339,10 +344,18 @@ export class ProxiedRequest implements AttemptListener {
   }
 
   /** Whether the endpoint serves other requests, but had no room for this one. */
-  #isOnlyBusy(end: AttemptEnd, load: EndpointLoad): boolean {
-    return end === "pool-full"
-      ? load.heardAtMs > this.#attemptAtMs
-      : this.#refusal?.cause === "overload";
+  #isOnlyBusy(
+    end: AttemptEnd,
+    service: UpstreamService,
+    load: EndpointLoad,
+    nowMs: number,
+  ): boolean {
+    if (this.#refusal?.cause === "overload") return true;
+    if (end === "responded") return false;
+    // An endpoint that is stopping also finishes its other requests, but it refuses connections at once.
+    const hasWaited = nowMs + TIMER_JITTER_MS >= this.#attemptAtMs + service.quickConnectMs;
+    const foundNoRoom = end === "pool-full" || (end === "connect-failed" && hasWaited);
+    return foundNoRoom && load.respondedAtMs > this.#attemptAtMs;
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {

@@ -297,3 +297,22 @@ test("a shed request is rejected, and reaches no endpoint", () => {
   expect(exchange.rejected).toMatchObject({ status: 503, reason: "UO" });
   expect([exchange.targets, path.inFlight]).toEqual([[], 0]);
 });
+
+test.each([
+  { afterMs: 100, responds: true, ejections: 0 },
+  { afterMs: 100, responds: false, ejections: 1 },
+  { afterMs: 1, responds: true, ejections: 1 },
+])(
+  "a connect that fails after $afterMs ms causes $ejections ejections (other responses: $responds)",
+  (expected) => {
+    const { path, service, clock } = pathTo(2);
+    const exchange = new ScriptedExchange(["connect-failed", "responded"]);
+    exchange.onAttempt = () => {
+      clock.advance(expected.afterMs);
+      if (expected.responds) for (const load of service.loads) load.responded(clock.nowMs());
+    };
+    path.handle(exchange);
+    expect(exchange.targets).toHaveLength(2);
+    expect(service.stats.ejections).toBe(expected.ejections);
+  },
+);

@@ -160,3 +160,12 @@ test("the only endpoint is never ejected, and nothing goes on after the stop", a
   await pass(60_000);
   expect(probed).toEqual([]);
 });
+
+test("an unanswered probe does not eject an endpoint that responds to requests meanwhile", async () => {
+  const { ejections, suspect, pickedIds, pass, clock } = serviceOf("abc");
+  for (const id of "bc") ejections.suspected(suspect(id));
+  clock.advance(100);
+  suspect("b").load.responded(clock.nowMs());
+  await pass(0);
+  expect(pickedIds()).toBe("ab");
+});

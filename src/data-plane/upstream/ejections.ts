@@ -122,12 +122,19 @@ export class Ejections {
     const beganAtMs = clock.nowMs();
     const probe = { kind: "tcp", host: address.value, port } as const;
     void prober.probe(probe, connectTimeoutMs, abort.signal).then((result) => {
-      if (!abort.signal.aborted) this.#probed(suspect, result, clock.nowMs() - beganAtMs);
+      if (!abort.signal.aborted) this.#probed(suspect, result, beganAtMs);
     });
   }
 
-  #probed(suspect: Suspect, { ok, detail, isUnsent }: ProbeResult, tookMs: number): void {
+  #probed(
+    suspect: Suspect,
+    { ok, detail, isUnsent, isRefused }: ProbeResult,
+    beganAtMs: number,
+  ): void {
     const { service, load } = suspect;
+    const tookMs = this.#deps.clock.nowMs() - beganAtMs;
+    // A flooded port ignores connection requests, but serves its open connections.
+    const isOnlyBusy = !isRefused && load.respondedAtMs > beganAtMs;
     this.#pending.delete(load);
     if (ok) {
       if (tookMs > service.quickConnectMs) load.isFar = true;
@@ -137,7 +144,7 @@ export class Ejections {
       this.#deps.retirePool(poolKey(service.key, id, registrationId));
       if (isBehindAgent(load.endpoint)) load.unprovenSinceMs = this.#deps.clock.nowMs();
       this.#return(suspect);
-    } else if (isUnsent) {
+    } else if (isUnsent || isOnlyBusy) {
       if (load.ejection !== undefined) this.#probeLater(suspect);
     } else if (load.ejection === undefined) this.#eject(suspect, detail);
     else {

@@ -288,7 +288,7 @@ export class UpstreamService {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
     const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
-    if (outcome === "success" || outcome === "client_error") load.heardAtMs = nowMs;
+    if (outcome === "success" || outcome === "client_error") load.responded(nowMs);
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
     // A busy endpoint is avoided but not ejected, because its load would move to the others.
     const scored = isOnlyBusy && outcome === "failure" ? "client_error" : outcome;

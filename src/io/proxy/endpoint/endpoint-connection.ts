@@ -53,6 +53,8 @@ export interface RequestCarrier {
 
 /** The pool that a connection belongs to. */
 export interface ConnectionOwner {
+  /** A pool lets its connections count their reads here, which shows whether the endpoint is alive. */
+  readCount?: number;
   connected(connection: EndpointConnection): void;
   upgraded?(connection: EndpointConnection): void;
   closed(connection: EndpointConnection, error: Error | undefined): void;
@@ -91,6 +93,8 @@ export class EndpointConnection implements RequestCarrier {
   /** Sweeps after which it is closed, before the endpoint closes it. */
   maxIdleSweeps = 0;
   isConnected = false;
+  /** Whether opening this connection timed out while the endpoint responded on other connections. */
+  wasCrowdedOut = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
   /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
@@ -115,15 +119,19 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, received });
     // A stream is accepted by the other agent, and not by its kernel.
-    this.#cancelTimeout = this.#limit(
+    this.#cancelTimeout = this.limitOpening(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
-      "connection",
+      "no connection",
     );
     this.socket.on("connect", () => {
       this.#cancelTimeout();
       if (closeIfInReserve(this.socket, "dialled")) return;
       if (target.tls === undefined || stream !== undefined) this.#connected();
-      else this.#cancelTimeout = this.#limit(connectTimeoutMs * HANDSHAKE_FACTOR, "TLS handshake");
+      else
+        this.#cancelTimeout = this.limitOpening(
+          connectTimeoutMs * HANDSHAKE_FACTOR,
+          "no TLS handshake",
+        );
     });
     this.socket.on("secureConnect", () => {
       if (!hasTunnelStatus(this.socket)) this.#connected();
@@ -191,10 +199,13 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.destroy(why === undefined ? undefined : new Error(why));
   }
 
-  #limit(timeoutMs: number, what: string): () => void {
-    return peerTimeout(systemClock, timeoutMs, () =>
-      this.socket.destroy(new Error(`no ${what} within ${timeoutMs} ms`)),
-    );
+  /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
+  limitOpening(timeoutMs: number, problem: string): () => void {
+    const { readCount } = this.#owner;
+    return peerTimeout(systemClock, timeoutMs, () => {
+      this.wasCrowdedOut = this.#owner.readCount !== readCount;
+      this.destroy(`${problem} within ${timeoutMs} ms`);
+    });
   }
 
   #connected(): void {
@@ -220,6 +231,8 @@ export class EndpointConnection implements RequestCarrier {
       this.socket.destroy();
       return true;
     }
+    const owner = this.#owner;
+    if (owner.readCount !== undefined) owner.readCount++;
     return this.user.received(bytes);
   }
 

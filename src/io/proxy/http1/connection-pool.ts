@@ -54,6 +54,7 @@ const STREAM_CHECK_MS = 50;
 export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly target: AttemptTarget;
   readonly heads = new ResponseHeads();
+  readCount = 0;
   readonly #idle: EndpointConnection[] = [];
   readonly #all = new Set<EndpointConnection>();
   /** The WebSockets and event streams among `#all`. They do not count against the limit, and are not reused. */
@@ -181,16 +182,20 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     // Some servers close after every response without announcing it, which would fail the next request.
     const { isEnded, answeredCount, idleSweeps } = connection;
     if (isEnded && answeredCount === 1 && idleSweeps === 0) this.#distrustSweeps = DISTRUST_SWEEPS;
-    if (!connection.isConnected) {
-      this.#connecting--;
-      // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
-      const isForAll = this.#mayShare && "encrypted" in connection.socket;
-      const failed = isForAll ? [...this.#waiting] : [this.#nextWaiter()];
-      if (isForAll) this.#waiting.clear();
-      const why = error ?? new Error("the connection was closed before it was open");
-      for (const waiter of failed) waiter?.connectFailed(why);
-    }
+    if (!connection.isConnected) this.#connectFailed(connection, error);
     this.#connect();
+  }
+
+  #connectFailed(connection: EndpointConnection, error: Error | undefined): void {
+    this.#connecting--;
+    // A busy endpoint frees its open connections, so the waiters continue until their own timeouts.
+    if (connection.wasCrowdedOut) return;
+    // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
+    const isForAll = this.#mayShare && "encrypted" in connection.socket;
+    const failed = isForAll ? [...this.#waiting] : [this.#nextWaiter()];
+    if (isForAll) this.#waiting.clear();
+    const why = error ?? new Error("the connection was closed before it was open");
+    for (const waiter of failed) waiter?.connectFailed(why);
   }
 
   /** Opens connections while there are more waiting requests than pending connections. */

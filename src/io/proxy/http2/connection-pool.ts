@@ -16,6 +16,7 @@ const MAX_IDLE_SWEEPS = 60;
 /** HTTP/2 connections to one process of an endpoint. Another one is opened when the others are full. */
 export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2ConnectionOwner {
   readonly target: AttemptTarget;
+  readCount = 0;
   readonly #all = new Set<EndpointConnection>();
   readonly #open = new Map<EndpointConnection, Http2EndpointConnection>();
   /** In order of arrival. */
@@ -95,7 +96,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
 
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
-    if (!this.#open.delete(connection)) {
+    if (!this.#open.delete(connection) && !connection.wasCrowdedOut) {
       // All waiters were waiting for this connection.
       const waiting = [...this.#waiting];
       this.#waiting.clear();

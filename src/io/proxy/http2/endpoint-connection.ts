@@ -1,6 +1,4 @@
-import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import { errorText } from "../../error-text.ts";
-import { systemClock } from "../../system-clock.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { SWEEP_INTERVAL_MS } from "../endpoint/pools-by-process.ts";
 import { listBytes } from "./block-fields.ts";
@@ -95,9 +93,10 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     super(connection.socket);
     this.connection = connection;
     this.#owner = owner;
-    this.#cancelReadyTimeout = peerTimeout(systemClock, readyTimeoutMs, () => {
-      connection.destroy(`it sent no HTTP/2 settings within ${readyTimeoutMs} ms`);
-    });
+    this.#cancelReadyTimeout = connection.limitOpening(
+      readyTimeoutMs,
+      "it sent no HTTP/2 settings",
+    );
     connection.socket.once("close", this.#cancelReadyTimeout);
     connection.user = this;
     this.output.bytes(PREFACE);
