@@ -8,6 +8,8 @@ export interface Http2Request {
   readonly origin: string;
   readonly headers: OutgoingHttpHeaders;
   readonly body?: Buffer;
+  /** Replaces the usual deadline, and is announced to the server. */
+  readonly grpcDeadlineMs?: number;
 }
 
 /** A few HTTP/2 connections that each carry many requests at once, as gRPC channels and load balancers do. */
@@ -22,9 +24,18 @@ export class MultiplexedClients implements Clients {
   }
 
   send(ended?: () => void): void {
-    const { headers, body } = this.#request;
-    const stream = this.#session(this.#sent++ % CONNECTIONS).request(headers);
-    const deadline = setTimeout(() => stream.close(constants.NGHTTP2_CANCEL), DEADLINE_MS);
+    const { headers, body, grpcDeadlineMs } = this.#request;
+    // gRPC libraries send the remaining time, which differs between calls.
+    const timeout = grpcDeadlineMs && { "grpc-timeout": `${grpcDeadlineMs - (this.#sent % 3)}m` };
+    const stream = this.#session(this.#sent++ % CONNECTIONS).request({
+      ...headers,
+      ...timeout,
+      "x-request-id": this.#sent,
+    });
+    const deadline = setTimeout(
+      () => stream.close(constants.NGHTTP2_CANCEL),
+      grpcDeadlineMs ?? DEADLINE_MS,
+    );
     stream.on("response", (response) => {
       // A gRPC call that fails has its status in the first headers.
       if (response[":status"] === 200 && !("grpc-status" in response)) this.successes++;

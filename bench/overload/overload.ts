@@ -37,8 +37,11 @@ export async function overload(options: OverloadOptions): Promise<BenchResult> {
   try {
     const { addresses } = await cleanup.open(startBackends, (backends) => backends.stop());
     const certificate = new TestCa(folder).issue({});
-    const http2 = await cleanup.open(startHttp2Backends, (backends) => backends.stop());
-    const backends = { http1: addresses, http2: http2.addresses };
+    const http2 = await cleanup.open(
+      () => startHttp2Backends(undefined, ["--trailer=grpc-status: 0"]),
+      (backends) => backends.stop(),
+    );
+    const backends = { http1: addresses, grpc: http2.addresses };
     const damage: Record<string, number> = {};
     const withMeshes: WithMeshes = async (measure) => {
       const own = new CleanupStack();

@@ -16,13 +16,15 @@ interface Port {
 /** Starts the meshes that a workload needs. */
 export interface Meshes {
   plain(): Promise<PlainMesh>;
-  secure(protocol: "http1" | "http2"): Promise<SecureMesh>;
+  secure(protocol: "http1" | "grpc"): Promise<SecureMesh>;
 }
 
 interface Workload {
   readonly name: string;
   readonly targetIn: (meshes: Meshes) => Promise<Subject & Target>;
 }
+
+const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 
 const PORTS: Record<string, (mesh: PlainMesh) => Port> = {
   gateway: ({ gateway }) => httpPort(gateway, "https", gateway.address, SITE),
@@ -48,20 +50,28 @@ const DIRECT: readonly Workload[] = Object.entries(PORTS).flatMap(([portName, po
   })),
 );
 
-/** The clients reach the overloaded inbound ports through an agent that has CPU time to spare. */
-const THROUGH_CALLER = (["http1", "http2"] as const).map(
-  (protocol): Workload => ({
-    name: `inbound_mtls_${protocol}`,
-    async targetIn(meshes) {
-      const { caller, callee } = await meshes.secure(protocol);
-      const { http2 } = httpPort(caller, "http", caller.address, HOST);
-      return { ...callee, clients: new MultiplexedClients(http2) };
-    },
-  }),
-);
+/** The clients call through two agents with mutual TLS, of which one is overloaded. */
+const SECURE: readonly Workload[] = [
+  throughAgents("inbound_mtls_http1", "callee", "http1"),
+  throughAgents("inbound_mtls_grpc", "callee", "grpc"),
+  throughAgents("outbound_mtls_grpc", "caller", "grpc"),
+];
 
 /** All workloads, in the order in which they run. */
-export const WORKLOADS: readonly Workload[] = [...DIRECT, ...THROUGH_CALLER];
+export const WORKLOADS: readonly Workload[] = [...DIRECT, ...SECURE];
+
+function throughAgents(name: string, side: keyof SecureMesh, protocol: "http1" | "grpc"): Workload {
+  return {
+    name,
+    async targetIn(meshes) {
+      const mesh = await meshes.secure(protocol);
+      const { http2 } = httpPort(mesh.caller, "http", mesh.caller.address, HOST);
+      const headers = { ...http2.headers, ...GRPC_HEADERS };
+      const call = { ...http2, headers, body: Buffer.alloc(5), grpcDeadlineMs: 1_000 };
+      return { ...mesh[side], clients: new MultiplexedClients(protocol === "grpc" ? call : http2) };
+    },
+  };
+}
 
 function httpPort(subject: Subject, scheme: string, address: string, host: string): Port {
   const http2 = { origin: `${scheme}://${address}`, headers: { ":authority": host } };
@@ -74,12 +84,10 @@ function grpcPort(subject: Subject): Port {
   const message = ResolveRequest.encode(request).finish();
   const body = Buffer.of(0, 0, 0, 0, message.length, ...message);
   const headers = {
-    ":method": "POST",
     ":scheme": "http",
     ":path": DiscoveryServiceService.resolve.path,
     ":authority": address,
-    "content-type": "application/grpc",
-    te: "trailers",
+    ...GRPC_HEADERS,
   };
   const http2 = { origin: `http://${address}`, headers, body };
   return { subject, protocol: unaryGrpc(address, headers, body), http2 };

@@ -20,6 +20,7 @@ export const VARIED_PATHS: readonly string[] = Array.from(
 /** @throws Error that names the package to install. */
 export async function startHttp2Backends(
   { count, bodyBytes } = { count: BACKENDS, bodyBytes: BODY_BYTES },
+  flags: readonly string[] = [],
 ): Promise<Backends> {
   const binary = BINARIES.find((path) => existsSync(path));
   if (binary === undefined)
@@ -31,7 +32,7 @@ export async function startHttp2Backends(
   const servers: Server[] = [];
   for (let i = 0; i < count; i++) {
     const port = await freePort();
-    const command = [binary, "--no-tls", "-a", "127.0.0.1", "-d", folder, String(port)];
+    const command = [binary, "--no-tls", "-a", "127.0.0.1", "-d", folder, ...flags, String(port)];
     servers.push(await startProgram("nghttpd", command, `127.0.0.1:${port}`));
   }
   return {
