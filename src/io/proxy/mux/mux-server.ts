@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { admitConnection } from "../../listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { readLent } from "../endpoint/socket-reader.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
@@ -61,9 +62,12 @@ export class MuxServer extends MuxConnection implements ClientRelay {
     }
     const stream = new MuxStream(id, this).on("error", () => undefined);
     this.streams.set(id, stream);
+    // As the kernel does for TCP, confirm the stream before it waits, so that the caller does not take a queue for a dead machine.
     this.signal(OPEN, id);
-    this.#options.accept(asSocket(stream));
-    if (this.#isDraining) this.#options.drain(asSocket(stream));
+    admitConnection(asSocket(stream), () => {
+      this.#options.accept(asSocket(stream));
+      if (this.#isDraining) this.#options.drain(asSocket(stream));
+    });
     return true;
   }
 
