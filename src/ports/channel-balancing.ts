@@ -38,6 +38,13 @@ export interface ChannelEndpoint {
   /** The call that just ended as `refused` was refused by the agent beside it. */
   refusedByMesh(): void;
 
+  /**
+   * Describes a failed call, which may only show that the endpoint is overloaded. Call it just before `end`.
+   * @param status the HTTP equivalent of its code
+   * @param refusedBy the cause, if the agent beside the endpoint refused the call
+   */
+  failed?(status: number, refusedBy: string | undefined): void;
+
   /** It told its load with a response. Call it before `end`. */
   reported(report: LoadReport): void;
 

@@ -31,6 +31,9 @@ export class EndpointLoad {
   heardAtMs = 0;
   /** When a response of the endpoint last began or ended. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
+  succeededAtMs = Number.NEGATIVE_INFINITY;
+  /** When the agent beside the endpoint last rejected a request as overloaded. */
+  shedAtMs = Number.NEGATIVE_INFINITY;
   /** Moving average of the time to the first byte, for operators. 0 is unknown. */
   ewmaMs = 0;
   /** When `ewmaMs` was last updated. */

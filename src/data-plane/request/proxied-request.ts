@@ -22,6 +22,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
+import { excuseFor, isLate, TIMER_JITTER_MS } from "../upstream/busy-endpoint.ts";
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
@@ -58,9 +59,6 @@ export interface ProxiedRequestContext extends SentContext {
 }
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
-
-/** Timers may fire this much before their time. */
-const TIMER_JITTER_MS = 5;
 
 /** One request through the agent, with all of its attempts. */
 export class ProxiedRequest implements AttemptListener {
@@ -197,7 +195,14 @@ export class ProxiedRequest implements AttemptListener {
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
-    const isOnlyBusy = this.#isOnlyBusy(end, service, load, nowMs);
+    const excuse =
+      outcome === "failure"
+        ? excuseFor(
+            { end, status, refusedBy: this.#refusal?.cause, beganAtMs, nowMs },
+            load,
+            service,
+          )
+        : undefined;
     service.end(
       load,
       outcome,
@@ -206,7 +211,7 @@ export class ProxiedRequest implements AttemptListener {
       respondedAtMs,
       this.#firstByteAtMs,
       this.#choice,
-      isOnlyBusy,
+      excuse,
     );
     const told = this.#refusal;
     const refusal = outcome === "client_error" ? told : undefined;
@@ -225,7 +230,7 @@ export class ProxiedRequest implements AttemptListener {
     }
     if (end === "protocol-error")
       this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
-    if (!isOnlyBusy) this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
+    if (excuse !== "busy") this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
     else this.#giveUp(end, status, nowMs, told);
@@ -338,24 +343,8 @@ export class ProxiedRequest implements AttemptListener {
 
   #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
-    const isLate = status === 504 || end === "timed-out" || end === "client-gone";
-    if (isLate && this.#exchange.isDelayed) return "cancelled";
+    if (isLate(end, status) && this.#exchange.isDelayed) return "cancelled";
     return outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
-  }
-
-  /** Whether the endpoint serves other requests, but had no room for this one. */
-  #isOnlyBusy(
-    end: AttemptEnd,
-    service: UpstreamService,
-    load: EndpointLoad,
-    nowMs: number,
-  ): boolean {
-    if (this.#refusal?.cause === "overload") return true;
-    if (end === "responded") return false;
-    // An endpoint that is stopping also finishes its other requests, but it refuses connections at once.
-    const hasWaited = nowMs + TIMER_JITTER_MS >= this.#attemptAtMs + service.quickConnectMs;
-    const foundNoRoom = end === "pool-full" || (end === "connect-failed" && hasWaited);
-    return foundNoRoom && load.respondedAtMs > this.#attemptAtMs;
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {

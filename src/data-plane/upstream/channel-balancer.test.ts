@@ -161,3 +161,19 @@ test("a closed channel gets no updates, and its calls still end", () => {
   a.end("success", beganAtMs, undefined);
   expect(mesh.idle).toEqual(["a"]);
 });
+
+test.each([
+  [undefined, ["b"]],
+  ["overload", ["a", "b"]],
+])("after calls that failed with the cause %s, %o remain in use", (cause, inUse) => {
+  const { mesh, service } = opened();
+  mesh.has([endpoint("a"), endpoint("b")]);
+  const first = only(service);
+  for (let i = 0; i < 6; i++) {
+    const beganAtMs = first.begin();
+    first.failed?.(503, cause);
+    first.end("failure", beganAtMs, undefined);
+  }
+  const kept = [...service.endpoints()].filter((one) => !Reflect.get(one, "load").ejection);
+  expect(ids(kept)).toEqual(inUse);
+});

@@ -6,6 +6,7 @@ import type { LabelSubset } from "../../core/routing/label-subset.ts";
 import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
+import { excuseFor } from "./busy-endpoint.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
 /** An endpoint with a fixed address; its weight and state are always current. */
@@ -18,6 +19,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   readonly #clock: Clock;
   /** True once the process is no longer registered, or no longer at this address. */
   hasLeft = false;
+  #failure: { readonly status: number; readonly refusedBy: string | undefined } | undefined;
 
   constructor(
     load: EndpointLoad,
@@ -64,6 +66,10 @@ export class BalancedEndpoint implements ChannelEndpoint {
     this.#upstream.stats.refusedByMesh(this.load);
   }
 
+  failed(status: number, refusedBy: string | undefined): void {
+    this.#failure = { status, refusedBy };
+  }
+
   reported(report: LoadReport, subset?: LabelSubset): void {
     const choice = this.#upstream.choiceOf(subset);
     this.#upstream.reported(this.load, report, this.#clock.nowMs(), choice);
@@ -77,6 +83,11 @@ export class BalancedEndpoint implements ChannelEndpoint {
   ): void {
     const nowMs = this.#clock.nowMs();
     const choice = this.#upstream.choiceOf(subset);
-    this.#upstream.end(this.load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice);
+    const { load } = this;
+    const excuse =
+      this.#failure &&
+      excuseFor({ ...this.#failure, end: "responded", beganAtMs, nowMs }, load, this.#upstream);
+    this.#failure = undefined;
+    this.#upstream.end(load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice, excuse);
   }
 }

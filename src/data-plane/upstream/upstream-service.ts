@@ -23,6 +23,7 @@ import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
+import type { Excuse } from "./busy-endpoint.ts";
 import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
 import { isBalancedAlike, quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
@@ -283,7 +284,7 @@ export class UpstreamService {
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
     choice = this.#whole,
-    isOnlyBusy = false,
+    excuse?: Excuse,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
@@ -291,10 +292,11 @@ export class UpstreamService {
     if (outcome === "success" || outcome === "client_error") load.responded(nowMs);
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
     // A busy endpoint is avoided but not ejected, because its load would move to the others.
-    const scored = isOnlyBusy && outcome === "failure" ? "client_error" : outcome;
+    const scored = excuse === "busy" && outcome === "failure" ? "client_error" : outcome;
     this.#scores.ended(load, scored, firstByteMs, nowMs);
     choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
-    if (scored === "failure") this.#outliers.failed(load, nowMs);
+    if (outcome === "success") load.succeededAtMs = nowMs;
+    if (outcome === "failure" && excuse === undefined) this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // The latency of a silent stream says nothing about its endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;

@@ -6,6 +6,7 @@ import {
 } from "@grpc/grpc-js";
 import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { REFUSED_BY } from "../../../../core/model/request-outcome.ts";
+import { httpStatusOf } from "../../../../core/resilience/grpc-status.ts";
 import { outcomeOfCall } from "../../../../core/resilience/outcome.ts";
 import { decodeOrcaReport, GRPC_REPORT } from "../../../../io/wire/orca-report.ts";
 import type {
@@ -83,11 +84,18 @@ export class MeshCall implements experimental.PickResult {
   };
 
   /** gRPC calls it without `this`. */
-  readonly onCallEnded = (code: Code): void => this.#end(outcomeOfCall(code));
+  readonly onCallEnded = (code: Code): void => this.#endWith(code);
 
   /** The turn in which it was picked is over. */
   release(): void {
     if (!this.#isStarted) this.#end("cancelled");
+  }
+
+  #endWith(code: Code, trailers?: Metadata): void {
+    const outcome = outcomeOfCall(code);
+    if (outcome === "failure" && this.#beganAtMs !== undefined)
+      this.#endpoint.failed?.(httpStatusOf(code), trailers?.get(REFUSED_BY)[0]?.toString());
+    this.#end(outcome);
   }
 
   #end(outcome: AttemptOutcome): void {
@@ -155,7 +163,7 @@ export class MeshCall implements experimental.PickResult {
         // gRPC forgets `onCallEnded` of a call that it starts after it has failed it.
         const outcome = outcomeOfCall(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
-        this.#end(outcome);
+        this.#endWith(status.code, status.metadata);
         if (isCounted && status.metadata.get(REFUSED_BY).length > 0) this.#endpoint.refusedByMesh();
         listener.onReceiveStatus(status);
       },
