@@ -194,7 +194,7 @@ export interface Exchange {
   readonly isOwn?: boolean;
   /** The process is overloaded, and the handler must reject the request without sending it. */
   isShed?: boolean;
-  /** The request has waited for admission for so much of its client's timeout that a missed deadline is not the instance's fault. */
+  /** This process has delayed the request by so much of its client's timeout that a missed deadline is not the instance's fault. */
   isDelayed?: boolean;
   /** The client has cancelled the request, or has closed at least its sending side. Default: `false`. */
   readonly seemsAbandoned?: boolean;

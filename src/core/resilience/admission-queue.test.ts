@@ -146,3 +146,23 @@ test("a lasting overload keeps the queue at one quota, but a burst or a pause lo
   run(250);
   expect([rejected, queue.stats.waiting]).toEqual([[], 0]);
 });
+
+test("slow turns reduce the quota to about a quarter, and fast turns restore it", () => {
+  const { arrive, run, pause, started } = aQueue({
+    ...POLICY,
+    perTurn: 64,
+    maxTurnMs: 100,
+    maxWaitMs: 60_000,
+  });
+  const quotaAfterTurnsOf = (ms: number) => {
+    for (let i = 0; i < 10; i++) {
+      started.length = 0;
+      pause(ms);
+      run(1);
+    }
+    return started.length;
+  };
+  arrive(2_000);
+  expect(quotaAfterTurnsOf(500)).toBe(17);
+  expect(quotaAfterTurnsOf(0)).toBe(64);
+});

@@ -10,6 +10,8 @@ export interface WaitingWork {
 export interface AdmissionPolicy {
   /** How much work starts in one turn of the event loop. */
   readonly perTurn: number;
+  /** Longer turns reduce the quota, because a request needs several turns within its deadline. */
+  readonly maxTurnMs?: number;
   /** When the backlog is this long, the newest work goes first, because its client is still waiting. */
   readonly newestFirstAfterMs: number;
   /** While the newest work goes first, every nth start still goes to the oldest work, so that a short backlog drains. */
@@ -61,6 +63,7 @@ export class AdmissionQueue {
   readonly #loop: AdmissionLoop;
   /** Oldest first. */
   readonly #waiting: { readonly work: WaitingWork; readonly sinceMs: number }[] = [];
+  #quota: number;
   #started = 0;
   #total = 0;
   /** The `#total` of the preferred queue at the previous two turns, and when this queue last started work. */
@@ -76,6 +79,7 @@ export class AdmissionQueue {
   constructor(policy: AdmissionPolicy, loop: AdmissionLoop) {
     this.#policy = policy;
     this.#loop = loop;
+    this.#quota = policy.perTurn;
   }
 
   get stats(): AdmissionStats {
@@ -92,6 +96,15 @@ export class AdmissionQueue {
     return Math.min(this.#waiting.length * this.#msPerStart, 2 * standingMs);
   }
 
+  /** Whether new work would start within `limitMs` without displacing work that has only just arrived. */
+  hasRoomWithin(limitMs: number): boolean {
+    const { length } = this.#waiting;
+    if (length === 0) return true;
+    const newestMs = this.#waiting[length - 1]?.sinceMs ?? 0;
+    const isFull = length === this.#policy.perTurn && newestMs < this.#shedsUntilMs;
+    return !isFull && this.backlogMs <= limitMs;
+  }
+
   /** Counts work that the caller rejects itself because of the backlog. */
   countRejection(): void {
     this.#rejected++;
@@ -103,7 +116,7 @@ export class AdmissionQueue {
     if (this.#waiting.length > 0 || !this.#hasQuota()) return false;
     this.#count();
     // Awaiting a turn costs a system call, so light traffic shares one count across many turns.
-    if (4 * this.#started >= this.#policy.perTurn) this.awaitTurn();
+    if (4 * this.#started >= this.#quota) this.awaitTurn();
     return true;
   }
 
@@ -148,6 +161,7 @@ export class AdmissionQueue {
     while (this.#oldestWaitMs(nowMs) >= maxWaitMs) this.#rejectOldest();
     this.#msPerStart = Math.min(nowMs - this.#turnAtMs, this.#oldestWaitMs(nowMs)) / startedBefore;
     this.#turnAtMs = nowMs;
+    this.#adaptQuota();
     // A single slow turn is a pause of the process, and says nothing about its capacity.
     this.#longTurns = this.backlogMs > SHEDDING.backlogMs ? this.#longTurns + 1 : 0;
     if (this.#longTurns >= 2) this.#shedsUntilMs = nowMs + SHEDDING.forMs;
@@ -160,10 +174,16 @@ export class AdmissionQueue {
     if (this.#waiting.length > 0) this.awaitTurn();
   };
 
+  /** Moves the quota gradually, because a CPU limit makes single turns very short or very long. */
+  #adaptQuota(): void {
+    const { perTurn, maxTurnMs } = this.#policy;
+    if (maxTurnMs === undefined) return;
+    const fitting = Math.max(perTurn / 4, Math.min(perTurn, maxTurnMs / this.#msPerStart));
+    this.#quota += (fitting - this.#quota) / 2;
+  }
+
   #hasQuota(): boolean {
-    return (
-      this.#started < this.#policy.perTurn && this.#loop.hasRoom?.() !== false && !this.#mustYield()
-    );
+    return this.#started < this.#quota && this.#loop.hasRoom?.() !== false && !this.#mustYield();
   }
 
   #count(): void {

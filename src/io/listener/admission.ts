@@ -51,7 +51,7 @@ export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, 
 
 /** The HTTP/2 requests of all proxy ports. */
 export const STREAMS = new AdmissionQueue(
-  { ...REQUEST_LIMITS, perTurn: 128, shedsEarly: true },
+  { ...REQUEST_LIMITS, perTurn: 128, maxTurnMs: 100, shedsEarly: true },
   REQUEST_LOOP,
 );
 

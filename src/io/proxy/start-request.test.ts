@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Exchange } from "../../ports/exchange.ts";
 import { REQUESTS, STREAMS } from "../listener/admission.ts";
-import { startRequest, startStream } from "./start-request.ts";
+import { isShedOnArrival, startRequest } from "./start-request.ts";
 
 test.each([
   [{}, 5_000, {}],
@@ -22,17 +22,15 @@ test.each([
 });
 
 test.each([
-  [{}, 900, false],
-  [{ timeoutMs: 1_000 }, 200, false],
-  [{ timeoutMs: 1_000 }, 300, true],
-])("a stream %o behind a backlog of %d ms is shed on arrival: %s", (request, backlogMs, isShed) => {
-  onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(STREAMS, "tryStart").mockReturnValue(false);
-  vi.spyOn(STREAMS, "backlogMs", "get").mockReturnValue(backlogMs);
-  vi.spyOn(STREAMS, "countRejection").mockReturnValue();
-  const enqueue = vi.spyOn(STREAMS, "enqueue").mockReturnValue();
-  const handle = vi.fn();
-  startStream({ handle, protocolOf: async () => undefined }, { ...request } as Exchange);
-  expect(handle.mock.calls).toEqual(isShed ? [[{ ...request, isShed }]] : []);
-  expect(enqueue).toHaveBeenCalledTimes(isShed ? 0 : 1);
-});
+  [Number.POSITIVE_INFINITY, 900, false],
+  [1_000, 200, false],
+  [1_000, 300, true],
+])(
+  "a deadline of %d ms behind a backlog of %d ms is shed on arrival: %s",
+  (timeoutMs, backlogMs, isShed) => {
+    onTestFinished(() => void vi.restoreAllMocks());
+    STREAMS.enqueue({ start: () => true, reject() {} });
+    vi.spyOn(STREAMS, "backlogMs", "get").mockReturnValue(backlogMs);
+    expect(isShedOnArrival({ timeoutMs })).toBe(isShed);
+  },
+);

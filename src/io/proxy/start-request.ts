@@ -1,6 +1,6 @@
 import type { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
 import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
-import { isOverloaded, REQUESTS, STREAMS } from "../listener/admission.ts";
+import { REQUESTS, STREAMS } from "../listener/admission.ts";
 
 /** A shorter wait is no reason to shed a request. A client that has only closed its sending side still expects a response. */
 const BURST_MS = 100;
@@ -11,12 +11,19 @@ export function startRequest(handler: ExchangeHandler, exchange: Exchange): void
   else enqueue(REQUESTS, handler, exchange);
 }
 
-/** Does the same for HTTP/2. Waiting would not slow a client that multiplexes, so a call is shed on arrival if its deadline is too near. */
+/** Does the same for HTTP/2. */
 export function startStream(handler: ExchangeHandler, exchange: Exchange): void {
-  if (STREAMS.tryStart()) return void handler.handle(exchange);
-  const { timeoutMs = Number.POSITIVE_INFINITY } = exchange;
-  const limitMs = Math.max(BURST_MS, timeoutMs / 4);
-  if (STREAMS.backlogMs <= limitMs) return void enqueue(STREAMS, handler, exchange);
+  if (STREAMS.tryStart()) handler.handle(exchange);
+  else enqueue(STREAMS, handler, exchange);
+}
+
+/** Waiting would not slow a client that multiplexes, so a stream does not join a queue that is full or too long for its deadline. */
+export function isShedOnArrival({ timeoutMs }: { readonly timeoutMs: number }): boolean {
+  return !STREAMS.hasRoomWithin(Math.max(BURST_MS, timeoutMs / 4));
+}
+
+/** Rejects a stream that was not queued. */
+export function shedStream(handler: ExchangeHandler, exchange: Exchange): void {
   STREAMS.countRejection();
   shed(handler, exchange);
 }
@@ -30,8 +37,7 @@ function enqueue(queue: AdmissionQueue, handler: ExchangeHandler, exchange: Exch
         shed(handler, exchange);
         return false;
       }
-      if (Number.isFinite(timeoutMs) && (waitedMs > timeoutMs / 10 || isOverloaded()))
-        exchange.isDelayed = true;
+      if (waitedMs > timeoutMs / 10) exchange.isDelayed = true;
       handler.handle(exchange);
       return true;
     },

@@ -274,7 +274,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     const { connectTimeoutMs, maxConnectionsPerEndpoint } = this.#limits;
     if (this.#pool.isFull(this.#limits)) {
       const which = `all ${maxConnectionsPerEndpoint} connections to it are in use`;
-      this.fail("pool-full", `${which} (pool.maxConnectionsPerEndpoint)`);
+      this.fail("pool-full", this.#pool.whyLimited ?? `${which} (pool.maxConnectionsPerEndpoint)`);
     } else this.fail("connect-failed", `no connection within ${connectTimeoutMs} ms`);
   }
 

@@ -19,6 +19,8 @@ export interface ConnectionWaiter<Carrier = RequestCarrier> {
 /** Provides connections to one endpoint for HTTP/1.1 requests. */
 export interface RequestPool {
   readonly heads: ResponseHeads;
+  /** Why the pool allows fewer requests than its settings do. */
+  readonly whyLimited?: string | undefined;
   /** Whether no further connection may be opened. */
   isFull(limits: AttemptLimits): boolean;
   /** @returns a connection, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */

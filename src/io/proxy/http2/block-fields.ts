@@ -44,14 +44,14 @@ const changeReader = new HeaderReader();
 
 /** @returns a self-contained block in which the fields of this name have another value. */
 export function withValue(block: Buffer, name: string, value: string): Buffer {
-  const reader = new HeaderReader();
-  const fields: Buffer[] = [];
-  reader.begin(block, 0, block.length);
-  while (reader.next()) {
-    const isReplaced = reader.name.text === name;
-    fields.push(
-      isReplaced ? literalField(name, value) : block.subarray(reader.fieldStart, reader.fieldEnd),
-    );
+  const parts: Buffer[] = [];
+  let runStart = 0;
+  changeReader.begin(block, 0, block.length);
+  while (changeReader.next()) {
+    if (changeReader.name.text !== name) continue;
+    parts.push(block.subarray(runStart, changeReader.fieldStart), literalField(name, value));
+    runStart = changeReader.fieldEnd;
   }
-  return Buffer.concat(fields);
+  parts.push(block.subarray(runStart));
+  return Buffer.concat(parts);
 }

@@ -4,7 +4,7 @@ import { datedIfPublic } from "../../http1/refusal.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
-import { startStream } from "../start-request.ts";
+import { isShedOnArrival, shedStream, startStream } from "../start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isMismatch } from "./body-length.ts";
 import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
@@ -32,6 +32,7 @@ import { RepeatedBlocks } from "./repeated-blocks.ts";
 import type { RequestBlock } from "./request-block.ts";
 import { RequestOrigin } from "./request-origin.ts";
 import { readTrailers } from "./request-trailers.ts";
+import { ShedOutlines } from "./shed-outlines.ts";
 import { refuseStream } from "./stream-refusal.ts";
 import { type TickUser, ticker } from "./ticker.ts";
 import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
@@ -71,6 +72,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly #context: RelayContext;
   readonly #socket: Socket;
   readonly #blocks: RepeatedBlocks;
+  readonly #outlines: ShedOutlines;
   #prefaceLeft = PREFACE.length;
   #guard = new FloodGuard();
   /** The highest stream that was accepted, that the client has opened, and that this side has reset or ignored. */
@@ -95,6 +97,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
     this.#blocks = new RepeatedBlocks(this.reader, origin);
+    this.#outlines = new ShedOutlines(this.reader, origin);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
     socket.on("data", (more: Buffer) => this.#received(more));
@@ -114,6 +117,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
 
   waited(elapsedMs: number): void {
     this.#guard.secondPassed();
+    this.#outlines.clear();
     this.keepalive.waited(elapsedMs);
     if (this.streams.size > 0) return;
     this.#idleMs += elapsedMs;
@@ -145,8 +149,17 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
       this.#trailers(id, readTrailers(this.reader, bytes, from, to), isEnd);
       return;
     }
-    const request = this.#blocks.read(bytes, from, to);
+    const outline = this.#outlines.find(bytes, from, to);
+    const isSkipped = outline !== undefined && isShedOnArrival(outline);
+    const request = isSkipped ? outline : this.#blocks.read(bytes, from, to);
     if (request === undefined) throw unreadable(this.reader);
+    const isShed = isSkipped || isShedOnArrival(request);
+    if (isShed && outline === undefined && request.fault === undefined)
+      this.#outlines.remember(bytes, from, to);
+    this.#open(id, request, isEnd, isShed);
+  }
+
+  #open(id: number, request: RequestBlock, isEnd: boolean, isShed: boolean): void {
     this.#openedId = id;
     if (this.#leaving === "told") {
       this.#resetId = id;
@@ -162,10 +175,10 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
       stream.reset(REFUSED_STREAM);
       return;
     }
-    this.#begin(stream, request);
+    this.#begin(stream, request, isShed);
   }
 
-  #begin(stream: Http2Stream, request: RequestBlock): void {
+  #begin(stream: Http2Stream, request: RequestBlock, isShed: boolean): void {
     const { pools, handler, tokens } = this.#context;
     const hasNoBody = stream.hasPeerEnded && isMismatch(request.contentLength, true);
     const fault = hasNoBody ? NO_BODY : request.fault;
@@ -184,7 +197,8 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
         this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
       stream.openWindow();
     }
-    startStream(handler, exchange);
+    if (isShed) shedStream(handler, exchange);
+    else startStream(handler, exchange);
   }
 
   /** @param block `undefined` if it is invalid. */

@@ -1,13 +1,17 @@
+import { ConcurrencyLimit } from "../../../core/resilience/concurrency-limit.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
+import { StreamWaiters, type Waiter } from "./stream-waiters.ts";
 
 /** A request that waits for a connection with room for a stream. */
-export interface StreamWaiter {
+export interface StreamWaiter extends Waiter {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
+  /** Ends the wait of a request that has given way, because the endpoint is overloaded. */
+  foundNoRoom?(): void;
 }
 
 /** Closes idle connections before most servers do. Source: nginx keeps them for 75 s. */
@@ -19,8 +23,8 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   readCount = 0;
   readonly #all = new Set<EndpointConnection>();
   readonly #open = new Map<EndpointConnection, Http2EndpointConnection>();
-  /** In order of arrival. */
-  readonly #waiting = new Set<StreamWaiter>();
+  readonly #waiting = new StreamWaiters<StreamWaiter>();
+  readonly #limit = new ConcurrencyLimit();
   #isRetired = false;
   /** Limits of the latest request, because settings may change. */
   #limits: AttemptLimits | undefined;
@@ -40,18 +44,27 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     return this.#all.size === 0 && this.#waiting.size === 0;
   }
 
+  /** Why the pool allows fewer streams than its settings do. */
+  get whyLimited(): string | undefined {
+    return this.#limit.isActive ? "its agent is overloaded" : undefined;
+  }
+
+  get isConnected(): boolean {
+    return this.#open.size > 0;
+  }
+
   get canGrow(): boolean {
-    return this.#limits === undefined || !this.isFull(this.#limits);
+    return this.#limits === undefined || this.#open.size < this.#limits.maxConnectionsPerEndpoint;
   }
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    return this.#open.size >= maxConnectionsPerEndpoint;
+    return this.#limit.isActive || this.#open.size >= maxConnectionsPerEndpoint;
   }
 
   /** @returns a connection with room, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
   take(waiter: StreamWaiter, limits: AttemptLimits): Http2EndpointConnection | undefined {
-    if (this.#waiting.size === 0) {
+    if (this.#waiting.size === 0 && this.#allowsStream()) {
       for (const connection of this.#open.values()) if (connection.hasRoom) return connection;
     }
     this.#limits = limits;
@@ -65,13 +78,22 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     this.#waiting.delete(waiter);
   }
 
+  /** The agent beside the endpoint has rejected an open stream as overloaded. */
+  streamShed(): void {
+    this.#limit.requestShed(this.#streamCount());
+  }
+
   sweep(): void {
+    const wasLimited = this.#limit.isActive;
+    this.#limit.secondPassed();
     for (const connection of this.#open.values()) {
+      if (wasLimited) this.#fill(connection);
       connection.secondPassed();
       if (connection.streams.size > 0) continue;
       connection.idleSweeps++;
       if (connection.idleSweeps >= MAX_IDLE_SWEEPS) connection.leave();
     }
+    if (wasLimited) this.#connect();
   }
 
   retire(): void {
@@ -98,8 +120,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     this.#all.delete(connection);
     if (!this.#open.delete(connection) && !connection.wasCrowdedOut) {
       // All waiters were waiting for this connection.
-      const waiting = [...this.#waiting];
-      this.#waiting.clear();
+      const waiting = this.#waiting.takeAll();
       const why = error ?? new Error("the connection was closed before it was open");
       for (const waiter of waiting) waiter.connectFailed(why);
     }
@@ -107,12 +128,28 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   }
 
   changed(connection: Http2EndpointConnection): void {
-    for (const waiter of this.#waiting) {
-      if (!connection.hasRoom) break;
-      this.#waiting.delete(waiter);
-      waiter.connected(connection);
+    this.#fill(connection);
+    if (this.#limit.isActive) {
+      // The limit may have left room on other connections, which would make a new one unnecessary.
+      for (const other of this.#open.values()) this.#fill(other);
+      for (const waiter of this.#waiting.takeLate()) waiter.foundNoRoom?.();
     }
     this.#connect();
+  }
+
+  #fill(connection: Http2EndpointConnection): void {
+    while (this.#waiting.size > 0 && connection.hasRoom && this.#allowsStream())
+      this.#waiting.takeNext()?.connected(connection);
+  }
+
+  #allowsStream(): boolean {
+    return !this.#limit.isActive || this.#limit.allows(this.#streamCount());
+  }
+
+  #streamCount(): number {
+    let count = 0;
+    for (const { streams } of this.#open.values()) count += streams.size;
+    return count;
   }
 
   /** Opens one connection at a time, because most waiting streams will fit on it. */
@@ -121,6 +158,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     const isConnecting = this.#all.size > this.#open.size;
     if (limits === undefined || this.#waiting.size === 0 || isConnecting) return;
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
+    if (!this.#allowsStream()) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
     this.#all.add(new EndpointConnection(this.target, timeoutMs, this, { tls: this.#tls }));

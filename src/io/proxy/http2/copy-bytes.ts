@@ -15,3 +15,11 @@ export function copyBytes(
   }
   for (let i = from, j = at; i < to; i++, j++) target[j] = source[i] ?? 0;
 }
+
+/** A call of `Buffer.compare` costs more than comparing a hundred bytes here. */
+export function startsWithBytes(bytes: Buffer, from: number, to: number, prefix: Buffer): boolean {
+  const { length } = prefix;
+  if (to - from < length) return false;
+  for (let i = 0; i < length; i++) if (prefix[i] !== bytes[from + i]) return false;
+  return true;
+}

@@ -58,6 +58,11 @@ export class HeaderReader {
     return this.#table.changeCount;
   }
 
+  /** Whether later blocks may refer to earlier ones. */
+  get hasTable(): boolean {
+    return this.#table.isKept;
+  }
+
   begin(bytes: Buffer, from: number, to: number): void {
     this.#bytes = bytes;
     this.#end = to;

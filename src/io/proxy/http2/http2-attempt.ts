@@ -113,6 +113,21 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     return withValue(this.#block, "grpc-timeout", grpcTimeoutText(request.timeoutMs - elapsedMs));
   }
 
+  givesWay(): boolean {
+    const exchange = this.#exchange;
+    if (exchange.elapsedMs <= exchange.request.timeoutMs / 8) return false;
+    exchange.isDelayed = true;
+    return true;
+  }
+
+  foundNoRoom(): void {
+    this.#end(
+      "pool-full",
+      0,
+      this.#pool.whyLimited ?? "all connections to it are in use (pool.maxConnectionsPerEndpoint)",
+    );
+  }
+
   connectFailed(error: Error): void {
     this.#end(connectEnd(error), 0, errorText(error));
   }
@@ -216,6 +231,8 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   clientLeft(detail: string): void {
+    // The endpoint never received a call that waited behind others in this process.
+    if (this.#phase === "connecting" && this.#pool.isConnected) this.#exchange.isDelayed = true;
     this.#end("client-gone", this.#status, detail);
   }
 
@@ -230,13 +247,8 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     const { connectTimeoutMs } = this.#limits;
     switch (this.#phase) {
       case "connecting":
-        if (this.#pool.isFull(this.#limits)) {
-          this.#end(
-            "pool-full",
-            0,
-            "all connections to it are in use (pool.maxConnectionsPerEndpoint)",
-          );
-        } else this.#end("connect-failed", 0, `no connection within ${connectTimeoutMs} ms`);
+        if (this.#pool.isFull(this.#limits)) this.foundNoRoom();
+        else this.#end("connect-failed", 0, `no connection within ${connectTimeoutMs} ms`);
         return;
       case "asked":
         this.#headOverdue();
@@ -328,6 +340,12 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#end(end, this.#status, detail);
   }
 
+  /** An overloaded agent cannot shed the calls that wait in its sockets, so a missed deadline shows that the limit is still too high. */
+  #lowerLimitIfLate(): void {
+    const { request, elapsedMs } = this.#exchange;
+    if (isDeadlineOver(request.timeoutMs, elapsedMs)) this.#pool.streamShed();
+  }
+
   /** Ends the attempt. Later events have no effect. */
   #end(end: AttemptEnd, status: number, detail: string): void {
     if (this.#phase === "over") return;
@@ -337,6 +355,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#stream = undefined;
     // A stream that still holds a part of the response has its own timeout.
     if (!this.#exchange.stream.isHolding) this.#exchange.stream.dueTick = Number.POSITIVE_INFINITY;
+    if (stream !== undefined && this.#pool.whyLimited !== undefined) this.#lowerLimitIfLate();
     stream?.abandon(end === "protocol-error" ? PROTOCOL_ERROR : CANCEL);
     this.#listener.attemptEnded(end, status, detail);
   }

@@ -17,6 +17,7 @@ import type {
   SeenFailure,
 } from "../../../ports/exchange.ts";
 import { datedIfPublic, type Refusal } from "../../http1/refusal.ts";
+import { isOverloaded } from "../../listener/admission.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportFormat } from "../report-format.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
@@ -50,7 +51,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   ownHeaders: HeaderList | undefined;
   errorPage: ErrorPage | undefined;
   isShed = false;
-  isDelayed = false;
+  #wasQueuedLong = false;
   hasLength = false;
   webStatus: number | undefined;
   canReplay = true;
@@ -104,6 +105,15 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   get caller(): Caller | undefined {
     return this.client.caller;
+  }
+
+  /** An overloaded process also delays calls that were never queued, because it reads their responses late. */
+  get isDelayed(): boolean {
+    return this.#wasQueuedLong || (this.#arrivedAtMs !== 0 && isOverloaded());
+  }
+
+  set isDelayed(wasQueuedLong: boolean) {
+    this.#wasQueuedLong = wasQueuedLong;
   }
 
   get seemsAbandoned(): boolean {

@@ -1,3 +1,4 @@
+import { startsWithBytes } from "./copy-bytes.ts";
 import type { HeaderReader } from "./header-reader.ts";
 import { RequestBlock } from "./request-block.ts";
 import type { RequestOrigin } from "./request-origin.ts";
@@ -40,9 +41,6 @@ export class RepeatedBlocks {
 
   #isLast(bytes: Buffer, from: number, to: number): boolean {
     const last = this.#last;
-    if (last === undefined || last.length !== to - from) return false;
-    // A call of `Buffer.compare` costs more than comparing a hundred bytes here.
-    for (let i = 0; i < last.length; i++) if (last[i] !== bytes[from + i]) return false;
-    return true;
+    return last?.length === to - from && startsWithBytes(bytes, from, to, last);
   }
 }

@@ -30,6 +30,7 @@ export interface StreamExchange {
   readonly added: AddedHeader | undefined;
   /** The code that ended a gRPC call. */
   grpcStatus: number | undefined;
+  isDelayed: boolean;
   hasLength: boolean;
   webStatus: number | undefined;
   /** Time since a gRPC call with a deadline arrived; 0 for all other requests. */

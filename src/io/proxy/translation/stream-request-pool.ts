@@ -21,6 +21,10 @@ export class StreamRequestPool implements RequestPool, StreamWaiter {
     this.#fallback = fallback;
   }
 
+  get whyLimited(): string | undefined {
+    return this.#pool.whyLimited;
+  }
+
   isFull(limits: AttemptLimits): boolean {
     return (this.#http1 ?? this.#pool).isFull(limits);
   }

@@ -1,0 +1,21 @@
+import { expect, test } from "vitest";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
+
+test("the limit follows the requests that were not shed, grows while it is needed, and then ends", () => {
+  const limit = new ConcurrencyLimit();
+  expect(limit.allows(5_000)).toBe(true);
+  for (let inFlight = 300; inFlight > 200; inFlight--) limit.requestShed(inFlight);
+  expect([limit.allows(199), limit.allows(200)]).toEqual([true, false]);
+  limit.secondPassed();
+  expect([limit.allows(219), limit.allows(221)]).toEqual([true, false]);
+  limit.secondPassed();
+  expect(limit.isActive).toBe(true);
+  limit.secondPassed();
+  expect(limit.isActive).toBe(false);
+});
+
+test("a caller with few requests is not limited further", () => {
+  const limit = new ConcurrencyLimit();
+  limit.requestShed(1);
+  expect(limit.allows(31)).toBe(true);
+});

@@ -1,0 +1,74 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { STREAMS } from "../../../src/io/listener/admission.ts";
+import { RequestBlock } from "../../../src/io/proxy/http2/request-block.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import { endpointAt, startProxy } from "../../support/proxy.ts";
+import { tcpService } from "../../support/tcp-service.ts";
+import { waitUntil } from "../../support/wait-until.ts";
+
+async function proxyTo(port: number, connectTimeoutMs = 20_000) {
+  const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {
+    settings: { connectTimeoutMs, retryAttempts: 0 },
+  });
+  onTestFinished(() => proxy.stop());
+  return { proxy, client: new Http2Client(proxy) };
+}
+
+test("requests are shed without parsing their headers, and later ones are forwarded whole", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
+  const ask = (id: number) => client.ask({ method: "POST", headers: { "x-id": String(id) } });
+  // The client gives up its header table when it has seen the proxy's settings.
+  await ask(0);
+  await ask(0);
+  const hasRoom = vi.spyOn(STREAMS, "hasRoomWithin").mockReturnValue(false);
+  const read = vi.spyOn(RequestBlock, "read");
+  const shed = await Promise.all(Array.from({ length: 50 }, (_, id) => ask(id)));
+  expect(
+    new Set(shed.map(({ status, headers }) => `${status} ${headers["x-weir-reason"]}`)),
+  ).toEqual(new Set(["503 UO"]));
+  expect(read.mock.calls.length).toBeLessThan(10);
+  hasRoom.mockRestore();
+  expect(JSON.parse((await ask(99)).body).headers["x-id"]).toBe("99");
+});
+
+test("a caller limits its streams to an instance that sheds, and loses no waiting request", async () => {
+  let [open, mostOpen] = [0, 0];
+  const { port } = await startHttp2Server(({ url }, response) => {
+    if (url === "/shed")
+      return void response.writeHead(503, { "x-weir-refused-by": "overload" }).end();
+    mostOpen = Math.max(mostOpen, ++open);
+    setTimeout(() => response.end(String(open--)), 30);
+  });
+  const { client } = await proxyTo(port);
+  await client.ask({ path: "/shed" });
+  const responses = await Promise.all(Array.from({ length: 90 }, () => client.ask()));
+  expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200]));
+  expect(mostOpen).toBeLessThan(60);
+});
+
+test("a connection that times out fails no waiting request while another connection carries responses", async () => {
+  const server = await startHttp2Server(
+    ({ url }, response) => {
+      if (url === "/") return void response.end("ok");
+      const timer = setInterval(() => response.write("."), 20);
+      response.on("close", () => clearInterval(timer));
+    },
+    { maxConcurrentStreams: 1 },
+  );
+  let count = 0;
+  const wire = await tcpService((socket) => {
+    if (++count !== 2)
+      socket.pipe(connect(server.port, "127.0.0.1").on("error", () => {})).pipe(socket);
+  });
+  const { client, proxy } = await proxyTo(wire.port, 2_000);
+  const stream = client.start({ path: "/stream" }).on("error", () => {});
+  await once(stream.end(), "data");
+  const first = client.ask();
+  await waitUntil("the second connection is open", 20_000, () => count >= 2);
+  proxy.service.setSettings({ ...proxy.service.settings, connectTimeoutMs: 20_000 });
+  expect((await client.ask()).body).toBe("ok");
+  await first;
+});
