@@ -8,6 +8,7 @@ import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { isFull, writeLent } from "./socket-writer.ts";
+import { WriteBatch } from "./write-batch.ts";
 
 /** Receives the events of an endpoint's connection while it uses the connection. */
 export interface ConnectionUser {
@@ -66,6 +67,10 @@ const HANDSHAKE_FACTOR = 4;
 /** Other responses without a length count as streams only after this time, so that the pool limit still protects a slow server. */
 const STREAM_AFTER_MS = 5_000;
 
+const BATCH = new WriteBatch();
+
+const NOTHING = Buffer.alloc(0);
+
 /** How a connection is opened. */
 interface ConnectionWay {
   /** Needed for targets with TLS. */
@@ -106,6 +111,10 @@ export class EndpointConnection implements RequestCarrier {
   readonly #owner: ConnectionOwner;
   #cancelTimeout: () => void;
   #error: Error | undefined;
+  /** A shared connection already gathers the writes of a turn. */
+  readonly #isShared: boolean;
+  /** Waits in the batch, and must precede anything else that is sent. */
+  #deferredHead = "";
 
   constructor(
     target: AttemptTarget,
@@ -114,6 +123,7 @@ export class EndpointConnection implements RequestCarrier {
     { tls, isTunnel = false, stream }: ConnectionWay = {},
   ) {
     this.#owner = owner;
+    this.#isShared = stream !== undefined;
     const received = (bytes: Buffer): boolean => this.#received(bytes);
     this.socket = stream
       ? readFrom(stream, received)
@@ -158,11 +168,25 @@ export class EndpointConnection implements RequestCarrier {
   write(head: string, body: Buffer): boolean {
     // The endpoint may still send a response.
     if (this.socket.isDeaf) return true;
-    writeLent(this.socket, head, body);
+    this.flush();
+    // A body is borrowed, so it cannot wait.
+    if (body.length > 0 || this.#isShared) writeLent(this.socket, head, body);
+    else {
+      this.#deferredHead = head;
+      BATCH.add(this);
+    }
     return !isFull(this.socket);
   }
 
+  flush(): void {
+    const head = this.#deferredHead;
+    if (head === "") return;
+    this.#deferredHead = "";
+    if (!this.socket.destroyed) writeLent(this.socket, head, NOTHING);
+  }
+
   end(): void {
+    this.flush();
     this.socket.end();
   }
 
@@ -195,6 +219,7 @@ export class EndpointConnection implements RequestCarrier {
 
   /** @param why reported to the owner if the connection was never used. */
   destroy(why?: string): void {
+    this.flush();
     this.user = undefined;
     this.socket.destroy(why === undefined ? undefined : new Error(why));
   }

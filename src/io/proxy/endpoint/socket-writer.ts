@@ -12,6 +12,14 @@ const BUFFER_BYTES = 128 * 1024;
 
 const JOINED = new SharedBuffer(2 * MAX_TEXT_BYTES);
 
+/** Caches `fd`, which is a native getter. A connected handle keeps its descriptor, and a socket drops its handle when it closes it. */
+const DESCRIPTOR = Symbol("descriptor");
+
+interface Handle {
+  readonly fd?: number;
+  [DESCRIPTOR]?: number;
+}
+
 /** By size. The spare block is reused as soon as the kernel has taken its bytes, which is usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
   { pool: blocks },
@@ -75,12 +83,13 @@ function join(head: string, part: Buffer): number {
 }
 
 /** -1 unless the socket is plain, open and has nothing queued. Node has no descriptors of sockets on Windows. */
-function idleDescriptor(
-  socket: Socket & { readonly _handle?: { readonly fd?: number } | null },
-): number {
+function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): number {
   const isIdle = socket.writableLength === 0 && socket.writable && !socket.connecting;
   // Only the stream's own writes restart its timeout.
-  return isIdle && !socket.timeout && !("encrypted" in socket) ? (socket._handle?.fd ?? -1) : -1;
+  const handle = isIdle && !socket.timeout && !("encrypted" in socket) ? socket._handle : null;
+  if (!handle) return -1;
+  handle[DESCRIPTOR] ??= handle.fd ?? -1;
+  return handle[DESCRIPTOR];
 }
 
 function writeCopy(socket: Socket, head: string, part: Buffer): void {

@@ -1,0 +1,20 @@
+import { setImmediate as endOfTurn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { WriteBatch } from "./write-batch.ts";
+
+test("writes are batched only while turns have several of them, and each is flushed once", async () => {
+  const batch = new WriteBatch();
+  const deferredOf = async (count: number) => {
+    let left = count;
+    for (let i = 0; i < count; i++) batch.add({ flush: () => left-- });
+    const deferred = left;
+    await endOfTurn();
+    expect(left).toBe(0);
+    return deferred;
+  };
+  expect(await deferredOf(64)).toBe(0);
+  expect(await deferredOf(10)).toBe(10);
+  expect(await deferredOf(40)).toBe(8);
+  expect(await deferredOf(1)).toBe(1);
+  expect(await deferredOf(1)).toBe(0);
+});

@@ -1,0 +1,42 @@
+/** Holds bytes until its batch is sent. */
+export interface DeferredWrite {
+  flush(): void;
+}
+
+/** A full batch is sent at once, so that the endpoints work while this process reads further requests. */
+const FULL = 32;
+
+/** A smaller batch shows that traffic is light. The next writes then skip the batch. */
+const WORTHWHILE = 4;
+const SKIPPED_WRITES = 64;
+
+/**
+ * Sends the requests of one turn of the event loop back to back. A local endpoint otherwise falls asleep between two requests,
+ * and waking it is the most expensive part of a write.
+ */
+export class WriteBatch {
+  readonly #writes: DeferredWrite[] = [];
+  #countInTurn = 0;
+  #skipsLeft = SKIPPED_WRITES;
+
+  /** Calls `flush` by the end of this turn, and at once while traffic is light. */
+  add(write: DeferredWrite): void {
+    if (this.#skipsLeft > 0) {
+      this.#skipsLeft--;
+      write.flush();
+      return;
+    }
+    if (this.#countInTurn++ === 0) setImmediate(this.#endTurn);
+    if (this.#writes.push(write) === FULL) this.#send();
+  }
+
+  readonly #endTurn = (): void => {
+    if (this.#countInTurn < WORTHWHILE) this.#skipsLeft = SKIPPED_WRITES;
+    this.#countInTurn = 0;
+    this.#send();
+  };
+
+  #send(): void {
+    for (const write of this.#writes.splice(0)) write.flush();
+  }
+}
