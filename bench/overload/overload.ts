@@ -53,8 +53,10 @@ export async function overload(options: OverloadOptions): Promise<BenchResult> {
           plain: () => startPlainMesh(programs(), addresses, certificate),
           secure: (protocol) => startSecureMesh(programs(), backends[protocol].slice(2), protocol),
         });
-        for (const [name, count] of Object.entries(await damageOf(subjects)))
+        for (const [name, count] of Object.entries(await damageOf(subjects))) {
+          if (count > 0) say(`${name}: ${count}`);
           damage[name] = (damage[name] ?? 0) + count;
+        }
         return result;
       } finally {
         await own.close();

@@ -1,3 +1,4 @@
+import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import {
   type ConnectionOwner,
@@ -11,7 +12,7 @@ import { MuxClient } from "../mux/mux-client.ts";
 import { ResponseHeads } from "./response-head.ts";
 
 /** A request that waits for a connection to an endpoint. */
-export interface ConnectionWaiter<Carrier = RequestCarrier> {
+export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   connected(connection: Carrier): void;
   connectFailed(error: Error): void;
 }
@@ -65,8 +66,9 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   readonly #shared = new Map<EndpointConnection, MuxClient>();
   /** Whether the next TLS connection is expected to be such a one, so that one handshake is enough. */
   #mayShare: boolean;
-  /** In order of arrival. */
-  readonly #waiting = new Set<ConnectionWaiter<EndpointConnection>>();
+  readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
+    performance.now(),
+  );
   #connecting = 0;
   /** Remaining sweeps in which connections are not reused. */
   #distrustSweeps = 0;
@@ -194,8 +196,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     if (connection.wasCrowdedOut) return;
     // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
-    const failed = isForAll ? [...this.#waiting] : [this.#nextWaiter()];
-    if (isForAll) this.#waiting.clear();
+    const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
     const why = error ?? new Error("the connection was closed before it was open");
     for (const waiter of failed) waiter?.connectFailed(why);
   }
@@ -229,18 +230,9 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   }
 
   #offer(connection: EndpointConnection): void {
-    const waiter = this.#nextWaiter();
+    const waiter = this.#waiting.takeNext();
     if (waiter !== undefined) waiter.connected(connection);
     else if (this.#isRetired) connection.destroy();
     else this.#idle.push(connection);
-  }
-
-  #nextWaiter(): ConnectionWaiter<EndpointConnection> | undefined {
-    if (this.#waiting.size === 0) return undefined;
-    for (const waiter of this.#waiting) {
-      this.#waiting.delete(waiter);
-      return waiter;
-    }
-    return undefined;
   }
 }

@@ -1,10 +1,10 @@
 import { ConcurrencyLimit } from "../../../core/resilience/concurrency-limit.ts";
+import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
-import { StreamWaiters, type Waiter } from "./stream-waiters.ts";
 
 /** A request that waits for a connection with room for a stream. */
 export interface StreamWaiter extends Waiter {
@@ -23,7 +23,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   readCount = 0;
   readonly #all = new Set<EndpointConnection>();
   readonly #open = new Map<EndpointConnection, Http2EndpointConnection>();
-  readonly #waiting = new StreamWaiters<StreamWaiter>();
+  readonly #waiting = new PoolWaiters<StreamWaiter>(() => performance.now());
   readonly #limit = new ConcurrencyLimit();
   #isRetired = false;
   /** Limits of the latest request, because settings may change. */
