@@ -1,4 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { isBehindAgent } from "../../core/model/agent-labels.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 
 /**
@@ -45,9 +46,10 @@ export function excuseFor(
     return "busy";
   }
   if (!isLate(end, status)) return foundNoRoom(attempt, load, timeouts) ? "busy" : undefined;
-  return nowMs - load.shedAtMs < MAX_PAUSE_MS || load.succeededAtMs > beganAtMs
-    ? "slow"
-    : undefined;
+  const { shedAtMs, succeededAtMs, endpoint } = load;
+  // An agent can pause at the start of an overload, before it has shed anything.
+  const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
+  return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
 }
 
 function foundNoRoom(

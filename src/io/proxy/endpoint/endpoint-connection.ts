@@ -98,7 +98,7 @@ export class EndpointConnection implements RequestCarrier {
   /** Sweeps after which it is closed, before the endpoint closes it. */
   maxIdleSweeps = 0;
   isConnected = false;
-  /** Whether opening this connection timed out while the endpoint responded on other connections. */
+  /** Whether opening this connection timed out although the endpoint has responded on other connections. */
   wasCrowdedOut = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
@@ -228,7 +228,9 @@ export class EndpointConnection implements RequestCarrier {
   limitOpening(timeoutMs: number, problem: string): () => void {
     const { readCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
-      this.wasCrowdedOut = this.#owner.readCount !== readCount;
+      // After the TCP connect, the wait is for a process. If that has worked before, each request's own timeout judges its pause.
+      const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
+      this.wasCrowdedOut = awaitsKnownProcess || this.#owner.readCount !== readCount;
       this.destroy(`${problem} within ${timeoutMs} ms`);
     });
   }
