@@ -1,8 +1,7 @@
-import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
 import {
   AttachRequest,
   RegisterBatch,
-  RegisterResponse,
   RegistryServiceService,
 } from "../../../gen/weir/v1/registry.ts";
 import { type RegistrationBatch, splitBatch } from "../../wire/registration.ts";
@@ -32,21 +31,8 @@ function readAttachRequest(bytes: Buffer): ReadAttachRequest {
   return { message: { $case: "register", value } };
 }
 
-/** A new writer allocates its buffer outside V8's heap, which costs more than encoding the response. */
-let spareWriter: BinaryWriter | undefined;
-
-function writeRegisterResponse(response: RegisterResponse): Buffer {
-  const writer = spareWriter ?? new BinaryWriter();
-  // A writer that throws holds a partial message, and must not be reused.
-  spareWriter = undefined;
-  const bytes = Buffer.from(RegisterResponse.encode(response, writer).finish());
-  spareWriter = writer;
-  return bytes;
-}
-
 /** The service definition, which leaves the registrations of a batch to its handler. */
 export const registryDefinition = {
   ...RegistryServiceService,
-  register: { ...RegistryServiceService.register, responseSerialize: writeRegisterResponse },
   attach: { ...RegistryServiceService.attach, requestDeserialize: readAttachRequest },
 };

@@ -187,8 +187,6 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const options = {
       ...this.#options,
       path,
-      // Pools add TLS themselves. Without a name, undici would test each request's host against its IP address patterns.
-      servername: this.host,
       headers: this.#headersFor(listener),
       body: this.#body?.forAttempt() as null,
       // The exchange limits the time to the head: it also counts connecting and queueing.
