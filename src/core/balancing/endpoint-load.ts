@@ -31,6 +31,7 @@ export class EndpointLoad {
   heardAtMs = 0;
   /** When a response of the endpoint last began or ended. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
+  /** When a request to the endpoint last succeeded. */
   succeededAtMs = Number.NEGATIVE_INFINITY;
   /** When the agent beside the endpoint last rejected a request as overloaded. */
   shedAtMs = Number.NEGATIVE_INFINITY;

@@ -6,27 +6,27 @@ const GROWTH_PER_SECOND = 1.1;
  * There is no limit until the first request is shed.
  */
 export class ConcurrencyLimit {
-  value = Number.POSITIVE_INFINITY;
+  #limit = Number.POSITIVE_INFINITY;
   #wasReached = false;
 
   get isActive(): boolean {
-    return this.value !== Number.POSITIVE_INFINITY;
+    return this.#limit !== Number.POSITIVE_INFINITY;
   }
 
   allows(inFlight: number): boolean {
-    this.#wasReached ||= inFlight >= this.value;
-    return inFlight < this.value;
+    this.#wasReached ||= inFlight >= this.#limit;
+    return inFlight < this.#limit;
   }
 
   /** No other request takes the place of one that was shed. @param inFlight includes that request */
   requestShed(inFlight: number): void {
-    this.value = Math.max(MIN_LIMIT, Math.min(this.value, inFlight) - 1);
+    this.#limit = Math.max(MIN_LIMIT, Math.min(this.#limit, inFlight) - 1);
     this.#wasReached = true;
   }
 
   /** Probes for more capacity, or ends the limit after a second in which it was not needed. */
   secondPassed(): void {
-    this.value *= this.#wasReached ? GROWTH_PER_SECOND : Number.POSITIVE_INFINITY;
+    this.#limit *= this.#wasReached ? GROWTH_PER_SECOND : Number.POSITIVE_INFINITY;
     this.#wasReached = false;
   }
 }

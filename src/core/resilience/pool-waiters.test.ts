@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { PoolWaiters } from "./pool-waiters.ts";
 
 test("late calls are sent after fresh ones, unless they were cancelled", () => {
-  const waiters = new PoolWaiters<{ id: number; givesWay(): boolean }>(() => 0);
-  const cancelled = { id: 0, givesWay: () => true };
+  const waiters = new PoolWaiters<{ id: number; yieldsToNewer(): boolean }>(() => 0);
+  const cancelled = { id: 0, yieldsToNewer: () => true };
   waiters.add(cancelled);
-  for (const id of [1, 2, 3]) waiters.add({ id, givesWay: () => id === 1 });
+  for (const id of [1, 2, 3]) waiters.add({ id, yieldsToNewer: () => id === 1 });
   expect(waiters.takeNext()?.id).toBe(2);
   waiters.delete(cancelled);
   expect(Array.from({ length: 3 }, () => waiters.takeNext()?.id)).toEqual([3, 1, undefined]);
@@ -15,14 +15,17 @@ test.each([
   [7, 0, "old"],
   [8, 0, "new"],
   [8, 5_000, "old"],
-])("after %d long waits in vain and %d ms, the %s request goes first", (losses, laterMs, name) => {
-  let nowMs = 0;
-  const waiters = new PoolWaiters<{ name?: string; givesWay?(): boolean }>(() => nowMs);
-  const lost = Array.from({ length: losses }, () => ({}));
-  for (const waiter of [...lost, { name: "old" }]) waiters.add(waiter);
-  nowMs = 1_000;
-  for (const waiter of lost) waiters.delete(waiter);
-  nowMs += laterMs;
-  waiters.add({ name: "new" });
-  expect(waiters.takeNext()?.name).toBe(name);
-});
+])(
+  "after %d abandoned long waits and %d ms, the %s request goes first",
+  (losses, laterMs, name) => {
+    let nowMs = 0;
+    const waiters = new PoolWaiters<{ name?: string; yieldsToNewer?(): boolean }>(() => nowMs);
+    const lost = Array.from({ length: losses }, () => ({}));
+    for (const waiter of [...lost, { name: "old" }]) waiters.add(waiter);
+    nowMs = 1_000;
+    for (const waiter of lost) waiters.delete(waiter);
+    nowMs += laterMs;
+    waiters.add({ name: "new" });
+    expect(waiters.takeNext()?.name).toBe(name);
+  },
+);

@@ -1,14 +1,14 @@
 /** A request that waits for room on a connection. */
 export interface Waiter {
   /** Returns true if the request has used so much of its deadline that fresher requests should go first. */
-  givesWay?(): boolean;
+  yieldsToNewer?(): boolean;
 }
 
 const LONG_WAIT_MS = 250;
 
 /**
- * HTTP requests announce no deadline, so long waits count as late only after several of them have ended in vain. The period
- * expires by itself, because giving way causes failures that the order of arrival might avoid.
+ * HTTP requests announce no deadline, so long waits count as late only after several requests have given up. The period
+ * expires by itself, because reordering causes failures that the order of arrival might avoid.
  */
 const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
 
@@ -55,7 +55,7 @@ export class PoolWaiters<Item extends Waiter> {
     const limitMs = nowMs < this.#congestedUntilMs ? LONG_WAIT_MS : Number.POSITIVE_INFINITY;
     for (const [waiter, sinceMs] of this.#fresh) {
       this.#fresh.delete(waiter);
-      if (!waiter.givesWay?.() && nowMs - sinceMs < limitMs) return waiter;
+      if (!waiter.yieldsToNewer?.() && nowMs - sinceMs < limitMs) return waiter;
       this.#late.add(waiter);
     }
     const [oldest] = this.#late;

@@ -99,7 +99,7 @@ export class EndpointConnection implements RequestCarrier {
   maxIdleSweeps = 0;
   isConnected = false;
   /** Whether opening this connection timed out although the endpoint has responded on other connections. */
-  wasCrowdedOut = false;
+  timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
   /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
@@ -129,7 +129,7 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, received });
     // A stream is accepted by the other agent, and not by its kernel.
-    this.#cancelTimeout = this.limitOpening(
+    this.#cancelTimeout = this.startOpenTimeout(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
       "no connection",
     );
@@ -138,7 +138,7 @@ export class EndpointConnection implements RequestCarrier {
       if (closeIfInReserve(this.socket, "dialled")) return;
       if (target.tls === undefined || stream !== undefined) this.#connected();
       else
-        this.#cancelTimeout = this.limitOpening(
+        this.#cancelTimeout = this.startOpenTimeout(
           connectTimeoutMs * HANDSHAKE_FACTOR,
           "no TLS handshake",
         );
@@ -225,12 +225,12 @@ export class EndpointConnection implements RequestCarrier {
   }
 
   /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
-  limitOpening(timeoutMs: number, problem: string): () => void {
+  startOpenTimeout(timeoutMs: number, problem: string): () => void {
     const { readCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
-      // After the TCP connect, the wait is for a process. If that has worked before, each request's own timeout judges its pause.
+      // The machine has accepted the connection, so a process that responded earlier may only be slow. Waiting requests keep their own timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
-      this.wasCrowdedOut = awaitsKnownProcess || this.#owner.readCount !== readCount;
+      this.timedOutWhileBusy = awaitsKnownProcess || this.#owner.readCount !== readCount;
       this.destroy(`${problem} within ${timeoutMs} ms`);
     });
   }

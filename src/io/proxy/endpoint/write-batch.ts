@@ -11,8 +11,8 @@ const WORTHWHILE = 4;
 const SKIPPED_WRITES = 64;
 
 /**
- * Sends the requests of one turn of the event loop back to back. A local endpoint otherwise falls asleep between two requests,
- * and waking it is the most expensive part of a write.
+ * Sends the requests of one turn of the event loop back to back. Consecutive writes cost less CPU time, probably because
+ * a local endpoint stays awake between them.
  */
 export class WriteBatch {
   readonly #writes: DeferredWrite[] = [];

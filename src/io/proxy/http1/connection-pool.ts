@@ -193,7 +193,7 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   #connectFailed(connection: EndpointConnection, error: Error | undefined): void {
     this.#connecting--;
     // A busy endpoint frees its open connections, so the waiters continue until their own timeouts.
-    if (connection.wasCrowdedOut) return;
+    if (connection.timedOutWhileBusy) return;
     // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
     const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];

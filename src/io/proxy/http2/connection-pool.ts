@@ -10,7 +10,7 @@ import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-c
 export interface StreamWaiter extends Waiter {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
-  /** Ends the wait of a request that has given way, because the endpoint is overloaded. */
+  /** Ends the wait of a late request, because the endpoint is overloaded. */
   foundNoRoom?(): void;
 }
 
@@ -78,8 +78,8 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     this.#waiting.delete(waiter);
   }
 
-  /** The agent beside the endpoint has rejected an open stream as overloaded. */
-  streamShed(): void {
+  /** Call it for an open stream that failed because the agent beside the endpoint is overloaded. */
+  lowerStreamLimit(): void {
     this.#limit.requestShed(this.#streamCount());
   }
 
@@ -118,7 +118,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
 
   closed(connection: EndpointConnection, error: Error | undefined): void {
     this.#all.delete(connection);
-    if (!this.#open.delete(connection) && !connection.wasCrowdedOut) {
+    if (!this.#open.delete(connection) && !connection.timedOutWhileBusy) {
       // All waiters were waiting for this connection.
       const waiting = this.#waiting.takeAll();
       const why = error ?? new Error("the connection was closed before it was open");

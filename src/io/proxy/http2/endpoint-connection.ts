@@ -36,7 +36,7 @@ export interface Http2ConnectionOwner {
   readonly canGrow: boolean;
   /** The endpoint's settings have arrived, so streams can be opened. */
   ready(connection: Http2EndpointConnection): void;
-  streamShed(): void;
+  lowerStreamLimit(): void;
   /** The room for streams has changed, or the connection takes no more. */
   changed(connection: Http2EndpointConnection): void;
 }
@@ -94,7 +94,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     super(connection.socket);
     this.connection = connection;
     this.#owner = owner;
-    this.#cancelReadyTimeout = connection.limitOpening(
+    this.#cancelReadyTimeout = connection.startOpenTimeout(
       readyTimeoutMs,
       "it sent no HTTP/2 settings",
     );
@@ -147,7 +147,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     const stream = this.streams.get(id);
     if (stream === undefined || stream.hasPeerEnded) return;
     if (isEnd) stream.hasPeerEnded = true;
-    if (block.refusedBy === "overload") this.#owner.streamShed();
+    if (block.refusedBy === "overload") this.#owner.lowerStreamLimit();
     this.#users.get(id)?.answered(block, isEnd);
     if (isEnd) stream.settle();
   }

@@ -31,6 +31,9 @@ import { grpcCodeOfReset, trailersOf, trailersOnly } from "./stream-refusal.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
+/** The share of its deadline after which a waiting call yields. The endpoint's agent may queue it for another quarter. */
+const MAX_WAIT_SHARE = 1 / 8;
+
 /** What an attempt waits for: a connection, the response's head, or the rest of the response. */
 type Phase = "connecting" | "asked" | "relaying" | "over";
 
@@ -113,9 +116,9 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     return withValue(this.#block, "grpc-timeout", grpcTimeoutText(request.timeoutMs - elapsedMs));
   }
 
-  givesWay(): boolean {
+  yieldsToNewer(): boolean {
     const exchange = this.#exchange;
-    if (exchange.elapsedMs <= exchange.request.timeoutMs / 8) return false;
+    if (exchange.elapsedMs <= exchange.request.timeoutMs * MAX_WAIT_SHARE) return false;
     exchange.isDelayed = true;
     return true;
   }
@@ -343,7 +346,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   /** An overloaded agent cannot shed the calls that wait in its sockets, so a missed deadline shows that the limit is still too high. */
   #lowerLimitIfLate(): void {
     const { request, elapsedMs } = this.#exchange;
-    if (isDeadlineOver(request.timeoutMs, elapsedMs)) this.#pool.streamShed();
+    if (isDeadlineOver(request.timeoutMs, elapsedMs)) this.#pool.lowerStreamLimit();
   }
 
   /** Ends the attempt. Later events have no effect. */

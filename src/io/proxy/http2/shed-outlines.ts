@@ -12,8 +12,8 @@ const KEPT = new Set(["content-type", "grpc-timeout", "proxy-authorization"]);
 const scanner = new HeaderReader();
 
 /**
- * Recognises requests that have the same pseudo-headers as one that was just shed. Parsing their other headers would cost a fifth
- * of serving them. An outline lacks those headers, so it must only be rejected and never be forwarded.
+ * Recognises requests that have the same pseudo-headers as one that was just shed. Parsing their other headers would be a large
+ * part of rejecting them. An outline is a request block without those headers, so it must only be rejected and never be forwarded.
  */
 export class ShedOutlines {
   readonly #reader: HeaderReader;
