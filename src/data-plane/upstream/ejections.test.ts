@@ -169,3 +169,15 @@ test("an unanswered probe does not eject an endpoint that responds to requests m
   await pass(0);
   expect(pickedIds()).toBe("ab");
 });
+
+test.each([
+  [undefined, 1],
+  ["slow", 0],
+] as const)("six failures with the excuse %s cause %d ejections", (excuse, ejections) => {
+  const { service, load } = serviceOf("ab").suspect("a");
+  for (let i = 0; i < 6; i++) {
+    service.begin(load, 0);
+    service.end(load, "failure", 0, 1, 1, 1, undefined, excuse);
+  }
+  expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
+});

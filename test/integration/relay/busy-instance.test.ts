@@ -1,8 +1,18 @@
 import { once } from "node:events";
 import { connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { AdmissionQueue } from "../../../src/core/resilience/admission-queue.ts";
 import { STREAMS } from "../../../src/io/listener/admission.ts";
+import type { EndpointConnection } from "../../../src/io/proxy/endpoint/endpoint-connection.ts";
+import { WriteBatch } from "../../../src/io/proxy/endpoint/write-batch.ts";
+import { Http1Pool } from "../../../src/io/proxy/http1/connection-pool.ts";
 import { RequestBlock } from "../../../src/io/proxy/http2/request-block.ts";
+import { OPEN } from "../../../src/io/proxy/mux/frames.ts";
+import { MuxServer } from "../../../src/io/proxy/mux/mux-server.ts";
+import { MuxStream } from "../../../src/io/proxy/mux/mux-stream.ts";
+import type { RelayContext } from "../../../src/io/proxy/relay-context.ts";
+import { frameBytes } from "../../support/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
 import { endpointAt, startProxy } from "../../support/proxy.ts";
 import { tcpService } from "../../support/tcp-service.ts";
@@ -71,4 +81,57 @@ test("a connection that times out fails no waiting request while another connect
   proxy.service.setSettings({ ...proxy.service.settings, connectTimeoutMs: 20_000 });
   expect((await client.ask()).body).toBe("ok");
   await first;
+});
+
+function http1PoolTo(port: number) {
+  const address = { kind: "ip", value: "127.0.0.1" } as const;
+  const pool = new Http1Pool({ address, port, key: "a", protocol: "http1" });
+  onTestFinished(() => pool.destroy());
+  const limits = { connectTimeoutMs: 20_000, idleTimeoutMs: 20_000, maxConnectionsPerEndpoint: 2 };
+  const take = () =>
+    new Promise<EndpointConnection>((connected, connectFailed) =>
+      pool.take({ connected, connectFailed }, limits),
+    );
+  return { pool, take };
+}
+
+test("an HTTP/1.1 pool connects again when a busy instance has not accepted a connection", async () => {
+  const { pool, take } = http1PoolTo((await tcpService(() => undefined)).port);
+  const taken = take();
+  for (const connection of pool.connections) {
+    connection.timedOutWhileBusy = true;
+    connection.destroy("no connection in time");
+  }
+  expect((await taken).isUsable).toBe(true);
+});
+
+test("a head that waits in the write batch precedes its body and the end of the connection", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(WriteBatch.prototype, "add").mockReturnValue();
+  const received = Promise.withResolvers<string>();
+  const { port } = await tcpService((socket) => received.resolve(text(socket)));
+  const connection = await http1PoolTo(port).take();
+  connection.write("head ", Buffer.alloc(0));
+  connection.write("", Buffer.from("body "));
+  connection.write("last", Buffer.alloc(0));
+  connection.end();
+  expect(await received.promise).toBe("head body last");
+});
+
+test("a stream of a shared connection is confirmed at once, and served when it is admitted", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(AdmissionQueue.prototype, "tryStart").mockReturnValue(false);
+  const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();
+  const options = { isVerified: true, accept: vi.fn(), drain: vi.fn() };
+  const { port } = await tcpService(
+    (socket) => void new MuxServer({} as RelayContext, socket, options),
+  );
+  const client = connect(port, "127.0.0.1").on("error", () => {});
+  onTestFinished(() => void client.destroy());
+  const open = frameBytes({ type: OPEN, flags: 0, id: 1, payload: Buffer.alloc(0) });
+  client.write(open);
+  expect(await once(client, "data")).toEqual([open]);
+  expect(options.accept).not.toHaveBeenCalled();
+  enqueue.mock.calls[0]?.[0].start(0);
+  expect(options.accept).toHaveBeenCalledWith(expect.any(MuxStream));
 });

@@ -15,6 +15,7 @@ type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]>["crea
 /** An endpoint that writes down what it is told, and a connection to it that the test plays. */
 class Stage {
   readonly told: string[] = [];
+  readonly failures: unknown[] = [];
   isLeaving = false;
   nowMs = 100;
   listener: CallListener | undefined;
@@ -35,6 +36,7 @@ class Stage {
       },
       track: () => () => undefined,
       refusedByMesh: () => undefined,
+      failed: (...failure) => void this.failures.push(failure),
       reported: ({ inFlight }) => {
         this.told.push(`${inFlight} in flight`);
       },
@@ -142,4 +144,13 @@ test("an endpoint that is leaving looks unconnected to a call that has not begun
   expect(subchannel.getConnectivityState()).toBe(State.READY);
   stage.isLeaving = true;
   expect(subchannel.getConnectivityState()).toBe(State.IDLE);
+});
+
+test("the endpoint learns that its agent shed a call", () => {
+  const stage = new Stage();
+  stage.start(stage.call());
+  const metadata = new Metadata();
+  metadata.set("x-weir-refused-by", "overload");
+  stage.listener?.onReceiveStatus({ code: Code.UNAVAILABLE, details: "", metadata });
+  expect(stage.failures).toEqual([[503, "overload"]]);
 });
