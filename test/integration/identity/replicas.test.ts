@@ -169,6 +169,13 @@ test("a replica without the CA serves no caller, and a copy of another one is na
     /--join|shutting down/,
   );
 
+  // Each replica records its id after it has started, which must not count as a change by the copy.
+  await waitUntil("both replicas have recorded their ids", PATIENCE_MS, async () => {
+    const stored = (await bucket.get("default.mesh.Authority"))?.string() ?? "";
+    return ["one", "two"].every((id) =>
+      stored.replaceAll("\\", "").includes(`"replicaId":"${id}"`),
+    );
+  });
   await second.stop();
   const copy = join(cluster.folder, "copy");
   for (const name of ["authority", "replica-key.pem"])
