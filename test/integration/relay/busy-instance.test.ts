@@ -3,6 +3,8 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AdmissionQueue } from "../../../src/core/resilience/admission-queue.ts";
+import { ConcurrencyLimit } from "../../../src/core/resilience/concurrency-limit.ts";
+import { PoolWaiters } from "../../../src/core/resilience/pool-waiters.ts";
 import { STREAMS } from "../../../src/io/listener/admission.ts";
 import type { EndpointConnection } from "../../../src/io/proxy/endpoint/endpoint-connection.ts";
 import { WriteBatch } from "../../../src/io/proxy/endpoint/write-batch.ts";
@@ -14,13 +16,13 @@ import { MuxStream } from "../../../src/io/proxy/mux/mux-stream.ts";
 import type { RelayContext } from "../../../src/io/proxy/relay-context.ts";
 import { frameBytes } from "../../support/http2-frames.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy } from "../../support/proxy.ts";
+import { endpointAt, sendRaw, startProxy } from "../../support/proxy.ts";
 import { tcpService } from "../../support/tcp-service.ts";
 import { waitUntil } from "../../support/wait-until.ts";
 
 async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {
-    settings: { connectTimeoutMs, retryAttempts: 0 },
+    settings: { connectTimeoutMs, requestTimeoutMs: 3_600_000, retryAttempts: 0 },
   });
   onTestFinished(() => proxy.stop());
   return { proxy, client: new Http2Client(proxy) };
@@ -59,6 +61,25 @@ test("a caller limits its streams to an instance that sheds, and loses no waitin
   expect(mostOpen).toBeLessThan(60);
 });
 
+test("a late HTTP/1.1 request to a limited HTTP/2 instance is rejected without waiting for a timeout", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { port } = await startHttp2Server(echoHttp2);
+  const { proxy } = await proxyTo(port, 3_600_000);
+  vi.spyOn(ConcurrencyLimit.prototype, "isActive", "get").mockReturnValue(true);
+  vi.spyOn(ConcurrencyLimit.prototype, "allows")
+    .mockReturnValueOnce(true)
+    .mockReturnValueOnce(true)
+    .mockReturnValue(false);
+  vi.spyOn(PoolWaiters.prototype, "takeLate").mockImplementation(function (
+    this: PoolWaiters<object>,
+  ) {
+    const late = this.takeNext();
+    return late ? [late] : [];
+  });
+  const request = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
+  expect(await sendRaw(proxy.port, request)).toContain("its agent is overloaded");
+});
+
 test("a connection that times out fails no waiting request while another connection carries responses", async () => {
   const server = await startHttp2Server(
     ({ url }, response) => {
@@ -90,7 +111,7 @@ function http1PoolTo(port: number) {
   const limits = { connectTimeoutMs: 20_000, idleTimeoutMs: 20_000, maxConnectionsPerEndpoint: 2 };
   const take = () =>
     new Promise<EndpointConnection>((connected, connectFailed) =>
-      pool.take({ connected, connectFailed }, limits),
+      pool.take({ connected, connectFailed, foundNoRoom: connectFailed }, limits),
     );
   return { pool, take };
 }

@@ -102,6 +102,11 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     this.fail(connectEnd(error), errorText(error));
   }
 
+  foundNoRoom(): void {
+    const which = `all ${this.#limits.maxConnectionsPerEndpoint} connections to it are in use`;
+    this.fail("pool-full", this.#pool.whyLimited ?? `${which} (pool.maxConnectionsPerEndpoint)`);
+  }
+
   received(bytes: Buffer): boolean {
     const { client, upload } = this.#context;
     if (this.#phase === "uploading") {
@@ -271,11 +276,8 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   #connectOverdue(): void {
-    const { connectTimeoutMs, maxConnectionsPerEndpoint } = this.#limits;
-    if (this.#pool.isFull(this.#limits)) {
-      const which = `all ${maxConnectionsPerEndpoint} connections to it are in use`;
-      this.fail("pool-full", this.#pool.whyLimited ?? `${which} (pool.maxConnectionsPerEndpoint)`);
-    } else this.fail("connect-failed", `no connection within ${connectTimeoutMs} ms`);
+    if (this.#pool.isFull(this.#limits)) this.foundNoRoom();
+    else this.fail("connect-failed", `no connection within ${this.#limits.connectTimeoutMs} ms`);
   }
 
   /** The response is overdue, unless the client is still sending its body. */

@@ -26,7 +26,7 @@ async function poolTo(accept: (socket: Socket) => void): Promise<Http1Pool> {
 
 function next(pool: Http1Pool): Promise<EndpointConnection> {
   return new Promise((connected, connectFailed) => {
-    const connection = pool.take({ connected, connectFailed }, LIMITS);
+    const connection = pool.take({ connected, connectFailed, foundNoRoom: connectFailed }, LIMITS);
     if (connection !== undefined) connected(connection);
   });
 }

@@ -15,6 +15,8 @@ import { ResponseHeads } from "./response-head.ts";
 export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   connected(connection: Carrier): void;
   connectFailed(error: Error): void;
+  /** Ends the wait of a late request, because the endpoint is overloaded. */
+  foundNoRoom(): void;
 }
 
 /** Provides connections to one endpoint for HTTP/1.1 requests. */

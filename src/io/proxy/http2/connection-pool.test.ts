@@ -73,6 +73,10 @@ class Request extends Asker {
   connectFailed(error: Error): void {
     this.failure = error.message;
   }
+
+  foundNoRoom(): void {
+    this.failure = "no room";
+  }
 }
 
 function isAsked({ connection }: Request): boolean {

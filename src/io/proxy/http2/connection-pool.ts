@@ -11,7 +11,7 @@ export interface StreamWaiter extends Waiter {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
   /** Ends the wait of a late request, because the endpoint is overloaded. */
-  foundNoRoom?(): void;
+  foundNoRoom(): void;
 }
 
 /** Closes idle connections before most servers do. Source: nginx keeps them for 75 s. */
@@ -132,7 +132,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     if (this.#limit.isActive) {
       // The limit may have left room on other connections, which would make a new one unnecessary.
       for (const other of this.#open.values()) this.#fill(other);
-      for (const waiter of this.#waiting.takeLate()) waiter.foundNoRoom?.();
+      for (const waiter of this.#waiting.takeLate()) waiter.foundNoRoom();
     }
     this.#connect();
   }

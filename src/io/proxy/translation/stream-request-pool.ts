@@ -57,6 +57,10 @@ export class StreamRequestPool implements RequestPool, StreamWaiter {
     this.#waiting?.waiter.connectFailed(error);
   }
 
+  foundNoRoom(): void {
+    this.#waiting?.waiter.foundNoRoom();
+  }
+
   #carrierOn(
     connection: Http2EndpointConnection,
     waiter: ConnectionWaiter,
