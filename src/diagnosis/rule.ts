@@ -63,16 +63,24 @@ export interface Verdicts {
   readonly notChecked: readonly string[];
 }
 
+/** Evaluates one rule with its default threshold. */
+export function applyRule<Facts>(rule: Rule<Facts>, facts: Facts): readonly Found[] | undefined {
+  return rule.find(facts, rule.alarm?.limit ?? 0);
+}
+
+/** @param resultOf lets a caller supply results that it has already computed */
 export function judge<Facts extends MeshFacts>(
   rules: readonly Rule<Facts>[],
   facts: Facts,
+  resultOf: typeof applyRule<Facts> = applyRule,
 ): Verdicts {
   const findings: Finding[] = [];
   const checked: string[] = [];
   const notChecked: string[] = [];
   const known = new Set<string>();
-  for (const { id, severity, why, alarm, raises = id, find } of rules) {
-    const found = find(facts, alarm?.limit ?? 0);
+  for (const rule of rules) {
+    const { id, severity, why, raises = id } = rule;
+    const found = resultOf(rule, facts);
     (found === undefined ? notChecked : checked).push(id);
     for (const one of found ?? []) {
       findings.push({ id, severity, why, ...one });

@@ -1,6 +1,7 @@
 import type { AlarmReport } from "../../../api/alarms.ts";
 import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
-import { judge } from "../../../diagnosis/rule.ts";
+import type { MeshFacts } from "../../../diagnosis/facts.ts";
+import { applyRule, type Found, judge, type Rule } from "../../../diagnosis/rule.ts";
 import type { Finding } from "../../../ports/finding.ts";
 import { Pace } from "../reads/pace.ts";
 import { type JudgedPlane, meshFacts } from "./mesh-facts.ts";
@@ -28,7 +29,15 @@ export function findingsPage(
         service.instanceCount * INSTANCE_COST,
       );
     }
-    return judge(FINDING_RULES, facts).findings;
+    // Many rules examine every instance, so a large fleet needs a turn of the event loop for each rule.
+    const instanceCount = facts.services.reduce((sum, service) => sum + service.instanceCount, 0);
+    const results = new Map<Rule, readonly Found[] | undefined>();
+    await pace.each(
+      FINDING_RULES,
+      (rule) => results.set(rule, applyRule(rule, facts)),
+      instanceCount * INSTANCE_COST,
+    );
+    return judge<MeshFacts>(FINDING_RULES, facts, (rule) => results.get(rule)).findings;
   };
   return () => {
     const nowMs = plane.traffic.clock.nowMs();

@@ -1,7 +1,9 @@
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
 import { FakeClock } from "../../../../test/support/fake-clock.ts";
 import { aReport } from "../../../../test/support/traffic-reports.ts";
+import { FINDING_RULES } from "../../../diagnosis/catalogue.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import { ALARM_RULES } from "../alarms/alarm-rules.ts";
 import { findingsPage } from "./findings-page.ts";
@@ -68,4 +70,13 @@ test("a service that fails stays so while it is not called, and recovers by succ
     return collector.facts([], []).services?.[0]?.measured?.failed?.count ?? 0;
   };
   expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
+});
+
+test("other work runs between the rules of a check of a large fleet", async () => {
+  const { plane } = aPlane();
+  for (let i = 0; i < 5_000; i++) plane.replica.register(anInput({ id: `i-${i}` }));
+  const check = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }))();
+  let turns = 0;
+  while ((await Promise.race([check, setImmediate()])) === undefined) turns++;
+  expect(turns).toBeGreaterThanOrEqual(FINDING_RULES.length - 1);
 });
