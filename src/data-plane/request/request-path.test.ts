@@ -316,3 +316,12 @@ test.each([
     expect(service.stats.ejections).toBe(expected.ejections);
   },
 );
+
+test("a deadline that an overloaded caller misses spares the instance, but rollouts see a failed request", () => {
+  const { path, service } = pathTo(1);
+  path.handle(Object.assign(new ScriptedExchange(["timed-out"]), { isDelayed: true }));
+  expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+  expect(service.stats.requests.take()).toMatchObject([
+    { endpoint: "o-0", outcome: "no_response", count: 1 },
+  ]);
+});

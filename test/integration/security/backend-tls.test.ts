@@ -52,7 +52,9 @@ test.each([
     });
     await mesh.apply("BackendTls", { ca });
     expect((await agent.ask()).body).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
-    await expect((await aMesh(mesh.address)).fetch("http://orders.weir/")).rejects.toThrow();
+    await expect((await aMesh(mesh.address)).fetch("http://orders.weir/")).rejects.toThrow(
+      /after 3 attempts.*ERR_TLS_CERT_ALTNAME_INVALID/,
+    );
     await mesh.apply("BackendTls", { ca, serverName: NAME });
     expect((await agent.ask()).body).toBe(`${NAME} ${version}`);
     expect((await strict.ask()).body).toBe(`${NAME} ${version}`);
