@@ -8,6 +8,8 @@ export interface Http2Request {
   readonly origin: string;
   readonly headers: OutgoingHttpHeaders;
   readonly body?: Buffer;
+  /** Gives each request its own path, so that the server can reuse nothing that it has parsed. */
+  readonly hasUniquePath?: boolean;
   /** Replaces the usual deadline, and is announced to the server. */
   readonly grpcDeadlineMs?: number;
 }
@@ -24,12 +26,13 @@ export class MultiplexedClients implements Clients {
   }
 
   send(ended?: () => void): void {
-    const { headers, body, grpcDeadlineMs } = this.#request;
+    const { headers, body, grpcDeadlineMs, hasUniquePath } = this.#request;
     // gRPC libraries send the remaining time, which differs between calls.
     const timeout = grpcDeadlineMs && { "grpc-timeout": `${grpcDeadlineMs - (this.#sent % 3)}m` };
     const stream = this.#session(this.#sent++ % CONNECTIONS).request({
       ...headers,
       ...timeout,
+      ...(hasUniquePath && { ":path": `/items/${this.#sent}` }),
       "x-request-id": this.#sent,
     });
     const deadline = setTimeout(

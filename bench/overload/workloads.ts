@@ -26,12 +26,12 @@ interface Workload {
 
 const GRPC_HEADERS = { ":method": "POST", "content-type": "application/grpc", te: "trailers" };
 
-const PORTS: Record<string, (mesh: PlainMesh) => Port> = {
+const PORTS = {
   gateway: ({ gateway }) => httpPort(gateway, "https", gateway.address, SITE),
   outbound: ({ agent }) => httpPort(agent, "http", agent.address, HOST),
   inbound: ({ agent, inbound }) => httpPort(agent, "http", inbound, HOST),
   control_plane: ({ server }) => grpcPort(server),
-};
+} satisfies Record<string, (mesh: PlainMesh) => Port>;
 
 const CLIENTS: Record<string, (port: Port) => Clients> = {
   pooled: ({ protocol }) => new SerialClients({ protocol, reusesConnections: true }),
@@ -50,6 +50,15 @@ const DIRECT: readonly Workload[] = Object.entries(PORTS).flatMap(([portName, po
   })),
 );
 
+/** HTTP/2 requests that never repeat a path, as in a REST API. */
+const UNIQUE_PATHS: readonly Workload[] = (["gateway", "outbound"] as const).map((portName) => ({
+  name: `${portName}_unique_paths`,
+  async targetIn(meshes: Meshes) {
+    const { subject, http2 } = PORTS[portName](await meshes.plain());
+    return { ...subject, clients: new MultiplexedClients({ ...http2, hasUniquePath: true }) };
+  },
+}));
+
 /** The clients call through two agents with mutual TLS, of which one is overloaded. */
 const SECURE: readonly Workload[] = [
   throughAgents("inbound_mtls_http1", "callee", "http1"),
@@ -58,7 +67,7 @@ const SECURE: readonly Workload[] = [
 ];
 
 /** All workloads, in the order in which they run. */
-export const WORKLOADS: readonly Workload[] = [...DIRECT, ...SECURE];
+export const WORKLOADS: readonly Workload[] = [...DIRECT, ...UNIQUE_PATHS, ...SECURE];
 
 function throughAgents(name: string, side: keyof SecureMesh, protocol: "http1" | "grpc"): Workload {
   return {
