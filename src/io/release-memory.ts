@@ -1,11 +1,20 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { hadBacklog } from "./listener/admission.ts";
 
-/** Both halves together. With less, requests in flight survive two collections, which costs a quarter more CPU time. */
-const YOUNG_BYTES = 8 * 2 ** 20;
+interface HeapLimits {
+  /** Both halves of the young generation together. */
+  readonly youngBytes: number;
+  /** How far the old generation grows between two full collections. */
+  readonly growthPercent: number;
+}
 
-const SLOW_GROWTH = "--heap-growing-percent=30";
+/** With a smaller young generation, requests in flight survive two collections, which costs a quarter more CPU time. */
+const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
+
+/** Queued requests live longer. With the usual limits, they would cause full collections that take a quarter of the CPU time. */
+const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 
 /**
  * Frees memory that only the program's start needed, about half of its heap. V8 would keep it while the
@@ -22,8 +31,7 @@ export function releaseStartMemory(): void {
  * one grow to four times what it holds. Call it before the program's code is loaded.
  */
 export function keepHeapSmall(): void {
-  setFlagsFromString("--semi-space-growth-factor=1");
-  setFlagsFromString(SLOW_GROWTH);
+  setFlagsFromString(growthFlags(USUAL, Number.POSITIVE_INFINITY));
 }
 
 /**
@@ -31,12 +39,18 @@ export function keepHeapSmall(): void {
  * at the start of the process, but the factor of growth each time.
  */
 export function limitHeapGrowth(): void {
-  setFlagsFromString(SLOW_GROWTH);
-  let isFull = false;
-  new PerformanceObserver(() => {
+  let flags = "";
+  const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    if (isFull === (young?.space_size ?? 0) >= YOUNG_BYTES) return;
-    isFull = !isFull;
-    setFlagsFromString(`--semi-space-growth-factor=${isFull ? 1 : 2}`);
-  }).observe({ type: "gc" });
+    const wanted = growthFlags(hadBacklog() ? WITH_BACKLOG : USUAL, young?.space_size ?? 0);
+    if (wanted !== flags) setFlagsFromString(wanted);
+    flags = wanted;
+  };
+  update();
+  new PerformanceObserver(update).observe({ type: "gc" });
+}
+
+function growthFlags(limits: HeapLimits, youngBytes: number): string {
+  const factor = youngBytes >= limits.youngBytes ? 1 : 2;
+  return `--semi-space-growth-factor=${factor} --heap-growing-percent=${limits.growthPercent}`;
 }

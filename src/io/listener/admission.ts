@@ -11,14 +11,15 @@ import { Saturation } from "../../core/resilience/saturation.ts";
 /** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
 
-let overloadedAtMs = Number.NEGATIVE_INFINITY;
+let backlogAtMs = Number.NEGATIVE_INFINITY;
+let saturatedAtMs = Number.NEGATIVE_INFINITY;
 
 /** The event loop of this process. */
 export const EVENT_LOOP: AdmissionLoop = {
   nowMs: () => performance.now(),
   nextTurn: (task) => void setImmediate(task),
   overloaded() {
-    overloadedAtMs = performance.now();
+    backlogAtMs = performance.now();
   },
 };
 
@@ -28,7 +29,8 @@ const SATURATION = new Saturation(() => performance.nodeTiming.idleTime);
 const REQUEST_LOOP: AdmissionLoop = {
   ...EVENT_LOOP,
   nextTurn(task) {
-    if (SATURATION.observe(performance.now())) EVENT_LOOP.overloaded?.();
+    const nowMs = performance.now();
+    if (SATURATION.observe(nowMs)) saturatedAtMs = nowMs;
     setImmediate(task);
   },
 };
@@ -147,8 +149,13 @@ export function admissionStats(): Record<string, AdmissionStats> {
 }
 
 /** Whether work has recently arrived faster than this process could start it. */
+export function hadBacklog(): boolean {
+  return performance.now() - backlogAtMs < REPORTED_MS;
+}
+
+/** Whether this process has recently had a backlog, or was so busy that its callers may have one. */
 export function isOverloaded(): boolean {
-  return performance.now() - overloadedAtMs < REPORTED_MS;
+  return performance.now() - Math.max(backlogAtMs, saturatedAtMs) < REPORTED_MS;
 }
 
 function ignore(): void {}

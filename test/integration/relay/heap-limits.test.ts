@@ -1,0 +1,34 @@
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { expect, test } from "vitest";
+
+const SOURCE = new URL("../../../src/io/", import.meta.url);
+
+/** V8's flags apply to a whole process, so the test needs its own. It prints the young generation's size in MiB. */
+const PROGRAM = `
+  import { setImmediate } from "node:timers/promises";
+  import { getHeapSpaceStatistics } from "node:v8";
+  import { STREAMS } from "${SOURCE}listener/admission.ts";
+  import { limitHeapGrowth } from "${SOURCE}release-memory.ts";
+  const queue = [];
+  async function churn() {
+    for (let turn = 0; turn < 5_000; turn++) {
+      queue[turn % 100] = new Array(8_000).fill(turn);
+      await setImmediate();
+    }
+    return getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
+  }
+  limitHeapGrowth();
+  const usual = await churn();
+  STREAMS.countRejection();
+  console.log(JSON.stringify([usual, await churn()]));
+`;
+
+test("a proxy's young generation grows beyond its usual limit only with a backlog", async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    "--input-type=module",
+    "-e",
+    PROGRAM,
+  ]);
+  expect(JSON.parse(stdout)).toEqual([8, 32]);
+});
