@@ -9,7 +9,8 @@ import type { Transport } from "./transport.ts";
  * Unambiguous, because names contain no slash.
  */
 export function poolKey(service: ServiceKey, id: string, registrationId: string): string {
-  return `${service}/${id}/${registrationId}`;
+  // Unlike a template, `join` gives a flat string, which a Map compares without a call into the runtime.
+  return [service, id, registrationId].join("/");
 }
 
 type CachedTarget = AttemptTarget & {
