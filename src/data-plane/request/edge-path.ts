@@ -42,8 +42,10 @@ function decideAtEdge(
   const normal = normalPathWithSlashes(sent);
   if (normal === undefined) return refusal(400, "Bad request: the path is ambiguous.");
   const path = normal + target.slice(sent.length);
+  // The headers of a shed request may not have been parsed, and a wrong redirect would be permanent.
   const isRedirected =
     httpsPort !== undefined &&
+    exchange.isShed !== true &&
     exchange.header("x-forwarded-proto") !== "https" &&
     !normal.startsWith(ACME_PREFIX);
   if (!isRedirected) return { ...route, path, strippedPrefix: "", isPublic: true };

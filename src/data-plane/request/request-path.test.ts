@@ -16,6 +16,7 @@ import { AccessLog } from "../telemetry/access-log.ts";
 import { Ejections } from "../upstream/ejections.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 import { TrustedProxies } from "./client-address.ts";
+import { edgeOf } from "./edge-path.ts";
 import { OutsideHosts } from "./outside-hosts.ts";
 import { RequestPath, type RequestPathOptions } from "./request-path.ts";
 
@@ -324,4 +325,14 @@ test("a deadline that an overloaded caller misses spares the instance, but rollo
   expect(service.stats.requests.take()).toMatchObject([
     { endpoint: "o-0", outcome: "no_response", count: 1 },
   ]);
+});
+
+test("a gateway rejects a shed request instead of redirecting it to HTTPS", () => {
+  const handler = edgeOf(pathTo(1).path).handler({ namespace: "default", service: "orders" }, 443);
+  const statuses = [false, true].map((isShed) => {
+    const exchange = Object.assign(new ScriptedExchange([]), { host: "example.com", isShed });
+    handler.handle(exchange);
+    return exchange.rejected?.status;
+  });
+  expect(statuses).toEqual([308, 503]);
 });

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { AdmissionQueue } from "../../../src/core/resilience/admission-queue.ts";
 import { ConcurrencyLimit } from "../../../src/core/resilience/concurrency-limit.ts";
 import { PoolWaiters } from "../../../src/core/resilience/pool-waiters.ts";
+import { RequestPath } from "../../../src/data-plane/request/request-path.ts";
 import { STREAMS } from "../../../src/io/listener/admission.ts";
 import type { EndpointConnection } from "../../../src/io/proxy/endpoint/endpoint-connection.ts";
 import { WriteBatch } from "../../../src/io/proxy/endpoint/write-batch.ts";
@@ -30,8 +31,10 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
 
 test("requests are shed without parsing their headers, and later ones are forwarded whole", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
+  const handle = vi.spyOn(RequestPath.prototype, "handle");
   const { client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
-  const ask = (id: number) => client.ask({ method: "POST", headers: { "x-id": String(id) } });
+  const ask = (id: number) =>
+    client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
   // The client gives up its header table when it has seen the proxy's settings.
   await ask(0);
   await ask(0);
@@ -42,8 +45,32 @@ test("requests are shed without parsing their headers, and later ones are forwar
     new Set(shed.map(({ status, headers }) => `${status} ${headers["x-weir-reason"]}`)),
   ).toEqual(new Set(["503 UO"]));
   expect(read.mock.calls.length).toBeLessThan(10);
+  expect(
+    handle.mock.calls.slice(2).map(([{ method, host, path }]) => `${method} ${host}${path}`),
+  ).toEqual(shed.map((_, id) => `POST orders.weir/items/${id}`));
   hasRoom.mockRestore();
   expect(JSON.parse((await ask(99)).body).headers["x-id"]).toBe("99");
+});
+
+test("a shed request is not attributed to the host or the wrong token of an earlier one", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const tokens = {
+    nameOf: (token: string) => (token === "right" ? "me" : undefined),
+    onChange() {},
+  };
+  const proxy = await startProxy([], { listener: { security: { tokens } } });
+  onTestFinished(() => proxy.stop());
+  const client = new Http2Client(proxy);
+  const ask = async (token: string, host = "orders.weir") => {
+    const headers = { ":authority": host, "proxy-authorization": `Bearer ${token}` };
+    return (await client.ask({ path: "/items", headers })).status;
+  };
+  await ask("right");
+  await ask("right");
+  vi.spyOn(STREAMS, "hasRoomWithin").mockReturnValue(false);
+  expect([await ask("wrong"), await ask("right"), await ask("right", "example.com")]).toEqual([
+    407, 503, 404,
+  ]);
 });
 
 test("a caller limits its streams to an instance that sheds, and loses no waiting request", async () => {

@@ -150,13 +150,16 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
       return;
     }
     const outline = this.#outlines.find(bytes, from, to);
-    const isSkipped = outline !== undefined && isShedOnArrival(outline);
-    const request = isSkipped ? outline : this.#blocks.read(bytes, from, to);
+    if (outline !== undefined) {
+      this.#open(id, outline, isEnd, true);
+      return;
+    }
+    const request = this.#blocks.read(bytes, from, to);
     if (request === undefined) throw unreadable(this.reader);
-    const isShed = isSkipped || isShedOnArrival(request);
-    if (isShed && outline === undefined && request.fault === undefined)
-      this.#outlines.remember(bytes, from, to);
+    const isShed = isShedOnArrival(request);
     this.#open(id, request, isEnd, isShed);
+    // The outline of a request with a wrong token would make valid requests fail with that error.
+    if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
   }
 
   #open(id: number, request: RequestBlock, isEnd: boolean, isShed: boolean): void {

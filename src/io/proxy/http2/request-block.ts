@@ -96,6 +96,18 @@ export class RequestBlock implements AdmittedHead {
     return block;
   }
 
+  /** Copies what a rejection needs to a request for another path, which must not be forwarded. Returns `undefined` for an invalid path. */
+  outlineFor(target: string): RequestBlock | undefined {
+    if (!PATH.test(target)) return undefined;
+    const outline = new RequestBlock();
+    outline.target = target;
+    outline.method = this.method;
+    outline.host = this.host;
+    outline.proxyAuthorization = this.proxyAuthorization;
+    outline.bytes = this.bytes;
+    return outline;
+  }
+
   /** @param name in lower case. @returns all values of the field, joined by commas; `""` without it. */
   header(name: string): string {
     // Clients may split cookies into several fields. Source: RFC 9113, 8.2.3.
