@@ -1,7 +1,7 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { hadBacklog } from "./listener/admission.ts";
+import { hadStreamBacklog } from "./listener/admission.ts";
 
 interface HeapLimits {
   /** Both halves of the young generation together. */
@@ -13,7 +13,10 @@ interface HeapLimits {
 /** With a smaller young generation, requests in flight survive two collections, which costs a quarter more CPU time. */
 const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 
-/** Queued requests live longer. With the usual limits, they would cause full collections that take a quarter of the CPU time. */
+/**
+ * With the usual limits, queued HTTP/2 requests would cause full collections that take a quarter of the CPU time.
+ * Other backlogs keep the usual limits, because a larger heap costs them much memory for little throughput.
+ */
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 
 /**
@@ -42,7 +45,7 @@ export function limitHeapGrowth(): void {
   let flags = "";
   const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    const wanted = growthFlags(hadBacklog() ? WITH_BACKLOG : USUAL, young?.space_size ?? 0);
+    const wanted = growthFlags(hadStreamBacklog() ? WITH_BACKLOG : USUAL, young?.space_size ?? 0);
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
   };

@@ -11,15 +11,15 @@ import { Saturation } from "../../core/resilience/saturation.ts";
 /** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
 
-let backlogAtMs = Number.NEGATIVE_INFINITY;
-let saturatedAtMs = Number.NEGATIVE_INFINITY;
+let overloadedAtMs = Number.NEGATIVE_INFINITY;
+let streamBacklogAtMs = Number.NEGATIVE_INFINITY;
 
 /** The event loop of this process. */
 export const EVENT_LOOP: AdmissionLoop = {
   nowMs: () => performance.now(),
   nextTurn: (task) => void setImmediate(task),
   overloaded() {
-    backlogAtMs = performance.now();
+    overloadedAtMs = performance.now();
   },
 };
 
@@ -29,8 +29,7 @@ const SATURATION = new Saturation(() => performance.nodeTiming.idleTime);
 const REQUEST_LOOP: AdmissionLoop = {
   ...EVENT_LOOP,
   nextTurn(task) {
-    const nowMs = performance.now();
-    if (SATURATION.observe(nowMs)) saturatedAtMs = nowMs;
+    if (SATURATION.observe(performance.now())) EVENT_LOOP.overloaded?.();
     setImmediate(task);
   },
 };
@@ -54,7 +53,13 @@ export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, 
 /** The HTTP/2 requests of all proxy ports. */
 export const STREAMS = new AdmissionQueue(
   { ...REQUEST_LIMITS, perTurn: 128, maxTurnMs: 100, shedsEarly: true },
-  REQUEST_LOOP,
+  {
+    ...REQUEST_LOOP,
+    overloaded() {
+      overloadedAtMs = performance.now();
+      streamBacklogAtMs = overloadedAtMs;
+    },
+  },
 );
 
 /** The unary calls of all gRPC ports. */
@@ -149,13 +154,13 @@ export function admissionStats(): Record<string, AdmissionStats> {
 }
 
 /** Whether work has recently arrived faster than this process could start it. */
-export function hadBacklog(): boolean {
-  return performance.now() - backlogAtMs < REPORTED_MS;
+export function isOverloaded(): boolean {
+  return performance.now() - overloadedAtMs < REPORTED_MS;
 }
 
-/** Whether this process has recently had a backlog, or was so busy that its callers may have one. */
-export function isOverloaded(): boolean {
-  return performance.now() - Math.max(backlogAtMs, saturatedAtMs) < REPORTED_MS;
+/** Whether HTTP/2 requests have recently waited long or were shed. */
+export function hadStreamBacklog(): boolean {
+  return performance.now() - streamBacklogAtMs < REPORTED_MS;
 }
 
 function ignore(): void {}

@@ -8,7 +8,7 @@ const SOURCE = new URL("../../../src/io/", import.meta.url);
 const PROGRAM = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";
-  import { STREAMS } from "${SOURCE}listener/admission.ts";
+  import { REQUESTS, STREAMS } from "${SOURCE}listener/admission.ts";
   import { limitHeapGrowth } from "${SOURCE}release-memory.ts";
   const queue = [];
   async function churn() {
@@ -19,12 +19,13 @@ const PROGRAM = `
     return getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
   }
   limitHeapGrowth();
+  REQUESTS.countRejection();
   const usual = await churn();
   STREAMS.countRejection();
   console.log(JSON.stringify([usual, await churn()]));
 `;
 
-test("a proxy's young generation grows beyond its usual limit only with a backlog", async () => {
+test("a proxy's young generation grows beyond its usual limit only with a backlog of HTTP/2 requests", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [
     "--input-type=module",
     "-e",
