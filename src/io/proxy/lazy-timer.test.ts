@@ -26,3 +26,26 @@ test("a pause of the process leaves time to read the response that arrived durin
   expect(task).not.toHaveBeenCalled();
   await vi.waitFor(() => expect(task).toHaveBeenCalledOnce(), 20_000);
 });
+
+test.each([
+  [1_000, 1_000],
+  [1_000, 20],
+  [20, 1_000],
+  [3, 3],
+])(
+  "after a delay of %i ms, a new delay of %i ms counts from its own start",
+  (formerMs, delayMs) => {
+    for (let elapsedMs = 0; elapsedMs < formerMs; elapsedMs++) {
+      const task = vi.fn();
+      const timer = new LazyTimer(task);
+      timer.start(formerMs);
+      if (elapsedMs % 2 === 0) timer.stop();
+      vi.advanceTimersByTime(elapsedMs);
+      timer.start(delayMs);
+      vi.advanceTimersByTime(delayMs - 1);
+      expect(task).not.toHaveBeenCalled();
+      vi.advanceTimersByTime(1);
+      expect(task).toHaveBeenCalledOnce();
+    }
+  },
+);

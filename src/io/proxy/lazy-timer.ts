@@ -4,7 +4,7 @@ import { timeoutStepMs } from "../../core/resilience/peer-timeout.ts";
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * A timer for the whole life of a connection. Restarting it costs a tenth of creating one, and stopping it
+ * A timer for the whole life of a connection. Restarting it usually only reads the clock, and stopping it
  * costs nothing. A pause of this process does not use up the delay; see `timeoutStepMs`.
  */
 export class LazyTimer {
@@ -14,6 +14,10 @@ export class LazyTimer {
   #step = 0;
   #stepMs = 0;
   #isRunning = false;
+  /** Whether Node's timer has yet to fire. */
+  #isPending = false;
+  /** When the first step ends, if the pending timer belongs to an earlier start. Otherwise 0. */
+  #postponedToMs = 0;
 
   constructor(task: () => void) {
     this.#task = task;
@@ -36,8 +40,11 @@ export class LazyTimer {
     this.#isRunning = true;
     // Remaining times have fractions; rounded, most are equal, and the timer can be reused.
     this.#delayMs = Math.max(1, Math.round(delayMs));
-    this.#step = 0;
-    this.fire();
+    this.#step = 1;
+    const stepMs = timeoutStepMs(this.#delayMs, 0) ?? this.#delayMs;
+    // Moving Node's timer costs six times as much as letting it fire early and then waiting for the rest.
+    if (this.#isPending && this.#stepMs <= stepMs) this.#postponedToMs = performance.now() + stepMs;
+    else this.#wait(stepMs);
   }
 
   /** Starts the previous delay again, unless `end` was called. */
@@ -52,18 +59,27 @@ export class LazyTimer {
   /** Stops the timer for good. */
   end(): void {
     this.#isRunning = false;
+    this.#isPending = false;
     clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 
   /** Starts the next step of the delay, or runs the task after the last step. */
   fire(): void {
+    this.#isPending = false;
     if (!this.#isRunning) return;
-    const stepMs = timeoutStepMs(this.#delayMs, this.#step++);
+    const restMs = Math.ceil(this.#postponedToMs - performance.now());
+    const stepMs = restMs > 0 ? restMs : timeoutStepMs(this.#delayMs, this.#step++);
     if (stepMs === undefined) {
       this.#isRunning = false;
       this.#task();
-    } else if (this.#timer !== undefined && stepMs === this.#stepMs) this.#timer.refresh();
+    } else this.#wait(stepMs);
+  }
+
+  #wait(stepMs: number): void {
+    this.#isPending = true;
+    this.#postponedToMs = 0;
+    if (this.#timer !== undefined && stepMs === this.#stepMs) this.#timer.refresh();
     else {
       clearTimeout(this.#timer);
       this.#stepMs = stepMs;
