@@ -49,3 +49,23 @@ test.each([
     }
   },
 );
+
+test("a short delay replaces a long delay that was restarted", () => {
+  const task = vi.fn();
+  const timer = new LazyTimer(task);
+  timer.start(1_000);
+  timer.restart();
+  timer.start(20);
+  vi.advanceTimersByTime(20);
+  expect(task).toHaveBeenCalledOnce();
+});
+
+test("an ended timer can be started again, as for a retry", () => {
+  const task = vi.fn();
+  const timer = new LazyTimer(task);
+  timer.start(50);
+  timer.end();
+  timer.start(50);
+  vi.advanceTimersByTime(50);
+  expect(task).toHaveBeenCalledOnce();
+});
