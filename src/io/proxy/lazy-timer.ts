@@ -42,7 +42,7 @@ export class LazyTimer {
     this.#delayMs = Math.max(1, Math.round(delayMs));
     this.#step = 1;
     const stepMs = timeoutStepMs(this.#delayMs, 0) ?? this.#delayMs;
-    // Moving Node's timer costs six times as much as letting it fire early and then waiting for the rest.
+    // Moving Node's timer costs more than letting it fire early and then waiting for the rest.
     if (this.#isPending && this.#stepMs <= stepMs) this.#postponedToMs = performance.now() + stepMs;
     else this.#wait(stepMs);
   }
@@ -56,7 +56,7 @@ export class LazyTimer {
     this.#isRunning = false;
   }
 
-  /** Stops the timer for good. */
+  /** Stops the timer and releases it until the next `start`. */
   end(): void {
     this.#isRunning = false;
     this.#isPending = false;
