@@ -109,10 +109,10 @@ export class OrdersService {
     });
     const call = async (): Promise<void> => {
       while (!isOver) {
-        void mesh.fetch("http://orders.weir/").then(
-          (response) => response.text(),
-          () => undefined,
-        );
+        mesh
+          .fetch("http://orders.weir/")
+          .then((response) => response.text())
+          .catch(() => undefined);
         await sleep(CALL_EVERY_MS);
       }
     };

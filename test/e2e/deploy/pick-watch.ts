@@ -1,4 +1,5 @@
 import { type Agent, metrics } from "../harness/agents.ts";
+import { startPeriodicTask } from "../harness/periodic-task.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** How exactly the time of a last pick is known. */
@@ -12,18 +13,10 @@ export class PickWatch {
   readonly #agents: readonly Agent[];
   /** By agent and labels: the count, and when it last grew. */
   readonly #counts = new Map<string, { endpoint: string; value: number; grewAtMs: number }>();
-  readonly #timer: NodeJS.Timeout;
-  #isSampling = false;
 
   constructor(stage: Stage, agents: readonly Agent[]) {
     this.#agents = agents;
-    this.#timer = setInterval(() => {
-      if (!this.#isSampling) void this.#sample();
-    }, SAMPLE_MS);
-    stage.onClose(() => {
-      clearInterval(this.#timer);
-      return undefined;
-    });
+    stage.onClose(startPeriodicTask(SAMPLE_MS, () => this.#sample()));
   }
 
   /** Wall time in ms when a pick of the endpoint was last noticed; `undefined` when none ever was. */
@@ -36,14 +29,12 @@ export class PickWatch {
   }
 
   async #sample(): Promise<void> {
-    this.#isSampling = true;
     const sampledAtMs = Date.now();
     for (const agent of this.#agents) {
       for (const { name, labels, value } of await metrics(agent)) {
         if (name === COUNTER) this.#count(`${agent.id} ${labels}`, labels, value, sampledAtMs);
       }
     }
-    this.#isSampling = false;
   }
 
   #count(key: string, labels: string, value: number, sampledAtMs: number): void {

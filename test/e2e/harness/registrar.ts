@@ -3,6 +3,7 @@ import { LeaseResult, type RenewResponse } from "../../../src/gen/weir/v1/regist
 import type { Instance } from "../../../src/gen/weir/v1/types.ts";
 import { Health, Protocol } from "../../../src/gen/weir/v1/types.ts";
 import { answer, type ControlPlane } from "./control-plane.ts";
+import { startPeriodicTask } from "./periodic-task.ts";
 import type { Stage } from "./stage.ts";
 
 /** A third of the default lease, as a client of the public API would renew. */
@@ -32,7 +33,6 @@ export class Registrar {
   readonly #service: string;
   readonly #protocol: Protocol;
   readonly #kept = new Map<string, Kept>();
-  readonly #timer: NodeJS.Timeout;
 
   constructor(
     stage: Stage,
@@ -43,11 +43,7 @@ export class Registrar {
     this.#protocol = protocol;
     this.#plane = plane;
     this.#service = service;
-    this.#timer = setInterval(() => void this.#renew(), RENEW_INTERVAL_MS);
-    stage.onClose(() => {
-      clearInterval(this.#timer);
-      return undefined;
-    });
+    stage.onClose(startPeriodicTask(RENEW_INTERVAL_MS, () => this.#renew()));
   }
 
   async register(one: KeptProcess): Promise<void> {

@@ -192,12 +192,21 @@ export class Stage {
   }
 
   async #close(): Promise<void> {
-    for (const close of this.#closers.toReversed()) await close();
+    // A failed closer must not leave processes running.
+    const failures: unknown[] = [];
+    for (const close of this.#closers.splice(0).reverse()) {
+      try {
+        await close();
+      } catch (error) {
+        failures.push(error);
+      }
+    }
     const programs = [...this.#programs.values()];
     for (const program of programs) program.signal("SIGTERM");
     const patience = setTimeout(() => this.#killAll(), STOP_TIMEOUT_MS);
     await Promise.all(programs.map((program) => program.exited));
     clearTimeout(patience);
+    if (failures.length > 0) throw failures[0];
   }
 
   #killAll(): void {

@@ -1,0 +1,27 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { startPeriodicTask } from "./periodic-task.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+test("runs do not overlap, and stopping waits for the current run", async () => {
+  const events: string[] = [];
+  const stop = startPeriodicTask(100, async () => {
+    events.push("begin");
+    await new Promise((resolve) => setTimeout(resolve, 250));
+    events.push("end");
+  });
+  await vi.advanceTimersByTimeAsync(410);
+  await Promise.all([
+    stop().then(() => events.push("stopped")),
+    vi.advanceTimersByTimeAsync(1_000),
+  ]);
+  expect(events).toEqual(["begin", "end", "begin", "end", "stopped"]);
+});
+
+test("stopping reports an earlier failure", async () => {
+  const task = vi.fn().mockRejectedValueOnce(new Error("refused")).mockResolvedValue(undefined);
+  const stop = startPeriodicTask(100, task);
+  await vi.advanceTimersByTimeAsync(1_000);
+  await expect(stop()).rejects.toThrow("refused");
+});
