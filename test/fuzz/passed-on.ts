@@ -34,8 +34,8 @@ export function responsePassedOn(bytes: Buffer, random: Random): PassedResponse 
   const written: Buffer[] = [];
   const sink = {
     connectionLines: () => "\r\n",
-    write: (text: string, part = Buffer.alloc(0)) =>
-      void written.push(Buffer.from(text, "latin1"), Buffer.from(part)),
+    write: (text: string, part = Buffer.alloc(0), from = 0) =>
+      void written.push(Buffer.from(text, "latin1"), Buffer.from(part.subarray(from))),
   };
   const plain = { isHead: false, isOld: false, asksForReport: false };
   const request = { ...plain, upgrade: "", expectsContinue: false };

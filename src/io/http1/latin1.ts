@@ -12,7 +12,7 @@ export function readLatin1(bytes: Buffer, start: number, end: number): string {
   return (bytes as Latin1Buffer).latin1Slice(start, end);
 }
 
-/** Writes one byte per character at the start of the buffer. The text must fit. */
-export function writeLatin1(bytes: Buffer, text: string): void {
-  (bytes as Latin1Buffer).latin1Write(text, 0, text.length);
+/** Writes one byte per character. The text must fit. */
+export function writeLatin1(bytes: Buffer, text: string, offset: number): void {
+  (bytes as Latin1Buffer).latin1Write(text, offset, text.length);
 }

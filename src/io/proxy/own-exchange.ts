@@ -72,8 +72,9 @@ class OwnClient implements ExchangeClient, AnswerUser {
     );
   }
 
-  write(text: string, part: Buffer = NOTHING): void {
-    if (!this.isGone) this.#reader.read(Buffer.concat([Buffer.from(text, "latin1"), part]));
+  write(text: string, part: Buffer = NOTHING, from = 0): void {
+    if (!this.isGone)
+      this.#reader.read(Buffer.concat([Buffer.from(text, "latin1"), part.subarray(from)]));
   }
 
   headers(block: Buffer): void {

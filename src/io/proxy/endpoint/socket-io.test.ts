@@ -19,21 +19,23 @@ async function connected() {
   return { client, accepted: accepted as Socket };
 }
 
-test.each([
-  { headBytes: 100, partBytes: 1_001 },
-  { headBytes: 30_001, partBytes: 0 },
-  { headBytes: 100, partBytes: 100_001 },
-  { headBytes: 0, partBytes: 100_001 },
-])(
-  "heads of $headBytes and parts of $partBytes bytes stay whole beyond the kernel's buffer",
+test.each(
+  [
+    { headBytes: 100, partBytes: 1_001 },
+    { headBytes: 30_001, partBytes: 0 },
+    { headBytes: 100, partBytes: 100_001 },
+    { headBytes: 0, partBytes: 100_001 },
+  ].flatMap((size) => [0, 37, 250].map((from) => ({ ...size, from }))),
+)(
+  "heads of $headBytes and parts of $partBytes bytes from offset $from stay whole beyond the kernel's buffer",
   async (size) => {
     const { client, accepted } = await connected();
-    const lent = Buffer.alloc(size.partBytes);
+    const lent = Buffer.alloc(size.from + size.partBytes);
     const sent: Buffer[] = [];
     while (accepted.writableLength < 300_000) {
       const head = randomBytes(size.headBytes);
-      sent.push(head, Buffer.from(lent.fill(randomBytes(7))));
-      writeLent(accepted, head.toString("latin1"), lent);
+      sent.push(head, Buffer.from(lent.fill(randomBytes(7)).subarray(size.from)));
+      writeLent(accepted, head.toString("latin1"), lent, size.from);
     }
     lent.fill(0);
     accepted.end();

@@ -31,17 +31,18 @@ const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }
  *
  * @param head one character per byte; may be empty.
  * @param part is copied if it cannot be sent at once.
+ * @param from skips the start of `part`. Creating a view instead costs more than copying a typical message.
  */
-export function writeLent(socket: Socket, head: string, part: Buffer): void {
-  const sent = sendNow(socket, head, part);
-  if (sent === 0) writeCopy(socket, head, part);
-  else if (sent < head.length + part.length)
-    writeCopy(socket, head.slice(sent), part.subarray(Math.max(0, sent - head.length)));
+export function writeLent(socket: Socket, head: string, part: Buffer, from = 0): void {
+  const sent = sendNow(socket, head, part, from);
+  if (sent === 0) writeCopy(socket, head, from === 0 ? part : part.subarray(from));
+  else if (sent < head.length + part.length - from)
+    writeCopy(socket, head.slice(sent), part.subarray(from + Math.max(0, sent - head.length)));
 }
 
 /** @returns whether the bytes may be overwritten at once, because the kernel or TLS has copied them. */
 export function writeOut(socket: Socket, bytes: Buffer): boolean {
-  const sent = sendNow(socket, "", bytes);
+  const sent = sendNow(socket, "", bytes, 0);
   return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
 }
 
@@ -62,24 +63,24 @@ export function isFull(socket: Socket): boolean {
  * Writes past the stream, which makes a native object and a tick for each write.
  * @returns how many bytes the kernel took. The stream queues the rest, or reports the error.
  */
-function sendNow(socket: Socket, head: string, part: Buffer): number {
+function sendNow(socket: Socket, head: string, part: Buffer, from: number): number {
   const file = idleDescriptor(socket);
   if (file < 0) return 0;
   try {
-    if (head === "") return writeSync(file, part, 0, part.length);
+    if (head === "") return writeSync(file, part, from, part.length - from);
     if (head.length > MAX_TEXT_BYTES || part.length > MAX_TEXT_BYTES)
-      return writevSync(file, [Buffer.from(head, "latin1"), part]);
-    return writeSync(file, JOINED.whole, 0, join(head, part));
+      return writevSync(file, [Buffer.from(head, "latin1"), part.subarray(from)]);
+    return writeSync(file, JOINED.whole, from, join(head, part, from));
   } catch {
     return 0;
   }
 }
 
-/** @returns the length in `JOINED` */
-function join(head: string, part: Buffer): number {
-  writeLatin1(JOINED.whole, head);
+/** Copies all of `part`, and then writes the head over the skipped bytes. @returns the length, from offset `from` of `JOINED`. */
+function join(head: string, part: Buffer, from: number): number {
   if (part.length > 0) JOINED.whole.set(part, head.length);
-  return head.length + part.length;
+  writeLatin1(JOINED.whole, head, from);
+  return head.length + part.length - from;
 }
 
 /** -1 unless the socket is plain, open and has nothing queued. Node has no descriptors of sockets on Windows. */
@@ -95,7 +96,7 @@ function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): 
 function writeCopy(socket: Socket, head: string, part: Buffer): void {
   if (part.length <= MAX_TEXT_BYTES) {
     if (head.length <= MAX_TEXT_BYTES && encryptsNow(socket))
-      socket.write(JOINED.first(join(head, part)));
+      socket.write(JOINED.first(join(head, part, 0)));
     else socket.write(part.length === 0 ? head : head + part.toString("latin1"), "latin1");
     return;
   }

@@ -120,8 +120,8 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#isDraining = true;
   }
 
-  write(text: string, part: Buffer = NOTHING): void {
-    writeLent(this.#socket, text, part);
+  write(text: string, part: Buffer = NOTHING, from = 0): void {
+    writeLent(this.#socket, text, part, from);
   }
 
   connectionLines(isLast: boolean): string {

@@ -29,8 +29,8 @@ const MAX_HELD_BYTES = 16 * 1024;
 export interface AnswerSink {
   /** Header lines about the client's connection. @param isLast it must close after this response. */
   connectionLines(isLast: boolean): string;
-  /** @param part follows the text; borrowed, so copy what you keep. */
-  write(text: string, part?: Buffer): void;
+  /** @param part follows the text, starting at offset `from`. It is borrowed, so copy what you keep. */
+  write(text: string, part?: Buffer, from?: number): void;
 }
 
 export interface RelayedRequest extends AnsweredRequest {
@@ -291,20 +291,22 @@ export class ResponseRelay {
       this.state = head === "" ? "broken" : "invalid";
       return;
     }
-    const part = runs === undefined ? input.subarray(from, end) : joinedRuns(input, runs);
-    this.bytesRelayed += part.length;
-    if (body.kind !== "until-close" || this.#request.isOld) this.#sink.write(head, part);
-    else this.#writeChunk(head, part);
+    if (runs !== undefined) this.#writeBody(head, joinedRuns(input, runs), 0);
+    else this.#writeBody(head, end < input.length ? input.subarray(0, end) : input, from);
     if (!body.isDone) return;
     this.state = "complete";
     // Extra bytes after the response make the connection unusable for other requests.
     if (end < input.length) this.keepsConnection = false;
   }
 
-  #writeChunk(head: string, part: Buffer): void {
-    if (part.length === 0) this.#sink.write(head);
+  #writeBody(head: string, part: Buffer, from: number): void {
+    const length = part.length - from;
+    this.bytesRelayed += length;
+    if (this.#body.kind !== "until-close" || this.#request.isOld)
+      this.#sink.write(head, part, from);
+    else if (length === 0) this.#sink.write(head);
     else {
-      this.#sink.write(`${head}${part.length.toString(16)}\r\n`, part);
+      this.#sink.write(`${head}${length.toString(16)}\r\n`, part, from);
       this.#sink.write("\r\n");
     }
   }

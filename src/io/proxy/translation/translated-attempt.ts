@@ -146,8 +146,9 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     return "\r\n";
   }
 
-  write(text: string, part: Buffer = NOTHING): void {
-    this.#answer?.read(text === "" ? part : Buffer.concat([Buffer.from(text, "latin1"), part]));
+  write(text: string, part: Buffer = NOTHING, from = 0): void {
+    const body = part.subarray(from);
+    this.#answer?.read(text === "" ? body : Buffer.concat([Buffer.from(text, "latin1"), body]));
   }
 
   /** Nothing to do: error responses of the agent are sent over HTTP/2. */
