@@ -1,8 +1,8 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { PlainLineReporter } from "./test/support/plain-line-reporter.ts";
-import { PROJECTS } from "./test/support/test-projects.ts";
+import { PlainLineReporter } from "./test/support/harness/plain-line-reporter.ts";
+import { PROJECTS } from "./test/support/harness/test-projects.ts";
 
 /** Ends what hangs. It says nothing about speed: a machine may be ten times slower than usual. */
 const testTimeout = 180_000;
@@ -34,13 +34,13 @@ const resolve = {
   alias: [
     {
       find: /^.*\/io\/release-memory\.ts$/,
-      replacement: join(import.meta.dirname, "test/support/keep-memory.ts"),
+      replacement: join(import.meta.dirname, "test/support/harness/keep-memory.ts"),
     },
     ...(undici === undefined ? [] : [{ find: "undici", replacement: undici }]),
   ],
 };
 
-/** One project for each layer of tests; test/support/test-projects.ts says which files each has. */
+/** One project for each layer of tests; test/support/harness/test-projects.ts says which files each has. */
 export default defineConfig({
   test: {
     reporters: ["default", new PlainLineReporter()],

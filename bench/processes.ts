@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../test/support/free-port.ts";
-import { waitUntil } from "../test/support/wait-until.ts";
+import { freePort } from "../test/support/harness/free-port.ts";
+import { waitUntil } from "../test/support/harness/wait-until.ts";
 
 /** Java, and Node under valgrind, start slowly on a busy machine. */
 const START_TIMEOUT_MS = 180_000;

@@ -1,6 +1,6 @@
 /** Several agents in one process, each with its own connections and counts: `balancing-real-agents.ts POLICY COUNT PORT...`. */
 import type { PolicyName } from "../../src/core/balancing/policy.ts";
-import { endpointAt, startProxy } from "../../test/support/proxy.ts";
+import { endpointAt, startProxy } from "../../test/support/proxy/proxy.ts";
 
 const [policy, count, ...ports] = process.argv.slice(2);
 const endpoints = ports.map((port, i) => endpointAt(`e${i}`, Number(port)));

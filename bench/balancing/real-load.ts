@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Agent, request } from "undici";
 import { newFastRandom } from "../../src/core/model/fast-random.ts";
-import { exponential, lognormal } from "../../test/support/random-times.ts";
+import { exponential, lognormal } from "../../test/support/determinism/random-times.ts";
 import { DEMAND } from "./real-protocol.ts";
 
 const MEAN_DEMAND_MS = 40;

@@ -2,7 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { round } from "../median.ts";
 import { end, pathOf } from "../processes.ts";
 import { startEnvoy } from "../proxy/envoy.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { builtPackage } from "../built-package.ts";
 import { median, round } from "../median.ts";
 import { end, startWeirServer } from "../processes.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { earlierRelease } from "../../test/e2e/upgrade/upgrade-release.ts";
-import { builtProgram } from "../../test/support/built-program.ts";
+import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { round } from "../median.ts";
 import { type Backend, startBackends } from "../proxy/backends.ts";
 import type { Figures } from "../proxy/rounds.ts";

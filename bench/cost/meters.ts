@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { pathOf } from "../processes.ts";
 import type { Launch, RunningProxy } from "../proxy/subject.ts";
 

@@ -1,6 +1,6 @@
-import type { PairFiles } from "../../test/support/certificates.ts";
-import { freePort } from "../../test/support/free-port.ts";
-import type { aKeyServer } from "../../test/support/token-issuer.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import type { PairFiles } from "../../test/support/security/certificates.ts";
+import type { aKeyServer } from "../../test/support/security/token-issuer.ts";
 import { startEnvoy } from "../proxy/envoy.ts";
 import type { ProxySubject } from "../proxy/subject.ts";
 

@@ -6,7 +6,7 @@ import { Cluster } from "../../test/conformance/kubernetes/cluster.ts";
 import { runInside } from "../../test/conformance/kubernetes/inside.ts";
 import { type Run, runOf } from "../../test/e2e/harness/scale.ts";
 import { Stage } from "../../test/e2e/harness/stage.ts";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { median, round } from "../median.ts";
 import { allThreadsMs, residentBytes } from "../processes.ts";
 import { nowNs } from "../propagate/protocol.ts";

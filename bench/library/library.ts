@@ -1,6 +1,6 @@
 /** One Node client that calls four servers directly, through the library, and through HAProxy; see README.md. */
 import type { ChildProcess } from "node:child_process";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { median, round } from "../median.ts";
 import {
   end,

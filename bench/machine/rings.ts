@@ -2,9 +2,9 @@
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { splitHostPort } from "../../src/core/model/host-port.ts";
-import { freePort } from "../../test/support/free-port.ts";
-import { ask } from "../../test/support/http-client.ts";
-import { testAuthority } from "../../test/support/test-identity.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import { ask } from "../../test/support/proxy/http-client.ts";
+import { testAuthority } from "../../test/support/security/test-identity.ts";
 import { startSecureServer } from "../mtls/agents.ts";
 import { envoyTls } from "../mtls/peers.ts";
 import { startProgram } from "../processes.ts";

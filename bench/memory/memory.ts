@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../test/support/free-port.ts";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { builtPackage } from "../built-package.ts";
 import { median, round } from "../median.ts";
 import { cpuMs, pathOf, residentBytes, startProgram, startWeirServer } from "../processes.ts";

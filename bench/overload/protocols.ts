@@ -16,7 +16,7 @@ import {
   SETTINGS,
   WINDOW_UPDATE,
 } from "../../src/io/proxy/http2/frames.ts";
-import { type Frame, frameBytes, framesOf } from "../../test/support/http2-frames.ts";
+import { type Frame, frameBytes, framesOf } from "../../test/support/proxy/http2-frames.ts";
 
 /** A connection that carries one request at a time. */
 export interface Connection {

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { CleanupStack } from "../../src/lifecycle/cleanup-stack.ts";
-import { builtProgram } from "../../test/support/built-program.ts";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { type Server, startProgram } from "../processes.ts";
 import { DEADLINE_MS } from "./clients.ts";
 

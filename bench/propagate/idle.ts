@@ -1,6 +1,6 @@
 /** The cost of a cluster while nothing changes, without instances and with very many. */
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { type Cluster, type Replica, startCluster } from "../cluster.ts";
 import { round } from "../median.ts";
 import { cpuMs } from "../processes.ts";

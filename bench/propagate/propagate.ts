@@ -1,6 +1,6 @@
 /** Latency from a Register at one replica to an agent at another, beside a bare path and etcd; see README.md. */
 
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { type Cluster, startCluster } from "../cluster.ts";
 import { median, round } from "../median.ts";
 import { pathOf, type Server, startProgram } from "../processes.ts";

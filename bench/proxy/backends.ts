@@ -1,5 +1,5 @@
 /** The backends, which all proxies of the bench share. */
-import { findNginx, type Nginx, startNginx } from "../../test/support/nginx.ts";
+import { findNginx, type Nginx, startNginx } from "../../test/support/third-party/nginx.ts";
 
 /** Enough for balancing, few enough to leave processor time to the proxy. */
 export const BACKENDS = 4;

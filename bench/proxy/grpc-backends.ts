@@ -1,5 +1,5 @@
 /** gRPC servers from another project, with which gRPC's implementations test each other. */
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { goProgram } from "../go-program.ts";
 import { type Server, startProgram } from "../processes.ts";
 import { BACKENDS, type Backends } from "./backends.ts";

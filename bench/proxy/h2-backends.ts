@@ -2,7 +2,7 @@
 import { existsSync, linkSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { type Server, startProgram } from "../processes.ts";
 import { BACKENDS, type Backends, BODY_BYTES } from "./backends.ts";
 

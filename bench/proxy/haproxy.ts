@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { startProgram } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import type { ProxySubject, RunningProxy } from "./subject.ts";

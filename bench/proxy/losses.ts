@@ -1,6 +1,6 @@
 /** Counts calls and streams that break in a busy sidecar. None may. */
 import type { Client } from "@grpc/grpc-js";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { pathOf, type Server, startProgram } from "../processes.ts";
 import { echoClient, echoes, holdsStream } from "./echo-client.ts";
 import { ghzRound } from "./ghz.ts";

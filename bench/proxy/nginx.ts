@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../test/support/free-port.ts";
-import { findNginx } from "../../test/support/nginx.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import { findNginx } from "../../test/support/third-party/nginx.ts";
 import { startProgram } from "../processes.ts";
 import type { Backend } from "./backends.ts";
 import { KEPT_CONNECTIONS, type ProxySubject, type RunningProxy } from "./subject.ts";

@@ -1,5 +1,5 @@
 /** Node proxies for comparison, one process each. */
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { pathOf, startProgram } from "../processes.ts";
 import { type Launch, nodeCommand, type ProxySubject } from "./subject.ts";
 

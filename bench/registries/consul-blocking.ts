@@ -1,6 +1,6 @@
 /** One change that reaches many programs by Consul's blocking queries, beside one that reaches as many Watch streams. */
 import { setTimeout as delay } from "node:timers/promises";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { median, round } from "../median.ts";
 import { cpuMs, startWeirServer } from "../processes.ts";
 import { Remote } from "../remote.ts";

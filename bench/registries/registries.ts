@@ -5,7 +5,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { javaProgram } from "../../test/e2e/harness/java-program.ts";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { builtPackage } from "../built-package.ts";
 import { median, round } from "../median.ts";
 import { cpuMs, pathOf, residentBytes, type Server, startProgram } from "../processes.ts";

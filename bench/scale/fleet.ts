@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { credentials } from "@grpc/grpc-js";
 import { type AttachResponse, RegistryServiceClient } from "../../src/gen/weir/v1/registry.ts";
 import type { Instance } from "../../src/gen/weir/v1/types.ts";
-import { freePort } from "../../test/support/free-port.ts";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { pathOf, startProgram } from "../processes.ts";
 import { instanceMessage } from "../register/instances.ts";
 

@@ -1,6 +1,6 @@
 /** One agent with default settings at an ordinary load, beside Envoy and HAProxy; see README.md. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { builtProgram } from "../../test/support/built-program.ts";
+import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { median, round } from "../median.ts";
 import { allThreadsMs, residentBytes } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";

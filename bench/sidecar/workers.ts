@@ -1,6 +1,6 @@
 /** An agent with two processes beside one with one, at saturation; see README.md. */
 import { readFileSync } from "node:fs";
-import { builtProgram } from "../../test/support/built-program.ts";
+import { builtProgram } from "../../test/support/programs/built-program.ts";
 import { median, round } from "../median.ts";
 import { cpuMs } from "../processes.ts";
 import { startBackends } from "../proxy/backends.ts";

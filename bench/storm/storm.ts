@@ -7,7 +7,7 @@ import { credentials } from "@grpc/grpc-js";
 import { EMPTY_DIGEST } from "../../src/core/model/digest.ts";
 import { DiscoveryServiceClient, type ResolveResponse } from "../../src/gen/weir/v1/discovery.ts";
 import { checkOut } from "../../test/e2e/upgrade/upgrade-release.ts";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { type Replica, startCluster } from "../cluster.ts";
 import { median, round } from "../median.ts";
 import { collectGarbage, cpuMs, pathOf, residentBytes } from "../processes.ts";

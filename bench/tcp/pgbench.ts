@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { PostgresCopies } from "../../test/support/postgres.ts";
+import { PostgresCopies } from "../../test/support/third-party/postgres.ts";
 import {
   CONNECTIONS,
   percentilesOf,

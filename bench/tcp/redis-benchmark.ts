@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { startRedis } from "../../test/support/redis.ts";
+import { startRedis } from "../../test/support/third-party/redis.ts";
 import { CONNECTIONS, ROUND_TIMEOUT_MS, type Work, type Workload } from "./workload.ts";
 
 /** SET commands without pipelining, so that each command is one round trip. */

@@ -6,7 +6,7 @@ import { ReportBatcher } from "../../src/core/telemetry/report-batcher.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
 import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import { grpcWatchSource } from "../../src/io/grpc/client/watch-client.ts";
-import { anInstance } from "../../test/support/builders.ts";
+import { anInstance } from "../../test/support/registry/builders.ts";
 import { trafficOf } from "./traffic.ts";
 
 const SERVICES = ["orders", "carts", "users"];

@@ -1,7 +1,7 @@
 /** Bytes that a watcher receives for one change in a service of many endpoints. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
-import { waitUntil } from "../../test/support/wait-until.ts";
+import { waitUntil } from "../../test/support/harness/wait-until.ts";
 import { startWeirServer } from "../processes.ts";
 import { helloBytes, MessageReader, subscribeBytes } from "./messages.ts";
 import { identity, WATCH_PATH } from "./protocol.ts";

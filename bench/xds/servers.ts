@@ -2,7 +2,7 @@
 import type { RegistryServiceClient } from "../../src/gen/weir/v1/registry.ts";
 import { RegisterRequest } from "../../src/gen/weir/v1/registry.ts";
 import { Health, Protocol } from "../../src/gen/weir/v1/types.ts";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { type Server, startProgram, startWeirServer } from "../processes.ts";
 import { connectRegistry, instanceId } from "../watch/registry.ts";
 import { xdsProgram } from "./program.ts";

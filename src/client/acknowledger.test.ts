@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../test/support/fake-clock.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import type { ResourceAck } from "../core/discovery/update.ts";
 import { ACK_AFTER_UPDATES, ACK_DELAY_MS, Acknowledger } from "./acknowledger.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { longest, startedLoop } from "../../test/support/connection-loop.ts";
-import { streamEnd } from "../../test/support/fake-streams.ts";
+import { longest, startedLoop } from "../../test/support/client/connection-loop.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import type { NameResolver } from "../ports/name-resolver.ts";
 import { CONNECT_WATCHDOG_MS, REFUSED_RETRY_MS } from "./connection-loop.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { startedLoop } from "../../test/support/connection-loop.ts";
-import { streamEnd } from "../../test/support/fake-streams.ts";
-import { seededRandom } from "../../test/support/seeded-random.ts";
+import { startedLoop } from "../../test/support/client/connection-loop.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
+import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
 import {
   CONNECT_WATCHDOG_MS,
   DRAIN_SPREAD_MS,

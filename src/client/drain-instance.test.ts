@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../test/support/fake-clock.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../core/model/mesh-error.ts";
 import { localInstances } from "../data-plane/local-instances.ts";
 import { instanceSchema } from "../data-plane/settings-schema.ts";

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { FakeClock } from "../../test/support/fake-clock.ts";
-import { FakeControlPlaneApi } from "../../test/support/fake-control-plane-api.ts";
+import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../core/model/mesh-error.ts";
 import { outageInfo } from "../core/resources/quorum-outage.ts";
 import { withElectionRetries } from "./election-retries.ts";

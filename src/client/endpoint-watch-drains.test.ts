@@ -1,7 +1,15 @@
 import { expect, test } from "vitest";
-import { A, A_DRAINING, B, BASE, C, delta, snapshot } from "../../test/support/endpoint-updates.ts";
-import { streamEnd } from "../../test/support/fake-streams.ts";
-import { upstreamOf, watching } from "../../test/support/watching.ts";
+import {
+  A,
+  A_DRAINING,
+  B,
+  BASE,
+  C,
+  delta,
+  snapshot,
+} from "../../test/support/client/endpoint-updates.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
+import { upstreamOf, watching } from "../../test/support/client/watching.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 
 test("a drain takes effect first, then the count is reported, then the ACK is sent", () => {

@@ -8,9 +8,9 @@ import {
   digestOf,
   endpoint,
   snapshot,
-} from "../../test/support/endpoint-updates.ts";
-import { streamEnd } from "../../test/support/fake-streams.ts";
-import { watching } from "../../test/support/watching.ts";
+} from "../../test/support/client/endpoint-updates.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
+import { watching } from "../../test/support/client/watching.ts";
 import { serviceKey } from "../core/model/names.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 import { MISMATCH_RETRY_MS } from "./endpoint-watch.ts";

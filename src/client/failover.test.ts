@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeControlPlaneApi } from "../../test/support/fake-control-plane-api.ts";
+import { FakeControlPlaneApi } from "../../test/support/cli/fake-control-plane-api.ts";
 import { MeshError, type MeshErrorCode } from "../core/model/mesh-error.ts";
 import { withFailover } from "./failover.ts";
 

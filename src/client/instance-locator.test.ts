@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../test/support/fake-clock.ts";
-import { fakeNetwork } from "../../test/support/fake-network.ts";
-import { FakeLog } from "../../test/support/fake-streams.ts";
+import { fakeNetwork } from "../../test/support/client/fake-network.ts";
+import { FakeLog } from "../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { NO_LOCALITY } from "../core/model/instance.ts";
 import { localInstances } from "../data-plane/local-instances.ts";
 import { instanceSchema } from "../data-plane/settings-schema.ts";

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { streamEnd } from "../../test/support/fake-streams.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import {
   aRegisteredClient,
   aRegistrationClient,
   local,
   registered,
-} from "../../test/support/registration-client.ts";
+} from "../../test/support/client/registration-client.ts";
 import { DEREGISTER_WAIT_MS, MAX_ATTEMPTS } from "./pending-deregistrations.ts";
 
 test("a stop deregisters all instances, and waits for the answer", async () => {

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
-import { streamEnd } from "../../test/support/fake-streams.ts";
-import { aRegistrationClient, local, registered } from "../../test/support/registration-client.ts";
+import { streamEnd } from "../../test/support/client/fake-streams.ts";
+import {
+  aRegistrationClient,
+  local,
+  registered,
+} from "../../test/support/client/registration-client.ts";
 
 const KEY = "default/orders/orders-1";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../test/support/seeded-random.ts";
+import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
 import { hostToResolve, placeOf, ReplicaList } from "./replica-list.ts";
 
 /** Addresses in the order of their names. */

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
-import { dataPlaneConfig } from "../../test/support/data-plane-config.ts";
-import { endpoint, snapshot } from "../../test/support/endpoint-updates.ts";
-import { FakeClock } from "../../test/support/fake-clock.ts";
-import { FakeAttachSource, FakeLog, FakeWatchSource } from "../../test/support/fake-streams.ts";
+import { endpoint, snapshot } from "../../test/support/client/endpoint-updates.ts";
+import {
+  FakeAttachSource,
+  FakeLog,
+  FakeWatchSource,
+} from "../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
+import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
 import { SAVE_DELAY_MS } from "../client/state-saver.ts";
 import { NO_LOCALITY } from "../core/model/instance.ts";
 import type { Knowledge, SavedKnowledge } from "../ports/last-known-good.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { anInstance } from "../../test/support/builders.ts";
-import { aServer } from "../../test/support/mesh.ts";
+import { aServer } from "../../test/support/mesh/mesh.ts";
+import { anInstance } from "../../test/support/registry/builders.ts";
 import { systemNetwork } from "../io/local-network.ts";
 import { openPortsOf } from "./open-ports.ts";
 

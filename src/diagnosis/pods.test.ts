@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { anInstance } from "../../test/support/builders.ts";
+import { anInstance } from "../../test/support/registry/builders.ts";
 import { ACCESS_RULES } from "./access-rules.ts";
 import type { MeshFacts } from "./facts.ts";
 import { SERVICE_RULES } from "./service-rules.ts";

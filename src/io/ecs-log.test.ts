@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { EcsFlat } from "@elastic/ecs";
 import { describe, expect, test } from "vitest";
-import { repositoryFile } from "../../test/support/text-fences.ts";
+import { repositoryFile } from "../../test/support/docs/text-fences.ts";
 import type { Log, RequestFields } from "../ports/log.ts";
 import { ecsLog } from "./ecs-log.ts";
 

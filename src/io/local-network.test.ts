@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { freePort } from "../../test/support/free-port.ts";
+import { freePort } from "../../test/support/harness/free-port.ts";
 import { systemNetwork } from "./local-network.ts";
 
 test("the way to this machine starts at loopback, although nothing listens there", async () => {

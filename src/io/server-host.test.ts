@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { scratchFolder } from "../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../test/support/harness/scratch-folder.ts";
 import { NodeServerHost } from "./server-host.ts";
 
 function aHost(stateDir?: string): NodeServerHost {

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../test/support/fake-clock.ts";
+import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { TerminalLines } from "./terminal-lines.ts";
 
 const clock = new FakeClock();

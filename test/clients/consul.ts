@@ -9,8 +9,8 @@ import { goProgram } from "../../bench/go-program.ts";
 import { startControlPlane } from "../e2e/harness/control-plane.ts";
 import { pythonWith } from "../e2e/harness/python-packages.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
-import { waitUntil } from "../support/wait-until.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
 import type { Client } from "./client.ts";
 import { asService, springClient } from "./service-client.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Stage } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
+import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, changeOrders, ORDERS_PORT } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";

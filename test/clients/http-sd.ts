@@ -1,5 +1,5 @@
 import type { Stage } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
+import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, expectSoon, leaseOf, ORDERS_PORT, register } from "./orders.ts";
 import { startPrometheus } from "./prometheus.ts";

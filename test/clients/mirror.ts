@@ -4,8 +4,8 @@ import { fileURLToPath } from "node:url";
 import { buildGo } from "../e2e/harness/grpc-programs.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage, Started } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
-import { waitUntil } from "../support/wait-until.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
 import type { Client } from "./client.ts";
 
 const SOURCES = fileURLToPath(new URL("mirror", import.meta.url));

@@ -4,9 +4,9 @@ import { connectApi } from "../../src/io/grpc/client/api-client.ts";
 import type { LeaseName } from "../../src/ports/attach-source.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
-import { anInstance } from "../support/builders.ts";
-import { freePort } from "../support/free-port.ts";
-import { waitUntil } from "../support/wait-until.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
+import { anInstance } from "../support/registry/builders.ts";
 
 /** Only ends a wait for what never comes; Spring needs ten seconds to start on a busy machine. */
 const WITHIN_MS = 60_000;

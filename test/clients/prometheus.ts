@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Stage } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
+import { freePort } from "../support/harness/free-port.ts";
 
 /**
  * Starts Prometheus.

@@ -4,7 +4,7 @@ import { NO_METADATA } from "../../src/core/model/instance.ts";
 import type { ControlPlaneApi } from "../../src/ports/control-plane-api.ts";
 import { javaProgram } from "../e2e/harness/java-program.ts";
 import type { Stage } from "../e2e/harness/stage.ts";
-import { freePort } from "../support/free-port.ts";
+import { freePort } from "../support/harness/free-port.ts";
 import type { Client } from "./client.ts";
 import { aServer, changeOrders, expectSoon } from "./orders.ts";
 

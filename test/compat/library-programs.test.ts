@@ -2,7 +2,7 @@
 import * as undici from "undici";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../src/apps/library/main.ts";
-import { aMeshOf, echo } from "../support/mesh-service.ts";
+import { aMeshOf, echo } from "../support/mesh/mesh-service.ts";
 
 const URL = "http://echo.weir/";
 

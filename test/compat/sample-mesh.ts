@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../support/free-port.ts";
-import { NatsServerProcess } from "../support/nats-server.ts";
-import { waitUntil } from "../support/wait-until.ts";
-import { WeirProcess } from "../support/weir-process.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
+import { NatsServerProcess } from "../support/nats/nats-server.ts";
+import { WeirProcess } from "../support/programs/weir-process.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 60_000;

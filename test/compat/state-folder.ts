@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { scratchFolder } from "../support/scratch-folder.ts";
+import { scratchFolder } from "../support/harness/scratch-folder.ts";
 
 export function fixture(path: string): string {
   return join(import.meta.dirname, "fixtures", path);

@@ -2,8 +2,8 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { AcmeFolder } from "../../src/apps/agent/gateway/certificates/io/acme-folder.ts";
-import { quietLog } from "../support/control-plane.ts";
-import { scratchFolder } from "../support/scratch-folder.ts";
+import { quietLog } from "../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../support/harness/scratch-folder.ts";
 import {
   ACME_ACCOUNT,
   ACME_ACCOUNT_KEY,

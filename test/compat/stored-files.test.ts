@@ -17,11 +17,11 @@ import { openRegistryStore } from "../../src/io/file/registry-store.ts";
 import { StateFiles } from "../../src/io/file/state-files.ts";
 import { systemClock } from "../../src/io/system-clock.ts";
 import { decodeLeaseToken } from "../../src/io/wire/lease-token.ts";
-import { quietLog } from "../support/control-plane.ts";
-import { freePort } from "../support/free-port.ts";
-import { policiesIn, policyChange } from "../support/policy-changes.ts";
-import { waitUntil } from "../support/wait-until.ts";
-import { WeirProcess } from "../support/weir-process.ts";
+import { quietLog } from "../support/control-plane/control-plane.ts";
+import { policiesIn, policyChange } from "../support/control-plane/policy-changes.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
+import { WeirProcess } from "../support/programs/weir-process.ts";
 import * as contents from "./fixtures/contents.ts";
 import { contentOf, fixture, stateFolder } from "./state-folder.ts";
 

@@ -2,8 +2,8 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { Protocol } from "../../src/gen/weir/v1/types.ts";
-import { freePort } from "../support/free-port.ts";
-import { waitUntil } from "../support/wait-until.ts";
+import { freePort } from "../support/harness/free-port.ts";
+import { waitUntil } from "../support/harness/wait-until.ts";
 import {
   agentInFront,
   type FailedCase,

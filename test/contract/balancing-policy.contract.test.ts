@@ -5,8 +5,8 @@ import { newPolicy } from "../../src/core/balancing/new-policy.ts";
 import { POLICY_NAMES, type Policy, type PolicyName } from "../../src/core/balancing/policy.ts";
 import { mix32 } from "../../src/core/model/hash.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import { equalLoads, loadsWeighing } from "../support/loads.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
+import { equalLoads, loadsWeighing } from "../support/proxy/loads.ts";
 
 /** Policies that give each endpoint a share proportional to its weight while nothing is in flight. */
 const WEIGHTED: readonly PolicyName[] = [

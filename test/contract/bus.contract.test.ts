@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { BusRequestError } from "../../src/core/replication/bus-request-error.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
 import type { Bus, BusChange, BusMessage } from "../../src/ports/bus.ts";
-import { BUS_FIXTURES, type BusFixture, LIMIT_MS } from "../support/bus-fixtures.ts";
+import { BUS_FIXTURES, type BusFixture, LIMIT_MS } from "../support/replication/bus-fixtures.ts";
 
 const subjects = new ClusterSubjects("contract");
 

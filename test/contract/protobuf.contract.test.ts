@@ -21,10 +21,10 @@ import * as types from "../../src/gen/weir/v1/types.ts";
 import * as weight from "../../src/gen/weir/v1/weight.ts";
 import { registeredToWire } from "../../src/io/wire/registration.ts";
 import { encodeUpdate, updateFromWire } from "../../src/io/wire/update.ts";
-import { endpoint, removal, snapshot } from "../support/endpoint-updates.ts";
-import { choicesOf, filledMessage } from "../support/filled-messages.ts";
-import { aRecord } from "../support/instance-record.ts";
-import { repositoryFile } from "../support/text-fences.ts";
+import { endpoint, removal, snapshot } from "../support/client/endpoint-updates.ts";
+import { choicesOf, filledMessage } from "../support/control-plane/filled-messages.ts";
+import { repositoryFile } from "../support/docs/text-fences.ts";
+import { aRecord } from "../support/registry/instance-record.ts";
 
 /**
  * Every message that crosses a wire, written by one implementation of protobuf and read by another:

@@ -3,8 +3,13 @@ import { MAX_REVISIONS } from "../../src/apps/control-plane/resources/core/revis
 import type { ResourceStore } from "../../src/apps/control-plane/resources/ports/resource-store.ts";
 import { serviceKey } from "../../src/core/model/names.ts";
 import { resourceKey } from "../../src/core/resources/resource.ts";
-import { balancingIn, policiesIn, policyChange, policyOf } from "../support/policy-changes.ts";
-import { POLICY_STORE_FIXTURES } from "../support/resource-stores.ts";
+import {
+  balancingIn,
+  policiesIn,
+  policyChange,
+  policyOf,
+} from "../support/control-plane/policy-changes.ts";
+import { POLICY_STORE_FIXTURES } from "../support/control-plane/resource-stores.ts";
 
 const orders = serviceKey("default", "orders");
 const carts = serviceKey("shop", "carts");

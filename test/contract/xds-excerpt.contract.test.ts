@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { loadSync, type MessageTypeDefinition } from "@grpc/proto-loader";
 import { expect, test } from "vitest";
-import { repositoryFile } from "../support/text-fences.ts";
+import { repositoryFile } from "../support/docs/text-fences.ts";
 
 /** Envoy's API as gRPC's own client for Node ships it. */
 const ORIGINALS = [

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 
 test("the agent and Node's parser read changed messages alike, but for the listed rules", () => {

@@ -1,6 +1,6 @@
 /** The agent that `http2.ts` sends changed frames to: in a process of its own, so that its delays are its own. */
 import type { Protocol } from "../../src/core/model/instance.ts";
-import { endpointAt, startProxy } from "../support/proxy.ts";
+import { endpointAt, startProxy } from "../support/proxy/proxy.ts";
 
 /** What the program needs to begin, in its only argument. */
 export interface AgentArguments {

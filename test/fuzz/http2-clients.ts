@@ -2,7 +2,7 @@ import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Random } from "../../src/core/model/random.ts";
 import { PREFACE } from "../../src/io/proxy/http2/frames.ts";
-import { type Frame, type RecordedRequest, recordRequests } from "../support/http2-frames.ts";
+import { type Frame, type RecordedRequest, recordRequests } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
 const TO_ORDERS = { ":authority": "orders.weir" };

@@ -3,7 +3,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { Random } from "../../src/core/model/random.ts";
 import { HEADERS, PREFACE } from "../../src/io/proxy/http2/frames.ts";
-import { type Frame, framesOf, recordAnswer } from "../support/http2-frames.ts";
+import { type Frame, framesOf, recordAnswer } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
 /** An endpoint that answers with changed frames. */

@@ -14,7 +14,7 @@ import {
   SETTINGS,
   WINDOW_UPDATE,
 } from "../../src/io/proxy/http2/frames.ts";
-import { type Frame, frameBytes } from "../support/http2-frames.ts";
+import { type Frame, frameBytes } from "../support/proxy/http2-frames.ts";
 
 const NUMBERS = [0, 1, 127, 128, 16_384, 65_535, 65_536, MAX_WINDOW, 2 ** 32 - 1];
 

@@ -5,7 +5,7 @@
 import { connect, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { startServer } from "../support/proxy.ts";
+import { startServer } from "../support/proxy/proxy.ts";
 
 /** What the program says: its ports at first, then what its client saw, when it is asked. */
 export interface WatcherState {

@@ -1,7 +1,7 @@
 /** `npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]`. */
 import { parseArgs } from "node:util";
 import type { Random } from "../../src/core/model/random.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 import { fuzzHttp2 } from "./http2.ts";
 

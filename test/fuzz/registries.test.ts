@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzRegistries } from "./registries.ts";
 
 test("changed messages of other registries are read or refused, never an internal error", async () => {

@@ -7,8 +7,8 @@ import { linearRegExp } from "../../src/config/linear-regexp.ts";
 import { MeshError } from "../../src/core/model/mesh-error.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { RegistryApi } from "../../src/ports/registry-http.ts";
-import { aControlPlane, quietLog } from "../support/control-plane.ts";
-import { FakeClock } from "../support/fake-clock.ts";
+import { aControlPlane, quietLog } from "../support/control-plane/control-plane.ts";
+import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedJson, oddText, pick } from "./json-mutations.ts";
 import {
   CONSUL_CHECK,

@@ -9,7 +9,7 @@ import { int, text } from "../../src/apps/mirror/io/zookeeper/jute.ts";
 import { zookeeperStore } from "../../src/apps/mirror/io/zookeeper/zookeeper-store.ts";
 import type { EntryStore } from "../../src/apps/mirror/ports/entry-store.ts";
 import type { Random } from "../../src/core/model/random.ts";
-import { FakeClock } from "../support/fake-clock.ts";
+import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedBytes, mutatedJson, pick } from "./json-mutations.ts";
 import { CONSUL_HEALTH, EUREKA_LIST, STORED_ENTRIES } from "./registry-messages.ts";
 

@@ -22,7 +22,7 @@ import type {
   RegistrationResult,
 } from "../../src/ports/attach-source.ts";
 import type { AttachSink, NoticeKind } from "../../src/ports/registry-service.ts";
-import { aLeaseToken } from "../support/lease-token.ts";
+import { aLeaseToken } from "../support/registry/lease-token.ts";
 import type { Connection, ServerEnd } from "./connection.ts";
 import type { Network } from "./network.ts";
 import type { SimProcess } from "./sim-process.ts";

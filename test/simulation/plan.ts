@@ -1,5 +1,5 @@
 import type { Random } from "../../src/core/model/random.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
 
 /** What can go wrong in a world. Each seed switches on a random subset. */
 export const FAULTS = [

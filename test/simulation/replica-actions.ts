@@ -1,4 +1,4 @@
-import { CALM, type LinkFaults } from "../support/fake-bus-network.ts";
+import { CALM, type LinkFaults } from "../support/replication/fake-bus-network.ts";
 import type { Fault, Step } from "./plan.ts";
 import type { SimReplica } from "./sim-replica.ts";
 import type { World } from "./world.ts";

@@ -1,6 +1,6 @@
 import { DataPlane } from "../../src/data-plane/data-plane.ts";
-import { quietLog } from "../support/control-plane.ts";
-import { dataPlaneConfig } from "../support/data-plane-config.ts";
+import { quietLog } from "../support/control-plane/control-plane.ts";
+import { dataPlaneConfig } from "../support/mesh/data-plane-config.ts";
 import { AgentCheck } from "./agent-check.ts";
 import { simAttachSource } from "./attach-link.ts";
 import { AgentDisk } from "./disks.ts";

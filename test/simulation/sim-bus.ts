@@ -1,5 +1,5 @@
 import type { Bus, BusChange, BusMessage, BusState, BusSubscription } from "../../src/ports/bus.ts";
-import type { FakeBus } from "../support/fake-bus.ts";
+import type { FakeBus } from "../support/replication/fake-bus.ts";
 import type { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
 

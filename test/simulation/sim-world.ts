@@ -3,7 +3,7 @@ import type { ResourceStore } from "../../src/apps/control-plane/resources/ports
 import type { ControlPlane } from "../../src/apps/control-plane/start.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { InstanceRecord } from "../../src/core/registry/record.ts";
-import type { FakeBusNetwork } from "../support/fake-bus-network.ts";
+import type { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { Break } from "./breaks.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Network } from "./network.ts";

@@ -4,7 +4,7 @@ import { ABANDONED, isAnswered, type RequestResult } from "../../src/core/model/
 import { resultOfStatus } from "../../src/core/resilience/outcome.ts";
 import { RequestCounter } from "../../src/core/telemetry/request-counter.ts";
 import type { ServiceTraffic } from "../../src/core/telemetry/traffic-report.ts";
-import { aReport } from "../support/traffic-reports.ts";
+import { aReport } from "../support/telemetry/traffic-reports.ts";
 
 /** How one version serves, beyond the failures that every service has. */
 interface Behaviour {

@@ -1,8 +1,8 @@
 import { memoryStore } from "../../src/apps/control-plane/resources/io/local-store.ts";
 import type { Random } from "../../src/core/model/random.ts";
 import type { Clock } from "../../src/ports/clock.ts";
-import { FakeBusNetwork } from "../support/fake-bus-network.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../support/determinism/seeded-random.ts";
+import { FakeBusNetwork } from "../support/replication/fake-bus-network.ts";
 import type { Break } from "./breaks.ts";
 import { Ledger } from "./ledger.ts";
 import { Network } from "./network.ts";

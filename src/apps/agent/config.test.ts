@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { InboundInstance } from "../../data-plane/inbound-address.ts";

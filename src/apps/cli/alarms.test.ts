@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 
 test("a test message that does not arrive fails the command", async () => {
   const cli = new FakeCli();

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { endpoint } from "../../../test/support/endpoint-updates.ts";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
+import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
 import type { ResponseOf } from "../../ports/control-plane-api.ts";
 import type { EndpointExplanation, ServiceExplanation } from "../../ports/service-explanation.ts";
 

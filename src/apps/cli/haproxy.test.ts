@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 
 const settingsOf = (cli: FakeCli) => JSON.parse(String(cli.started[0]?.flags["settings"]));
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
-import { FakeControlPlaneApi } from "../../../test/support/fake-control-plane-api.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
+import { FakeControlPlaneApi } from "../../../test/support/cli/fake-control-plane-api.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 
 let cli: FakeCli;

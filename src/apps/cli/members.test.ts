@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { aBus, aCluster, aMember } from "../../../test/support/check/cluster.ts";
 import { anAgent } from "../../../test/support/check/facts.ts";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
-import { FakeControlPlaneApi } from "../../../test/support/fake-control-plane-api.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
+import { FakeControlPlaneApi } from "../../../test/support/cli/fake-control-plane-api.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 
 let cli: FakeCli;

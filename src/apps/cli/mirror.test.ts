@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 import { EXIT } from "./exit-code.ts";
 
 let cli: FakeCli;

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { FakeCli } from "../../../test/support/fake-cli.ts";
-import { streamEnd } from "../../../test/support/fake-streams.ts";
+import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
+import { streamEnd } from "../../../test/support/client/fake-streams.ts";
 
 let cli: FakeCli;
 

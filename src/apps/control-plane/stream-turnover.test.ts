@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import type { Random } from "../../core/model/random.ts";
 import {
   LEAVE_WITHIN_MS,

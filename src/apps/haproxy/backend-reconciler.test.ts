@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { LOST_AGENT_MS } from "../../core/drains/drain-barrier.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { BackendReconciler } from "./backend-reconciler.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { equalLoads, loadsWeighing, scorekeeperOf } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { equalLoads, loadsWeighing, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import { Adaptive } from "./adaptive.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { LoadReport } from "./load-report.ts";

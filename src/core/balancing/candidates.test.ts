@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { Endpoint, EndpointState } from "../model/endpoint.ts";
 import { selectLevels } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";

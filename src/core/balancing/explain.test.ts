@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/loads.ts";
+import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/proxy/loads.ts";
 import { hash32 } from "../model/hash.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import { type ExplainedEndpoint, type Explanation, explain, type Situation } from "./explain.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed, equalLoads, loadsWeighing } from "../../../test/support/proxy/loads.ts";
 import { hash32, mix32 } from "../model/hash.ts";
 import type { BoundedLoadOptions } from "./bounded-load.ts";
 import { EndpointLoad } from "./endpoint-load.ts";

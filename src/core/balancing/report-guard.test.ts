@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { lognormal } from "../../../test/support/random-times.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { lognormal } from "../../../test/support/determinism/random-times.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import type { Random } from "../model/random.ts";
 import { ReportGuard } from "./report-guard.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { equalLoads, scorekeeperOf } from "../../../test/support/loads.ts";
-import { lognormal } from "../../../test/support/random-times.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { lognormal } from "../../../test/support/determinism/random-times.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { equalLoads, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { equalLoads } from "../../../test/support/loads.ts";
+import { equalLoads } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { withSubsets } from "./subset.ts";
 

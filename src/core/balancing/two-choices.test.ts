@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { loadsWeighing, scorekeeperOf } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { loadsWeighing, scorekeeperOf } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { TwoChoices } from "./two-choices.ts";
 

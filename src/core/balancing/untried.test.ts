@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { endpointNamed, equalLoads } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed, equalLoads } from "../../../test/support/proxy/loads.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
 import { pickUntried, usableOf } from "./untried.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { loadsWeighing } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { loadsWeighing } from "../../../test/support/proxy/loads.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 
 function pickIds(policy: WeightedRoundRobin, count: number, seed: number): string[] {

@@ -13,7 +13,7 @@ import {
   removal,
   setWith,
   snapshot,
-} from "../../../test/support/endpoint-updates.ts";
+} from "../../../test/support/client/endpoint-updates.ts";
 import type { Endpoint, Removal } from "../model/endpoint.ts";
 import { EndpointSet } from "./endpoint-set.ts";
 import type { EndpointsUpdate } from "./update.ts";

@@ -13,7 +13,7 @@ import {
   removal,
   setWith,
   snapshot,
-} from "../../../test/support/endpoint-updates.ts";
+} from "../../../test/support/client/endpoint-updates.ts";
 import { EndpointSet } from "./endpoint-set.ts";
 
 describe("an unusable endpoint", () => {

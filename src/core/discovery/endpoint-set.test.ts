@@ -12,7 +12,7 @@ import {
   removal,
   setWith,
   snapshot,
-} from "../../../test/support/endpoint-updates.ts";
+} from "../../../test/support/client/endpoint-updates.ts";
 
 describe("settled answers are obeyed", () => {
   test.each([

@@ -3,7 +3,7 @@ import {
   type EndpointOverrides,
   endpoint,
   removal,
-} from "../../../test/support/endpoint-updates.ts";
+} from "../../../test/support/client/endpoint-updates.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import { ServiceView } from "./service-view.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { IdMap } from "./id-map.ts";
 import { SortedMap } from "./sorted-keys.ts";
 

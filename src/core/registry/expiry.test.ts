@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../test/support/builders.ts";
-import { aRegistry } from "../../../test/support/registry.ts";
+import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
+import { aRegistry } from "../../../test/support/registry/registry.ts";
 import type { InstanceId, RegistrationId } from "../model/names.ts";
 import { expireDue, rearmAll, wasPaused } from "./expiry.ts";
 import { LeaseGroup } from "./lease.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { aProcess } from "../../../test/support/registry.ts";
+import { aProcess } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../model/names.ts";
 import {
   FOR_GOOD,

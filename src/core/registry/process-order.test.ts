@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { anInstance } from "../../../test/support/builders.ts";
-import { aProcess } from "../../../test/support/registry.ts";
+import { anInstance } from "../../../test/support/registry/builders.ts";
+import { aProcess } from "../../../test/support/registry/registry.ts";
 import type { InstanceId, RegistrationId } from "../model/names.ts";
 import { serviceKey } from "../model/names.ts";
 import type { RegisterInput } from "./admission.ts";

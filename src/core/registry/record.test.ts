@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry.ts";
+import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../model/names.ts";
 import { FOR_GOOD, type ProcessState } from "./instance-state.ts";
 import { MAX_FORMER } from "./record.ts";

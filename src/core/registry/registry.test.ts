@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../test/support/builders.ts";
-import { aProcess, aRegistry } from "../../../test/support/registry.ts";
+import { aLease, anInstance } from "../../../test/support/registry/builders.ts";
+import { aProcess, aRegistry } from "../../../test/support/registry/registry.ts";
 import type { RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ValidInstance } from "../model/validate-instance.ts";
 import { DEFAULT_REGISTRY_LIMITS, type RegisterInput } from "./admission.ts";

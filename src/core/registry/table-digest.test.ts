@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry.ts";
+import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
 
 test("a replica that followed a change has the digest of one that only got its result", () => {
   const [follower, newcomer] = [aRegistry({}), aRegistry({})];

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../test/support/builders.ts";
-import { aProcess } from "../../../test/support/registry.ts";
+import { aLease } from "../../../test/support/registry/builders.ts";
+import { aProcess } from "../../../test/support/registry/registry.ts";
 import type { InstanceId } from "../model/names.ts";
 import { ChangeLog, LOG_ENTRIES } from "./change-log.ts";
 import type { StateEntry } from "./messages.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../test/support/builders.ts";
-import { aProcess, aRegistry, merged } from "../../../test/support/registry.ts";
+import { aLease } from "../../../test/support/registry/builders.ts";
+import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
 import type { InstanceRecord } from "../registry/record.ts";
 import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { differencesFrom } from "./differences.ts";

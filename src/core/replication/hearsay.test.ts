@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aHeartbeat } from "../../../test/support/replication.ts";
+import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import type { ReplicaState } from "../model/replica-state.ts";
 import { knownReplicas } from "./hearsay.ts";
 import { Member } from "./member.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aHeartbeat } from "../../../test/support/replication.ts";
+import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import { DEFAULT_RETENTION_MS } from "../registry/retention.ts";
 import { adopterOf } from "./adopter.ts";
 import { Membership, type MembershipChange } from "./membership.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { farewellMoves, isUneven, shortfall, surplusMoves } from "./stream-shares.ts";
 
 const takers = (counts: readonly number[]) =>

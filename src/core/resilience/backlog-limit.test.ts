@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { BacklogLimit } from "./backlog-limit.ts";
 
 function aPort() {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { peerTimeout } from "./peer-timeout.ts";
 
 test.each([1, 4, 5, 6, 250, 1_001, 15_000])("a timeout of %d ms expires on time", (timeoutMs) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aTappedRequest, aTappedService } from "../../../test/support/tapped.ts";
+import { aTappedRequest, aTappedService } from "../../../test/support/telemetry/tapped.ts";
 import { overSeconds } from "./counter-sums.ts";
 import { limited, mergeBatches } from "./merge-batches.ts";
 import { missing, NOTHING_TAPPED, type TapBatch } from "./tap.ts";

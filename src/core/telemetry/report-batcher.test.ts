@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport, latenciesOf } from "../../../test/support/traffic-reports.ts";
+import { aReport, latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../model/names.ts";
 import { NO_CONNECTIONS } from "./connection-counts.ts";
 import { ReportBatcher, reportSecondsFor } from "./report-batcher.ts";

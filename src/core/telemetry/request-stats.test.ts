@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/traffic-reports.ts";
+import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../model/names.ts";
 import { type RequestResult, SUCCESS } from "../model/request-outcome.ts";
 import { resultOfCall } from "../resilience/outcome.ts";

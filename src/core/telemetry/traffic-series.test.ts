@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { latenciesOf } from "../../../test/support/traffic-reports.ts";
+import { latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
 import { TrafficSeries } from "./traffic-series.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/traffic-reports.ts";
+import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import type { ServiceKey } from "../model/names.ts";
 import type { EndpointTraffic, ServiceTraffic } from "./traffic-report.ts";
 import { TrafficStore } from "./traffic-store.ts";

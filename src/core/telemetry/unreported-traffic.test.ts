@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../test/support/traffic-reports.ts";
+import { aReport } from "../../../test/support/telemetry/traffic-reports.ts";
 import { AttemptCounter } from "./attempt-counter.ts";
 import type { EndpointTraffic } from "./traffic-report.ts";
 import { UnreportedTraffic } from "./unreported-traffic.ts";

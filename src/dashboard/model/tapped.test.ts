@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aTappedRequest } from "../../../test/support/tapped.ts";
+import { aTappedRequest } from "../../../test/support/telemetry/tapped.ts";
 import { NO_REQUESTS, withBatch } from "./tapped.js";
 
 const poll = (...paths: string[]) => ({

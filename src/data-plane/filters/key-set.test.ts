@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { CallResult, SavedKeySet, TokenTools } from "../../ports/filter-dependencies.ts";
 import type { FilterRuntime } from "./filter.ts";
 import { KeySet, MAX_KEY_AGE_MS } from "./key-set.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { LimitsSpec } from "../../core/limits/limit-spec.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { Exchange } from "../../ports/exchange.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { anInstance } from "../../../test/support/builders.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { anInstance } from "../../../test/support/registry/builders.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import type { AttemptListener, Exchange } from "../../ports/exchange.ts";
 import { AccessLog } from "../telemetry/access-log.ts";

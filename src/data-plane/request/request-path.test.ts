@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { endpointAt } from "../../../test/support/proxy.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointAt } from "../../../test/support/proxy/proxy.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import { routeTable } from "../../core/routing/match.ts";

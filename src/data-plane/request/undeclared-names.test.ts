@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { UndeclaredNames, type UndeclaredNamesOptions } from "./undeclared-names.ts";
 
 function namesOf(

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { AccessLog } from "./access-log.ts";
 import type { AccessRecord } from "./access-record.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import type { AttemptTarget, Exchange } from "../../ports/exchange.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";

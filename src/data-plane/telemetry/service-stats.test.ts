@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { equalLoads } from "../../../test/support/loads.ts";
+import { equalLoads } from "../../../test/support/proxy/loads.ts";
 import { ServiceStats } from "./service-stats.ts";
 
 test("cancelled attempts count, but not in the latency", () => {

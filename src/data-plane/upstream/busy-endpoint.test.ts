@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { excuseFor } from "./busy-endpoint.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { ChannelMesh } from "../../../test/support/channel-mesh.ts";
-import { endpoint } from "../../../test/support/endpoint-updates.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
+import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { ChannelMesh } from "../../../test/support/mesh/channel-mesh.ts";
 import { LONGEST_RESPONSE_MS } from "../../core/balancing/endpoint-load.ts";
 import type { PolicyName } from "../../core/balancing/policy.ts";
 import type { ChannelEndpoint, ChannelService } from "../../ports/channel-balancing.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { endpointNamed } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { POLICY_NAMES, type PolicyName } from "../../core/balancing/policy.ts";
 import { serviceKey } from "../../core/model/names.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { explain } from "../../core/balancing/explain.ts";
 import type { PolicyName } from "../../core/balancing/policy.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { BASE, EPOCH, endpoint, snapshot } from "../../../test/support/endpoint-updates.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { FakeLog } from "../../../test/support/fake-streams.ts";
+import { BASE, EPOCH, endpoint, snapshot } from "../../../test/support/client/endpoint-updates.ts";
+import { FakeLog } from "../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { CloseOccasion } from "../../core/balancing/unwanted-connections.ts";
 import type { Endpoint, RemovalReason } from "../../core/model/endpoint.ts";
 import { LongConnections, REQUEST_GRACE_MS } from "./long-connections.ts";

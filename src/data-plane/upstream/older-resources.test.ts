@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { A, EPOCH, snapshot } from "../../../test/support/endpoint-updates.ts";
-import { watching } from "../../../test/support/watching.ts";
+import { A, EPOCH, snapshot } from "../../../test/support/client/endpoint-updates.ts";
+import { watching } from "../../../test/support/client/watching.ts";
 import type { ServiceUpdate } from "../../core/discovery/update.ts";
 import { decodeService, encodeService } from "../../io/wire/saved-service.ts";
 import { HOLD_MS } from "./older-resources.ts";

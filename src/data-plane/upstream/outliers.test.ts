@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { PolicyName } from "../../core/balancing/policy.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import { serviceKey } from "../../core/model/names.ts";

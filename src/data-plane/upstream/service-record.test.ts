@@ -1,6 +1,12 @@
 import { expect, test } from "vitest";
-import { A, A_DRAINING, B, EPOCH, snapshot } from "../../../test/support/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../test/support/watching.ts";
+import {
+  A,
+  A_DRAINING,
+  B,
+  EPOCH,
+  snapshot,
+} from "../../../test/support/client/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../test/support/client/watching.ts";
 
 test("an agent that cannot read a Route says so, and keeps the former one, also on disk", () => {
   const { table } = watching();

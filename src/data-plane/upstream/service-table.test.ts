@@ -7,9 +7,9 @@ import {
   EPOCH,
   endpoint,
   snapshot,
-} from "../../../test/support/endpoint-updates.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { FakeLog } from "../../../test/support/fake-streams.ts";
+} from "../../../test/support/client/endpoint-updates.ts";
+import { FakeLog } from "../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import type { PolicyName } from "../../core/balancing/policy.ts";
 import type { ServiceUpdate } from "../../core/discovery/update.ts";
 import { serviceKey } from "../../core/model/names.ts";

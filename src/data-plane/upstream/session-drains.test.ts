@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { endpointNamed } from "../../../test/support/loads.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { SessionDrains } from "./session-drains.ts";

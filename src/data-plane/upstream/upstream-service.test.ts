@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { endpointNamed } from "../../../test/support/loads.ts";
-import { seededRandom } from "../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { POLICY_NAMES, type PolicyName } from "../../core/balancing/policy.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";

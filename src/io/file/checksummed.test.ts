@@ -8,7 +8,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 
 const FORMAT = { magic: "weir-test", version: 1 };

@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { replaceFile } from "./atomic-file.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { makeFolder } from "./make-folder.ts";

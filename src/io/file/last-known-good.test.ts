@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import type { Endpoint } from "../../core/model/endpoint.ts";
 import { NO_LOCALITY, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { makeFolder } from "./make-folder.ts";
 
 test("makes the parents too, accepts a folder that exists, and refuses a file", () => {

@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, rmdirSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "./formats.ts";
 import { StateFiles } from "./state-files.ts";
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../../test/support/free-port.ts";
-import { IS_LINUX } from "../../../test/support/requirements.ts";
+import { freePort } from "../../../test/support/harness/free-port.ts";
+import { IS_LINUX } from "../../../test/support/harness/requirements.ts";
 import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
 test.runIf(IS_LINUX)(

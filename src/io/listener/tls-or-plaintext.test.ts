@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { testAuthority } from "../../../test/support/test-identity.ts";
+import { testAuthority } from "../../../test/support/security/test-identity.ts";
 import { portOf } from "../../core/model/host-port.ts";
 import { listen } from "./listen.ts";
 import { MESH_SERVER_TLS } from "./tls-options.ts";

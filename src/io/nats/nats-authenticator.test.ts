@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nkeys } from "nats";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { authenticatorFor } from "./nats-authenticator.ts";
 import { parseServers } from "./nats-settings.ts";
 

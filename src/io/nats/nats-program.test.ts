@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { findNatsProgram } from "./nats-program.ts";
 
 function aProgram(output: string): { folder: string; path: string } {

@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type PairFiles, TestCa } from "../../../test/support/certificates.ts";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
+import { type PairFiles, TestCa } from "../../../test/support/security/certificates.ts";
 import { readCaBundle, readPair } from "./certificate-checks.ts";
 
 let folder: string;

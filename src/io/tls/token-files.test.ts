@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../test/support/fake-clock.ts";
-import { scratchFolder } from "../../../test/support/scratch-folder.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { CHECK_EVERY_MS } from "./reloading-files.ts";
 import { TokenFiles, tokenSource } from "./token-files.ts";
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { aCollector } from "../../../test/support/collector.ts";
-import { quietLog } from "../../../test/support/control-plane.ts";
-import { aServer } from "../../../test/support/mesh.ts";
-import { closedPort } from "../../../test/support/proxy.ts";
+import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { aServer } from "../../../test/support/mesh/mesh.ts";
+import { closedPort } from "../../../test/support/proxy/proxy.ts";
+import { aCollector } from "../../../test/support/telemetry/collector.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";
 import { openOtlpSpanWriter } from "./otlp-span-writer.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aLeaseToken } from "../../../test/support/lease-token.ts";
+import { aLeaseToken } from "../../../test/support/registry/lease-token.ts";
 import type { RegistrationId } from "../../core/model/names.ts";
 import { decodeLeaseToken } from "./lease-token.ts";
 

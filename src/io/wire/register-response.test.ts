@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aRecord, FIRST_REGISTERED_HLC } from "../../../test/support/instance-record.ts";
-import { aLeaseToken } from "../../../test/support/lease-token.ts";
+import { aRecord, FIRST_REGISTERED_HLC } from "../../../test/support/registry/instance-record.ts";
+import { aLeaseToken } from "../../../test/support/registry/lease-token.ts";
 import type { InstanceRecord } from "../../core/registry/record.ts";
 import { RegisterResponse } from "../../gen/weir/v1/registry.ts";
 import { msToDuration } from "./duration.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aLeaseToken } from "../../../test/support/lease-token.ts";
+import { aLeaseToken } from "../../../test/support/registry/lease-token.ts";
 import { RegisterBatch, Registration } from "../../gen/weir/v1/registry.ts";
 import { Instance } from "../../gen/weir/v1/types.ts";
 import { readRegistration, splitBatch } from "./registration.ts";

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { aLease } from "../../../test/support/builders.ts";
-import { aProcess } from "../../../test/support/registry.ts";
-import { aHeartbeat } from "../../../test/support/replication.ts";
+import { aLease } from "../../../test/support/registry/builders.ts";
+import { aProcess } from "../../../test/support/registry/registry.ts";
+import { aHeartbeat } from "../../../test/support/replication/replication.ts";
 import type { PendingAgent, PendingKind } from "../../core/drains/drain-barrier.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../core/model/names.ts";
 import { MAX_POSITIONS } from "../../core/model/version-vector.ts";

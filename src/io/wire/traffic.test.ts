@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport, latenciesOf } from "../../../test/support/traffic-reports.ts";
+import { aReport, latenciesOf } from "../../../test/support/telemetry/traffic-reports.ts";
 import { trafficCodec, trafficFromWire, trafficToWire } from "./traffic.ts";
 
 const endpoints = [

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prober, Side } from "./consul-side.ts";
 
 const STATUSES = [200, 204, 299, 304, 400, 404, 429, 500, 503];

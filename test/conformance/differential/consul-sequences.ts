@@ -1,4 +1,4 @@
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { Prober, Side } from "./consul-side.ts";
 
 const SEEDS = [1, 2, 3, 4];

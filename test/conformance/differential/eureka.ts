@@ -2,8 +2,8 @@
 import { startControlPlane } from "../../e2e/harness/control-plane.ts";
 import { startEureka } from "../../e2e/harness/eureka-server.ts";
 import type { Stage } from "../../e2e/harness/stage.ts";
-import { freePort } from "../../support/free-port.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { freePort } from "../../support/harness/free-port.ts";
 import type { Comparison } from "./comparison.ts";
 
 /** `METHOD path`, and the fields of an instance for a registration. */

@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { AlarmMesh, LoneServer } from "./alarm-mesh.ts";

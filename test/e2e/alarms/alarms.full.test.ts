@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { findPrometheus } from "../../support/prometheus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findPrometheus } from "../../support/third-party/prometheus.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { alarms } from "./alarms.ts";
 import { findLibfaketime } from "./faked-time.ts";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
-import { Prometheus } from "../../support/prometheus.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { Prometheus } from "../../support/third-party/prometheus.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** No rule waits longer than this; the shipped ones wait for up to an hour. */

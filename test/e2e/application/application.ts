@@ -1,4 +1,4 @@
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Network } from "../cluster/network.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage, type Started } from "../harness/stage.ts";

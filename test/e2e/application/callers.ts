@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Started } from "../harness/stage.ts";
 import { type Container, outputOf } from "./containers.ts";
 import { PATIENCE_MS, type Service } from "./mesh.ts";

@@ -1,5 +1,5 @@
 import { chromium } from "playwright-core";
-import { findChromium } from "../../support/chromium.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 import { type Mesh, PATIENCE_MS } from "./mesh.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** What happens to services of two or three instances, and what the default settings must make of it. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { Plan } from "./small-fleet-instance.ts";
 
 export interface Reply {

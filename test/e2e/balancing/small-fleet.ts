@@ -4,7 +4,7 @@ import { Agent, request } from "undici";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anInstance } from "../../support/builders.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 import { startAgent } from "../harness/agents.ts";
 import { applyPolicy } from "../harness/apply-policy.ts";
 import {

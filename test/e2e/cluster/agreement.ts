@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { MeshTruth } from "../../support/mesh-truth.ts";
-import type { WatcherCheck } from "../../support/watcher-check.ts";
+import type { WatcherCheck } from "../../support/client/watcher-check.ts";
+import type { MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { differences, type ReplicaTable, tableOf } from "./replica-table.ts";
 

@@ -1,7 +1,7 @@
 import { status as Status } from "@grpc/grpc-js";
 import type { DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
-import { keyOf, type MeshTruth, type TrueRegistration } from "../../support/mesh-truth.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { keyOf, type MeshTruth, type TrueRegistration } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { answer } from "../harness/control-plane.ts";
 import type { Fleet } from "./fleet.ts";

@@ -9,8 +9,8 @@ import { type ServiceEntry, ServiceTable } from "../../../src/data-plane/upstrea
 import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
 import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type {
   CrowdEvent,
   CrowdMove,

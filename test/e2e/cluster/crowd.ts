@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import type { WatcherCheck } from "../../support/watcher-check.ts";
+import type { WatcherCheck } from "../../support/client/watcher-check.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { CrowdReport, CrowdStart } from "./crowd-protocol.ts";
 

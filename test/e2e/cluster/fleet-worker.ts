@@ -8,8 +8,8 @@ import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
 import type { InstanceId } from "../../../src/core/model/names.ts";
 import { grpcAttachSource } from "../../../src/io/grpc/client/attach-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
 import { observedAttach } from "./observed-attach.ts";
 

@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { keyOf, type MeshTruth } from "../../support/mesh-truth.ts";
+import { keyOf, type MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { FleetCommand, FleetEvent, FleetReport, Registration } from "./fleet-protocol.ts";
 

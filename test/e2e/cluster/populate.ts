@@ -1,6 +1,6 @@
-import { MeshTruth } from "../../support/mesh-truth.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WatcherCheck } from "../../support/watcher-check.ts";
+import { WatcherCheck } from "../../support/client/watcher-check.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { MeshTruth } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import type { Population } from "../harness/population.ts";
 import { SERVICE } from "../harness/scale.ts";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { DrainOutcome, type DrainResponse } from "../../../src/gen/weir/v1/registry.ts";
-import type { MeshTruth, TrueRegistration } from "../../support/mesh-truth.ts";
+import type { MeshTruth, TrueRegistration } from "../../support/registry/mesh-truth.ts";
 import type { Replica } from "../harness/cluster.ts";
 import { answer } from "../harness/control-plane.ts";
 import { SERVICE } from "../harness/scale.ts";

@@ -1,5 +1,5 @@
-import { Load } from "../../support/load.ts";
-import type { LoadReport } from "../../support/load-protocol.ts";
+import { Load } from "../../support/load/load.ts";
+import type { LoadReport } from "../../support/load/load-protocol.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { BODY_BYTES, HOST, POST_SHARE, SERVICE, SLOW_SHARE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { LoadReport } from "../../support/load-protocol.ts";
+import type { LoadReport } from "../../support/load/load-protocol.ts";
 import { type Replica, waitUntilAllSettled } from "../harness/cluster.ts";
 import type { TrialScale } from "../harness/cluster-scale.ts";
 import { failureLines, type Run, rateShortfall, runOf } from "../harness/scale.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findChromium } from "../../support/chromium.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { dashboard } from "./dashboard.ts";
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { findChromium } from "../../support/chromium.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 import {
   type ControlPlane,
   startControlPlane,

@@ -1,9 +1,9 @@
 import { AxeBuilder } from "@axe-core/playwright";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { findChromium } from "../../support/chromium.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/routed-mesh.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 
 const executablePath = findChromium() ?? "";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { findNginx } from "../../support/nginx.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { drain } from "./drain.ts";
 

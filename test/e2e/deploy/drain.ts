@@ -5,10 +5,10 @@ import {
   type PendingAgent,
   PendingReason,
 } from "../../../src/gen/weir/v1/registry.ts";
-import { Load } from "../../support/load.ts";
-import type { Nginx } from "../../support/nginx.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { TcpRelay } from "../../support/tcp-relay.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { Load } from "../../support/load/load.ts";
+import { TcpRelay } from "../../support/tcp/tcp-relay.ts";
+import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import {
   type Cluster,

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { IDLE_GRACE_MS } from "../../../src/apps/agent/runtime/listener-set.ts";
-import { Load } from "../../support/load.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { Load } from "../../support/load/load.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import { startControlPlane, status, waitUntilSettled } from "../harness/control-plane.ts";
 import { Registrar } from "../harness/registrar.ts";

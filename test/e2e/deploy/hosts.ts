@@ -1,4 +1,4 @@
-import type { Nginx } from "../../support/nginx.ts";
+import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
 import { SERVICE } from "../harness/scale.ts";

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { Load } from "../../support/load.ts";
-import type { LoadReport } from "../../support/load-protocol.ts";
-import type { Nginx } from "../../support/nginx.ts";
+import { Load } from "../../support/load/load.ts";
+import type { LoadReport } from "../../support/load/load-protocol.ts";
+import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import { type ControlPlane, startControlPlane, status } from "../harness/control-plane.ts";
 import {

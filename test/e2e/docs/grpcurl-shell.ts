@@ -1,9 +1,9 @@
 /** Runs documented commands in a shell, and compares their output with the documented output. */
 import { writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { RunningProcess } from "../../support/running-process.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 import type { Stage } from "../harness/stage.ts";
 
 /** A shell block of a page, and the output blocks that follow it. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { findProgram, GRPCURL } from "../../../scripts/pinned-programs.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { grpcurl } from "./grpcurl.ts";
 import { shows } from "./grpcurl-shell.ts";
 

@@ -1,9 +1,9 @@
 /** Runs the grpcurl commands of the README and the API guide: on one server, across three replicas, and with mutual TLS. */
 import { readFileSync } from "node:fs";
 import { GRPCURL, installProgram } from "../../../scripts/pinned-programs.ts";
-import { freePort } from "../../support/free-port.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";

@@ -3,13 +3,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 test("the manual's deploy procedure replaces a version without a failed request", async () => {
   const recipe = fencesIn("docs/tasks/machine.md", "deploy");

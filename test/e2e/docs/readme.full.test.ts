@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { freshClone } from "../../support/fresh-clone.ts";
-import { terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { shellCommandsIn } from "../../support/text-fences.ts";
+import { shellCommandsIn } from "../../support/docs/text-fences.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { freshClone } from "../../support/programs/fresh-clone.ts";
+import { terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** The README as a newcomer follows it: in a fresh clone, by copy and paste, on the ports that it names. */
 

@@ -1,6 +1,6 @@
 import { chromium } from "playwright-core";
-import { findChromium } from "../../support/chromium.ts";
-import { bearer } from "../../support/token-issuer.ts";
+import { bearer } from "../../support/security/token-issuer.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type EntrySite, serve } from "./entry-checks-site.ts";
 

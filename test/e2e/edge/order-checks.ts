@@ -1,8 +1,8 @@
 import { setTimeout } from "node:timers/promises";
-import { BoulderMock, ORDER_STEPS } from "../../support/boulder-mock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { askHttp1 } from "../../support/routed-mesh.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { BoulderMock, ORDER_STEPS } from "../../support/security/boulder-mock.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 import { applyRoutes } from "../routes/versions.ts";

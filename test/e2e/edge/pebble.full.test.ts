@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { skipWithout } from "../../support/requirements.ts";
+import { skipWithout } from "../../support/harness/requirements.ts";
 import { edge } from "./edge.ts";
 
 test("a gateway without an email address gets certificates from Pebble, also after a restart", async () => {

@@ -2,9 +2,9 @@ import { X509Certificate } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Agent, request } from "undici";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
 const START_MS = 30_000;

@@ -5,10 +5,10 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
-import { freePort } from "../../support/free-port.ts";
-import { findHaproxy } from "../../support/haproxy.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { findHaproxy } from "../../support/third-party/haproxy.ts";
 import { startReplica } from "../harness/cluster.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 

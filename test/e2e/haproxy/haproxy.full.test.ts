@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { findHaproxy } from "../../support/haproxy.ts";
-import { findNginx } from "../../support/nginx.ts";
+import { findHaproxy } from "../../support/third-party/haproxy.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { haproxy } from "./haproxy.ts";
 

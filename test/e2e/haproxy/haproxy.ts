@@ -1,11 +1,11 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort } from "../../support/free-port.ts";
-import { findHaproxy, haproxyConfig } from "../../support/haproxy.ts";
-import { Load } from "../../support/load.ts";
-import type { LoadReport } from "../../support/load-protocol.ts";
-import type { Nginx } from "../../support/nginx.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { Load } from "../../support/load/load.ts";
+import type { LoadReport } from "../../support/load/load-protocol.ts";
+import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
+import type { Nginx } from "../../support/third-party/nginx.ts";
 import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
 import {
   type ControlPlane,

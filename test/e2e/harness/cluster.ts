@@ -7,10 +7,10 @@ import {
 } from "../../../scripts/pinned-programs.ts";
 import { AdminServiceClient, type GetStatusResponse } from "../../../src/gen/weir/v1/admin.ts";
 import { RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
-import { freePort } from "../../support/free-port.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
-import { TcpRelay } from "../../support/tcp-relay.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { TcpRelay } from "../../support/tcp/tcp-relay.ts";
 import { answer, reconnected } from "./control-plane.ts";
 import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";

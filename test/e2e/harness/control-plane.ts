@@ -3,8 +3,8 @@ import { promisify } from "node:util";
 import { type Client, type ClientUnaryCall, credentials, type ServiceError } from "@grpc/grpc-js";
 import { AdminServiceClient, type GetStatusResponse } from "../../../src/gen/weir/v1/admin.ts";
 import { RegistryServiceClient } from "../../../src/gen/weir/v1/registry.ts";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, Stage } from "./stage.ts";
 
 const START_TIMEOUT_MS = 60_000;

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { applyPolicy } from "./apply-policy.ts";
 import { type ControlPlane, startControlPlane, waitUntilSettled } from "./control-plane.ts";
 import { type KeptProcess, Registrar } from "./registrar.ts";

@@ -1,8 +1,8 @@
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { javaProgram } from "./java-program.ts";
 import type { Stage } from "./stage.ts";
 

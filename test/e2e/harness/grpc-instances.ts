@@ -1,4 +1,4 @@
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { ControlPlane } from "./control-plane.ts";
 import { type Drain, drainAndKill, type Replaceable } from "./drain-and-kill.ts";
 import type { GrpcCaller } from "./grpc-caller.ts";

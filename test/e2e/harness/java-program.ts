@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { runIn } from "../../support/npm.ts";
+import { runIn } from "../../support/programs/npm.ts";
 
 /**
  * Builds a program, unless it is there.

@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import type { LoadReport } from "../../support/load-protocol.ts";
+import type { LoadReport } from "../../support/load/load-protocol.ts";
 import {
   FULL_NATS_OUTAGE,
   FULL_PARTITION,

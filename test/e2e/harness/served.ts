@@ -1,5 +1,5 @@
-import type { Load } from "../../support/load.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { Load } from "../../support/load/load.ts";
 import { type Agent, metrics } from "./agents.ts";
 
 /** Every agent has sent a request to a new instance long before, unless it never will. */

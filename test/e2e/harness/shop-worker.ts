@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { calleesOf, SHOP_SERVICES } from "./shop-services.ts";
 
 const [controlPlane = "", what = "", more = ""] = process.argv.slice(2);

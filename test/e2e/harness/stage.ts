@@ -3,8 +3,8 @@ import { createWriteStream } from "node:fs";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Nginx, type NginxOptions, startNginx } from "../../support/nginx.ts";
-import { MAIN as WEIR } from "../../support/weir-process.ts";
+import { MAIN as WEIR } from "../../support/programs/weir-process.ts";
+import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
 import type { Run } from "./scale.ts";
 
 const COMPILE_CACHE = new URL("compile-cache.ts", import.meta.url).href;

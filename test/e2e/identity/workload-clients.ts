@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort } from "../../support/free-port.ts";
+import { freePort } from "../../support/harness/free-port.ts";
 import { GrpcCaller } from "../harness/grpc-caller.ts";
 import { goPrograms, nodePrograms, pythonPrograms } from "../harness/grpc-programs.ts";
 import type { Stage } from "../harness/stage.ts";

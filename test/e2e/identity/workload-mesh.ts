@@ -8,9 +8,9 @@ import {
 } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { freePort } from "../../support/free-port.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 import type { Stage } from "../harness/stage.ts";
 
 const START_TIMEOUT_MS = 60_000;

@@ -2,7 +2,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { Agent } from "node:https";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { Network } from "../cluster/network.ts";
 import type { Stage } from "../harness/stage.ts";
 import type { Way } from "./history.ts";

@@ -1,5 +1,5 @@
 import type { Random } from "../../../src/core/model/random.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { RECOVERY_MS, SPREAD_MS } from "./checker/timeline.ts";
 
 /** Each has a replica, a NATS server and a caller, on three machines. */

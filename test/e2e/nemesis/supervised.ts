@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, ProgramSignal } from "../harness/stage.ts";
 import { httpCall } from "./http-call.ts";
 import type { Recorder } from "./recorder.ts";

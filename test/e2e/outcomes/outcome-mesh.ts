@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { weirAlarms } from "../alarms/told-alerts.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import type { Stage } from "../harness/stage.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findPrometheus } from "../../support/prometheus.ts";
+import { findPrometheus } from "../../support/third-party/prometheus.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { outcomes } from "./outcomes.ts";
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Prometheus } from "../../support/prometheus.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { Prometheus } from "../../support/third-party/prometheus.ts";
 import { prometheusWithAlerts } from "../alarms/told-alerts.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";

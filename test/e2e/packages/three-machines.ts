@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { type PackagedMachine, packagedMachines } from "./machines.ts";

@@ -3,8 +3,8 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 import { Network } from "../cluster/network.ts";
 import { tutorial } from "./tutorial.ts";
 

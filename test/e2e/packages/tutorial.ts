@@ -1,8 +1,8 @@
 /** `npm run e2e -- tutorial`: runs the commands of docs/start/tutorial.md, each on its machine. */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage, type Started } from "../harness/stage.ts";
 import { packagedMachines } from "./machines.ts";

@@ -4,7 +4,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { runIn } from "../../support/npm.ts";
+import { runIn } from "../../support/programs/npm.ts";
 import { pythonWith } from "../harness/python-packages.ts";
 
 const run = promisify(execFile);

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
-import { freePort } from "../../support/free-port.ts";
-import { Load } from "../../support/load.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { Load } from "../../support/load/load.ts";
 import { type Agent, retriesOf, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,

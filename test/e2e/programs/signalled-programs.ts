@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { findNginx } from "../../support/nginx.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 import { gunicornCommand } from "./leave-programs.ts";
 
 /** A web server with the signals that its manual names. It answers with the name from its settings in `x-instance`. */

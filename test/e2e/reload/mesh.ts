@@ -1,8 +1,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Agent, request } from "undici";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Stage } from "../harness/stage.ts";
 import { at, CALLED, OWNERS, type Owner } from "./model.ts";
 import type { Listed } from "./observation.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { IS_LINUX } from "../../support/requirements.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { reload } from "./reload.ts";
 

@@ -1,7 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { KeptProcess, Registrar } from "../harness/registrar.ts";
 import type { Stage } from "../harness/stage.ts";
 import { startVersion } from "./versions.ts";

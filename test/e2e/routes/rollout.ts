@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Pool } from "undici";
 import { RELEASES as GENERATED, type ReleaseKind } from "../../simulation/simulated-release.ts";
 import { simulateRollouts } from "../../simulation/simulated-rollout.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startAgent } from "../harness/agents.ts";
 import {
   type Cluster,

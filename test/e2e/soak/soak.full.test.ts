@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findNginx } from "../../support/nginx.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { soak } from "./soak.ts";
 

@@ -5,8 +5,8 @@ import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { SERVICE_WAIT_MS } from "../../../src/data-plane/request/request-path.ts";
 import type { AttachRequest, AttachResponse } from "../../../src/gen/weir/v1/registry.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
-import { anInstance } from "../../support/builders.ts";
-import { Load } from "../../support/load.ts";
+import { Load } from "../../support/load/load.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 import { type Agent, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,

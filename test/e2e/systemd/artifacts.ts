@@ -16,7 +16,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { sha256 } from "../../../scripts/release-archive.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
 import { checkOut } from "../upgrade/upgrade-release.ts";
 

@@ -1,6 +1,6 @@
 import { appendFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { fencesIn } from "../../support/text-fences.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
 import type { Stage } from "../harness/stage.ts";
 import { type Container, LIMIT_MS } from "./container.ts";
 

@@ -1,6 +1,6 @@
 /** `npm run e2e -- systemd`: the life of a packaged cluster under a real systemd. See README.md. */
 
-import { fencesIn } from "../../support/text-fences.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
 import { type Machine, Network } from "../cluster/network.ts";
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findPostgres } from "../../support/postgres.ts";
+import { findPostgres } from "../../support/third-party/postgres.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { tcp } from "./tcp.ts";
 

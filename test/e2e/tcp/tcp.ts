@@ -2,9 +2,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { WebSocketServer } from "ws";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
-import { freePort } from "../../support/free-port.ts";
-import { PostgresCopies } from "../../support/postgres.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { PostgresCopies } from "../../support/third-party/postgres.ts";
 import { type Agent, metrics, startAgent } from "../harness/agents.ts";
 import {
   type ControlPlane,

@@ -1,5 +1,5 @@
-import { findNatsServer } from "../../support/nats-server.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 import { accepts, append, byRecipe, recipe, type Subject } from "./subject.ts";
 
 export const SOCKET_IO = ["socket.io@4.8.1", "socket.io-client@4.8.1"];

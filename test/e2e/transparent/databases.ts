@@ -1,5 +1,5 @@
 /** The servers also listen on their machine's address, which the recipes do not need, for the direct clients. */
-import { findPostgres } from "../../support/postgres.ts";
+import { findPostgres } from "../../support/third-party/postgres.ts";
 import { accepts, append, byRecipe, recipe, type Subject } from "./subject.ts";
 
 const AS_POSTGRES = "setpriv --reuid postgres --regid postgres --clear-groups";

@@ -2,8 +2,8 @@
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { waitUntil } from "../../support/wait-until.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 import type { Stage, Started } from "../harness/stage.ts";
 
 export const PATIENCE_MS = 180_000;

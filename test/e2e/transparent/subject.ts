@@ -1,4 +1,4 @@
-import { fencesIn } from "../../support/text-fences.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
 
 /** A client's shell script, and what it must print without the mesh, so that two equal failures do not pass. */
 export type Scenario = readonly [script: string, expected: RegExp];

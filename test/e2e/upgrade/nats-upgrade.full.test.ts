@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { expect, test } from "vitest";
 import { findProgram, NATS_SERVER, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startCluster } from "../harness/cluster.ts";
 import { waitForMetaGroup, withNatsState } from "../harness/nats-meta-group.ts";
 import { runOf } from "../harness/scale.ts";

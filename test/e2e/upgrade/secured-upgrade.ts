@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../../support/wait-until.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 import { type Run, type Scale, SERVICE } from "../harness/scale.ts";
 import type { Stage } from "../harness/stage.ts";
 import { SecuredFleet } from "./secured-fleet.ts";

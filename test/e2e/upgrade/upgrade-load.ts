@@ -1,4 +1,4 @@
-import { Load } from "../../support/load.ts";
+import { Load } from "../../support/load/load.ts";
 import {
   BODY_BYTES,
   failureLines,

@@ -1,8 +1,8 @@
 /** Replicas and agents that can be replaced by another release, as docs/tasks/upgrading.md describes it. */
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Scale } from "../harness/scale.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import type { Release } from "./upgrade-release.ts";

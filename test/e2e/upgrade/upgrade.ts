@@ -1,4 +1,4 @@
-import { MAIN } from "../../support/weir-process.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { plainUpgrade } from "./plain-upgrade.ts";

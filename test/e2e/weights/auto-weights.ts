@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";
 import type { Scale } from "../harness/scale.ts";

@@ -1,5 +1,5 @@
 import { Pool } from "undici";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 /** Requests at random moments, each sent whether or not earlier ones were answered. Times are `performance.now()`. */
 export class OpenLoop {

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
-import { freePort } from "../../support/free-port.ts";
-import { Load } from "../../support/load.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { Load } from "../../support/load/load.ts";
 import { startHaproxy } from "../haproxy/haproxy.ts";
 import { startAgent } from "../harness/agents.ts";
 import type { Cluster, Replica } from "../harness/cluster.ts";

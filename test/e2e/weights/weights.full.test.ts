@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { findHaproxy } from "../../support/haproxy.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { findNginx } from "../../support/nginx.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { findHaproxy } from "../../support/third-party/haproxy.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
 import { needs } from "../harness/needs.ts";

@@ -1,5 +1,5 @@
 import { expect, type TestContext, test } from "vitest";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { EnvoyFleet } from "../harness/envoy-fleet.ts";
 import { runOf } from "../harness/scale.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { askHttp1, tally } from "../../support/routed-mesh.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { Registrar } from "../harness/registrar.ts";

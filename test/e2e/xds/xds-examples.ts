@@ -1,8 +1,8 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 

@@ -1,5 +1,5 @@
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { applyPolicy } from "../harness/apply-policy.ts";
 import {
   type ControlPlane,

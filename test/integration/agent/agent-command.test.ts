@@ -4,12 +4,12 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { listedProcesses } from "../../../src/apps/cli/programs/process-tree.ts";
-import { freePort } from "../../support/free-port.ts";
-import { hasTool } from "../../support/requirements.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { hasTool } from "../../support/harness/requirements.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 

@@ -1,5 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { deliveries, diedOf, hasPython, table, underLoad } from "../../support/signalled-agent.ts";
+import {
+  deliveries,
+  diedOf,
+  hasPython,
+  table,
+  underLoad,
+} from "../../support/programs/signalled-agent.ts";
 
 describe.skipIf(!hasPython)("with a program", () => {
   const PASSED = table([["SIGUSR1"], ["SIGUSR2"], ["SIGALRM"], ["SIGHUP", "--forward-sighup"]]);

@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import {
   deliveries,
   diedOf,
@@ -10,8 +10,8 @@ import {
   PORTS,
   table,
   underLoad,
-} from "../../support/signalled-agent.ts";
-import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+} from "../../support/programs/signalled-agent.ts";
+import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 describe.skipIf(!hasPython)("with a program", () => {
   test.each(

@@ -1,9 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 
 const canRun = ["python3", "bash"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
 

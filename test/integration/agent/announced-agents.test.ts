@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { announceAgent, announcedAgents } from "../../../src/io/announced-agents.ts";
-import { anAgent } from "../../support/agent.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer } from "../../support/mesh.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 
 const found = (): Promise<string[]> => announcedAgents(() => false);
 

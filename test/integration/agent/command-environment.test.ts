@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 

@@ -1,20 +1,20 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import type { Protocol } from "../../../src/core/model/instance.ts";
-import { ask } from "../../support/http-client.ts";
-import { Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import {
   closedPort,
   endpointAt,
   startProxy,
   startServer,
   type TestProxy,
-} from "../../support/proxy.ts";
-import { clientOf } from "../../support/relayed-grpc.ts";
-import { tcpService, textOf } from "../../support/tcp-service.ts";
-import { openListener } from "../../support/tcp-test-listener.ts";
-import { textServer } from "../../support/text-server.ts";
-import { connectThrough } from "../../support/tunnel.ts";
+} from "../../support/proxy/proxy.ts";
+import { clientOf } from "../../support/proxy/relayed-grpc.ts";
+import { connectThrough } from "../../support/proxy/tunnel.ts";
+import { tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 /** A client, and the service that it speaks to. Everything answers "alive". */
 interface Way {

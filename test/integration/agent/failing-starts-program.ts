@@ -11,7 +11,7 @@ import { runAgent } from "../../../src/apps/agent/main.ts";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { isInitialised } from "../../../src/apps/control-plane/identity/io/state/signed-authority.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 
 const [verb, fileText = "", ports = "[]"] = process.argv.slice(2);
 const input = { flags: {}, env: {}, fileText };

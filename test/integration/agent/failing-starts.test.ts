@@ -2,10 +2,10 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const PROGRAM = join(import.meta.dirname, "failing-starts-program.ts");
 

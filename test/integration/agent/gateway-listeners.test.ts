@@ -6,13 +6,13 @@ import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anInstance } from "../../support/builders.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 async function aGateway(controlPlane: string, settings: object) {
   const own = { controlPlane: [controlPlane], admin: "127.0.0.1:0", stateDir: scratchFolder() };

@@ -10,13 +10,13 @@ import { AcmeFolder } from "../../../src/apps/agent/gateway/certificates/io/acme
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
 import { proxyHeader } from "../../../src/io/proxy/tcp/proxy-protocol.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aServer } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const HOST = "shop.example.com";
 const RSA = { sigalgs: "rsa_pss_rsae_sha256" };

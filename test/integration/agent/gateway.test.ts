@@ -7,16 +7,22 @@ import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { gatewayConfigFrom } from "../../../src/apps/agent/gateway/config.ts";
 import { runGateway } from "../../../src/apps/agent/gateway/main.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { aTerminal } from "../../support/commands.ts";
-import { freePort } from "../../support/free-port.ts";
-import { type Asked, ask, echo } from "../../support/http-client.ts";
-import { aJoinedMesh, clientSocket, closed, idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import {
+  aJoinedMesh,
+  clientSocket,
+  closed,
+  idOf,
+  WITHIN_MS,
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
+import { type Asked, ask, echo } from "../../support/proxy/http-client.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 
 const HOST = "shop.example.com";
 const ROUTE = {

@@ -7,15 +7,15 @@ import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Protocol } from "../../../src/core/model/instance.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anAgent } from "../../support/agent.ts";
-import { anInstance } from "../../support/builders.ts";
-import { aControlPlane, anInput, TestAgent } from "../../support/control-plane.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { tcpService } from "../../support/tcp-service.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { aControlPlane, anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 const LIMIT_MS = 20_000;
 

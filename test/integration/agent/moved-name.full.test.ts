@@ -4,11 +4,11 @@ import { Agent, createServer, request } from "node:http";
 import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { EchoServer } from "../../support/echo-server.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer, aMesh } from "../../support/mesh.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aMesh } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { EchoServer } from "../../support/proxy/echo-server.ts";
 
 /** Plays the name server for `box.test`. */
 function aName(address: string): { address: string } {

@@ -2,13 +2,13 @@ import { writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { weirCheck } from "../../support/weir-check.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
+import { weirCheck } from "../../support/programs/weir-check.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 
 const LIMIT = 160;
 

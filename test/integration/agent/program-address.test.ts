@@ -9,9 +9,9 @@ import { withMachineTag } from "../../../src/core/model/machine-tag.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemNetwork } from "../../../src/io/local-network.ts";
-import { anInstance } from "../../support/builders.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 
 const WITHIN = { timeout: 20_000 };
 

@@ -7,14 +7,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
-import { anAgent } from "../../support/agent.ts";
-import { aCollector } from "../../support/collector.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { aCollector } from "../../support/telemetry/collector.ts";
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;
 

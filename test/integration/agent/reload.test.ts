@@ -4,11 +4,11 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
-import { anAgent } from "../../support/agent.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const PATIENT = { timeout: 40_000 };
 

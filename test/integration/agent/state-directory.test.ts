@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 
 async function call(
   { listenAddress }: { listenAddress: string },

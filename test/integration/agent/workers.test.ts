@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import { test as anyTest, expect, onTestFinished } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { aServer } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { aRoutedMesh, askHttp1, tally } from "../../support/routed-mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.runIf(IS_LINUX);
 

@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 60_000;

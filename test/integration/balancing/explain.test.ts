@@ -4,13 +4,13 @@ import { beforeEach, expect, onTestFinished, test } from "vitest";
 import type { RunningAgent } from "../../../src/apps/agent/main.ts";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import type { ServiceExplanation } from "../../../src/ports/service-explanation.ts";
-import { anAgent } from "../../support/agent.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { writeTokens } from "../../support/secure-server.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { writeTokens } from "../../support/security/secure-server.ts";
 
 /** `weir explain` and `weir top` as people run them, against a real control plane and agent. */
 

@@ -2,11 +2,11 @@ import { status as grpcStatus, type ServerOptions, type StatusObject } from "@gr
 import { describe, expect, onTestFinished, test } from "vitest";
 import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/main.ts";
 import { OrcaLoadReport } from "../../../src/gen/xds/data/orca/v3/orca_load_report.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { inboundTo } from "../../support/inbound.ts";
-import { startServer } from "../../support/proxy.ts";
-import { textServer } from "../../support/text-server.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { inboundTo } from "../../support/proxy/inbound.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
 const ASKING = { headers: { "endpoint-load-metrics-format": "TEXT" } };

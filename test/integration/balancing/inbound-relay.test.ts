@@ -2,19 +2,19 @@ import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { ask } from "../../support/http-client.ts";
-import { inboundTo } from "../../support/inbound.ts";
-import { aServer } from "../../support/mesh.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { inboundTo } from "../../support/proxy/inbound.ts";
 import {
   closedPort,
   endpointAt,
   sendRaw,
   startProxy,
   type TestProxyOptions,
-} from "../../support/proxy.ts";
-import { always, rawEndpoint } from "../../support/raw-endpoint.ts";
-import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
-import { textServer } from "../../support/text-server.ts";
+} from "../../support/proxy/proxy.ts";
+import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
 /** What passes through two agents, that of the client and that of the service. */
 

@@ -4,12 +4,12 @@ import { request } from "undici";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
-import { freePort } from "../../support/free-port.ts";
-import { type Asked, ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { type Asked, ask } from "../../support/proxy/http-client.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 

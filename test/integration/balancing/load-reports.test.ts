@@ -3,8 +3,8 @@ import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import { aControlPlaneServer, aMesh, registered } from "../../support/mesh.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { aControlPlaneServer, aMesh, registered } from "../../support/mesh/mesh.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";

@@ -3,9 +3,9 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 const POLICY = "round_robin?session=cookie:home";
 

@@ -2,9 +2,9 @@ import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 async function weir(server: string, line: string) {
   const command = new WeirProcess([...line.split(" "), "--server", server]);

@@ -1,11 +1,11 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer } from "../../support/mesh.ts";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** pip may have to fetch it all first. */
 const PYTHON_TIMEOUT_MS = 300_000;

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { RunningProcess } from "../../support/running-process.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import type { RunningProcess } from "../../support/harness/running-process.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** `weir call` against a real gRPC server: our own control plane, registered as a service. */
 

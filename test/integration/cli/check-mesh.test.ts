@@ -10,14 +10,14 @@ import type { InstanceId, RegistrationId } from "../../../src/core/model/names.t
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import type { WatchStream } from "../../../src/ports/watch-source.ts";
-import { anAgent } from "../../support/agent.ts";
-import { anInstance } from "../../support/builders.ts";
-import { at } from "../../support/fake-streams.ts";
-import { freePort } from "../../support/free-port.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { VERSION } from "../../support/version.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { weirCheck } from "../../support/weir-check.ts";
+import { at } from "../../support/client/fake-streams.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { VERSION } from "../../support/programs/version.ts";
+import { weirCheck } from "../../support/programs/weir-check.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 
 /** Faults of services and agents, made for real. */
 const WITHIN_MS = 20_000;

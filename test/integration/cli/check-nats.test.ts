@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
-import { freePort } from "../../support/free-port.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { VERSION } from "../../support/version.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { type CheckRun, weirCheck } from "../../support/weir-check.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { VERSION } from "../../support/programs/version.ts";
+import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 30_000;

@@ -8,11 +8,11 @@ import { createServer } from "node:tls";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
-import { type PairFiles, TestCa } from "../../support/certificates.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { VERSION } from "../../support/version.ts";
-import { type CheckFinding, CheckRun, weirCheck } from "../../support/weir-check.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { VERSION } from "../../support/programs/version.ts";
+import { type CheckFinding, CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
 
 /** Faults of certificates and tokens, made for real. */
 let folder: string;

@@ -12,13 +12,13 @@ import { noRegistryStore } from "../../../src/io/no-registry-store.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
 import type { ServerHost } from "../../../src/ports/server-host.ts";
-import { quietLog, testXds } from "../../support/control-plane.ts";
-import { freePort } from "../../support/free-port.ts";
-import { serveForTest } from "../../support/grpc-test-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { VERSION } from "../../support/version.ts";
-import { weirCheck } from "../../support/weir-check.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { quietLog, testXds } from "../../support/control-plane/control-plane.ts";
+import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { VERSION } from "../../support/programs/version.ts";
+import { weirCheck } from "../../support/programs/weir-check.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Faults of the control plane and the way to it, made for real. */
 

@@ -4,9 +4,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { terminalEnvironment } from "../../support/programs/npm.ts";
+import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** `weir dev` and `weir agent` as processes: from a registration to a request. */
 let directory: string;

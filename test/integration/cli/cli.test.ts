@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anInput } from "../../support/control-plane.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** The command line as people run it: real processes against a real control plane. */
 let directory: string;

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const LIMIT_MS = 60_000;
 

@@ -8,8 +8,8 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anInstance } from "../../support/builders.ts";
-import { MAIN, WeirProcess } from "../../support/weir-process.ts";
+import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 
 /** Completion by the shells themselves. */
 

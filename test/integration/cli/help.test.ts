@@ -9,8 +9,8 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { devConfigFrom } from "../../../src/apps/dev/config.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { joinTokenText } from "../../../src/core/identity/token-text.ts";
-import { commandTree, wholeProgram } from "../../support/command-tree.ts";
-import { FakeCli } from "../../support/fake-cli.ts";
+import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
+import { FakeCli } from "../../support/cli/fake-cli.ts";
 
 const PIN = "p".repeat(43);
 const TOKEN_ID = "0123456789";

@@ -9,8 +9,8 @@ import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
 import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
 import { recorded } from "../../compat/snapshot.ts";
-import { commandTree, wholeProgram } from "../../support/command-tree.ts";
-import { declaredMetrics } from "../../support/declared-metrics.ts";
+import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
+import { declaredMetrics } from "../../support/telemetry/declared-metrics.ts";
 
 const HEAD = `# Settings
 

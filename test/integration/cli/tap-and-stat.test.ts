@@ -1,11 +1,11 @@
 import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/routed-mesh.ts";
-import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
+import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 function weir(...args: string[]): WeirProcess {
   const running = new WeirProcess(args);

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
-import { VERSION } from "../../support/version.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { VERSION } from "../../support/programs/version.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 test.skipIf(!existsSync(".git"))(
   "weir version names the commit of the sources or the build",

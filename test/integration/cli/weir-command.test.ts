@@ -2,8 +2,8 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } fro
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { runIn } from "../../support/npm.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { runIn } from "../../support/programs/npm.ts";
 
 /** What `npx weir` runs in a checkout: a small one, whose program says where it comes from. */
 const SOURCE = "src/apps/cli/main.ts";

@@ -14,13 +14,13 @@ import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { InstanceListing } from "../../../src/ports/control-plane-api.ts";
 import type { ReplicaAddress } from "../../../src/ports/destination.ts";
-import { aControlPlane, quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WATCHES_NOTHING } from "../../support/watches-nothing.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { aControlPlane, quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -6,9 +6,9 @@ import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
 import type { LeaseCell } from "../../../src/ports/leadership.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 30_000;

@@ -2,12 +2,12 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { LeaderLease } from "../../../src/apps/control-plane/leader/leader-lease.ts";
 import { type NatsLeaseCell, natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { smallJetStream } from "../../support/full-jetstream.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
-import { natsCluster } from "../../support/nats-cluster.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { smallJetStream } from "../../support/nats/full-jetstream.ts";
+import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
+import { natsCluster } from "../../support/nats/nats-cluster.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

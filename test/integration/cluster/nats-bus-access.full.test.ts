@@ -7,12 +7,12 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsBusOptions } from "../../../src/io/nats/nats-bus.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { ClientCertificateFiles } from "../../../src/io/tls/client-certificates.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { FakeLog } from "../../support/fake-streams.ts";
-import { natsBus, natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { FakeLog } from "../../support/client/fake-streams.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

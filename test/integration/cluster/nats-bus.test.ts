@@ -1,10 +1,10 @@
 import { createServer } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Bus } from "../../../src/ports/bus.ts";
-import { freePort } from "../../support/free-port.ts";
-import { natsBus, natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

@@ -1,14 +1,19 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { WAIT_FOR_BUS_MS } from "../../../src/apps/control-plane/replication/cluster.ts";
 import { decodeReplication, ReplicationWire } from "../../../src/io/wire/replication.ts";
-import { TestAgent } from "../../support/control-plane.ts";
-import { fastClock } from "../../support/fast-clock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { natsBus, natsServer } from "../../support/nats-bus.ts";
-import { agreed, type NatsReplica, natsReplica, SUBJECTS } from "../../support/nats-replicas.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { TestAgent } from "../../support/control-plane/control-plane.ts";
+import { fastClock } from "../../support/determinism/fast-clock.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsBus, natsServer } from "../../support/nats/nats-bus.ts";
+import {
+  agreed,
+  type NatsReplica,
+  natsReplica,
+  SUBJECTS,
+} from "../../support/nats/nats-replicas.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Whole replicas over a real NATS server that fails, or on which somebody else speaks. */
 

@@ -17,11 +17,11 @@ import {
   NATS_SERVER,
   OLD_NATS_SERVER,
 } from "../../../scripts/pinned-programs.ts";
-import { freePorts } from "../../support/free-port.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePorts } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 90_000;

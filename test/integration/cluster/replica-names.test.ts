@@ -10,16 +10,16 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { systemNameResolver } from "../../../src/io/host-lookup.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { NameResolver } from "../../../src/ports/name-resolver.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { FakeLog } from "../../support/fake-streams.ts";
-import { aControlPlaneServer } from "../../support/mesh.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer } from "../../support/secure-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WATCHES_NOTHING } from "../../support/watches-nothing.ts";
+import { FakeLog } from "../../support/client/fake-streams.ts";
+import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { aSecureServer } from "../../support/security/secure-server.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -3,13 +3,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 
 /** docs/tasks/clients.md: each language's own program, built as the page says, against a real control plane. */
 

@@ -4,13 +4,13 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../support/free-port.ts";
-import { ask } from "../../support/http-client.ts";
-import { aControlPlaneServer, aServer, registered } from "../../support/mesh.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 
 /** DNS with clients of other projects, which know nothing of Weir. */
 

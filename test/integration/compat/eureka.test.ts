@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 /** Requests as Eureka's clients send them; `npm run test:clients` runs the clients themselves. */
 

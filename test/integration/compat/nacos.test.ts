@@ -6,9 +6,9 @@ import {
   RequestClient,
 } from "../../../src/gen/nacos/nacos_grpc_service.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 /** Messages as Nacos' clients send them; `npm run test:clients` runs the clients themselves. */
 

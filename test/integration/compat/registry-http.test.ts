@@ -11,10 +11,10 @@ import {
 } from "../../../src/io/http/registry/registry-listener.ts";
 import type { HttpAnswer } from "../../../src/ports/http-answer.ts";
 import type { RegistryRequest } from "../../../src/ports/registry-http.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { ask } from "../../support/http-client.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 /** More than the kernel's buffers take. */
 const LARGE = Buffer.alloc(32 * 1_024 ** 2, "x");

@@ -5,13 +5,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { haproxyAt } from "../../../src/apps/haproxy/io/runtime-api.ts";
 import { askHaproxy } from "../../../src/apps/haproxy/io/stats-socket.ts";
 import { type HaproxySettings, runHaproxy } from "../../../src/apps/haproxy/main.ts";
-import { freePort } from "../../support/free-port.ts";
-import { findHaproxy, haproxyConfig } from "../../support/haproxy.ts";
-import { aControlPlaneServer, registered } from "../../support/mesh.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { connect } from "nats";
 import { test as anyTest, expect, onTestFinished } from "vitest";
 import { backupFolder } from "../../../src/apps/cli/backup/io/backup-folder.ts";
-import { freePort } from "../../support/free-port.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 

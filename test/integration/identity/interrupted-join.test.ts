@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { joinTokenText } from "../../../src/core/identity/token-text.ts";
-import { freePort } from "../../support/free-port.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const ANY = "127.0.0.1:0";
 

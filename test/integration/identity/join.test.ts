@@ -9,8 +9,8 @@ import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import { redeem } from "../../../src/io/member/enrol.ts";
 import { tokenCredential } from "../../../src/io/member/join-credential.ts";
 import { openIdentity } from "../../../src/io/member/open-identity.ts";
-import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const ORDERS = ["default/orders"];
 

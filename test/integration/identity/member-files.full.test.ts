@@ -10,7 +10,7 @@ import { joinedIdentity } from "../../../src/io/joined-identity.ts";
 import { namesOf, readIdentity } from "../../../src/io/member/identity-folder.ts";
 import { joinInto, loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { QUIET, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
+import { QUIET, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const WEB = ["default/web"];
 

@@ -1,9 +1,9 @@
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { joinedServers } from "../../../src/apps/cli/identity/io/joined-servers.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 test.skipIf(!findNatsServer())(
   "the operator's identity follows its own cluster to a new address, and no other cluster",

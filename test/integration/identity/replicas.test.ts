@@ -5,9 +5,9 @@ import { test as anyTest, expect, onTestFinished } from "vitest";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { apiAt, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.skipIf(!findNatsServer());
 

@@ -10,9 +10,9 @@ import {
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { apiAt, QUIET, replicaIn, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { apiAt, QUIET, replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const ONLY = { all: false, validateOnly: false };
 

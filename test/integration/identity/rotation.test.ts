@@ -9,11 +9,11 @@ import { signCertificate } from "../../../src/apps/control-plane/identity/io/cer
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { skipWithout } from "../../support/requirements.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { skipWithout } from "../../support/harness/requirements.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 const ORDERS = "default/orders";
 

@@ -3,12 +3,12 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
-import { freePort } from "../../support/free-port.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const RUNBOOKS = fencesIn("docs/tasks/security.md", "runbook");
 const PATIENCE_MS = 60_000;

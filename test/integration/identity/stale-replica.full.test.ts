@@ -2,7 +2,7 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { trustFromWire } from "../../../src/io/grpc/client/identity-client.ts";
-import { replicaIn, secureCluster } from "../../support/secure-cluster.ts";
+import { replicaIn, secureCluster } from "../../support/security/secure-cluster.ts";
 
 /** A member that has heard of a rotation, and whose first address is a replica that has not. */
 async function afterRotation() {

@@ -7,12 +7,12 @@ import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import type { KeptIdentity } from "../../../src/io/member/kept-identity.ts";
 import { loadIdentity } from "../../../src/io/member/open-identity.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { anInstance } from "../../support/builders.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
-import { apiAt, secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 async function aMesh(flags: Record<string, unknown> = {}) {
   const kubernetes = await aClusterWithAccounts();

@@ -11,12 +11,12 @@ import type { KubernetesObject } from "../../../src/core/kubernetes/object.ts";
 import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
 import { proxyFromEnvironment } from "../../../src/io/kubernetes/proxy-tunnel.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const PODS = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 const pod = (name: string, app = "a") => ({

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
-import { FakeCli } from "../../support/fake-cli.ts";
+import { FakeCli } from "../../support/cli/fake-cli.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod } from "../../support/kubernetes/service-objects.ts";
 

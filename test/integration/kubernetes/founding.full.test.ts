@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { activeRoot } from "../../../src/apps/control-plane/identity/core/authority.ts";
 import { LocalAuthority } from "../../../src/apps/control-plane/identity/io/state/local-authority.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort } from "../../support/harness/free-port.ts";
 import { aClusterWithAccounts } from "../../support/kubernetes/service-accounts.ts";
-import { NatsServerProcess } from "../../support/nats-server.ts";
-import { replicaIn } from "../../support/secure-cluster.ts";
+import { NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { replicaIn } from "../../support/security/secure-cluster.ts";
 
 const MAPS = { plural: "configmaps" };
 

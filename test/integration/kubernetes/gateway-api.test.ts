@@ -9,8 +9,8 @@ import { clientDependencies } from "../../../src/io/client-dependencies.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import {
   aGateway,
@@ -22,8 +22,8 @@ import {
   https,
   to,
 } from "../../support/kubernetes/gateway-api.ts";
-import { aControlPlaneServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const SOON = { timeout: 20_000, interval: 10 };
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };

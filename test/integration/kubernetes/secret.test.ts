@@ -1,11 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
 import { keepCaBundle, WEBHOOKS } from "../../../src/apps/kubernetes/injection/ca-bundle.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 test("the chart's Secret is made once", async () => {
   const server = await aFakeApiServer();

@@ -14,13 +14,13 @@ import { clientDependencies } from "../../../src/io/client-dependencies.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { anInstance } from "../../support/builders.ts";
-import { aControlPlane, anInput, quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
+import { aControlPlane, anInput, quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
-import { aControlPlaneServer } from "../../support/mesh.ts";
-import { aCaller } from "../../support/rights.ts";
+import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { aCaller } from "../../support/security/rights.ts";
 
 /** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
 

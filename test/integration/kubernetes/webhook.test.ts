@@ -3,12 +3,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { whyUnusable } from "../../../src/apps/cli/inject/agent-settings.ts";
 import { controllerConfigFrom } from "../../../src/apps/kubernetes/config.ts";
 import { openWebhook } from "../../../src/apps/kubernetes/injection/main.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { freePort } from "../../support/free-port.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 test("the webhook patches a pod that comes before its Service, and refuses what cannot work", async () => {
   const ca = new TestCa(scratchFolder());

@@ -1,9 +1,9 @@
 import { CallCredentials, Metadata, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { ChannelMesh, endpointOf } from "../../support/channel-mesh.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { type EchoServer, echoServers } from "../../support/echo-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { type EchoServer, echoServers } from "../../support/proxy/echo-server.ts";
 
 async function oneServer(): Promise<{ a: EchoServer; mesh: ChannelMesh; client: EchoClient }> {
   const [a] = await echoServers("a");

@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { promisify } from "node:util";
 import { connectivityState } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { ChannelMesh, endpointOf } from "../../support/channel-mesh.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
 
 test("a client that was made before the mesh says so, and works once it is open", async () => {
   const [a] = await echoServers("a");
@@ -188,7 +188,7 @@ test("a channel that went idle wakes up with the endpoints of then", async () =>
 
 test("a process whose mesh is closed ends by itself, with clients that were never closed", async () => {
   const [a] = await echoServers("a");
-  const script = new URL("../../support/channel-mesh-program.ts", import.meta.url);
+  const script = new URL("../../support/mesh/channel-mesh-program.ts", import.meta.url);
   const child = spawn(process.execPath, [script.pathname, String(a.port)], {
     stdio: ["ignore", "pipe", "inherit"],
   });

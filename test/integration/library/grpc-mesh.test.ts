@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { ChannelMesh, endpointOf } from "../../support/channel-mesh.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ChannelMesh, endpointOf } from "../../support/mesh/channel-mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
 
 /** Until all servers are connected to, the first calls go to those that are. */
 async function connected(client: EchoClient, servers: readonly { connectionCount: number }[]) {

@@ -2,8 +2,8 @@ import type { RequestListener } from "node:http";
 import { brotliCompressSync, gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import type { Mesh } from "../../../src/apps/library/main.ts";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh-service.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -1,7 +1,7 @@
 import { PassThrough, Readable, Stream } from "node:stream";
 import { request, FormData as UndiciForm, Request as UndiciRequest } from "undici";
 import { expect, test } from "vitest";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh-service.ts";
+import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 const URL_OF_ECHO = "http://echo.weir/";
 const POST = { method: "POST" };

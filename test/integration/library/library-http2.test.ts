@@ -12,7 +12,7 @@ import { request, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import type { ConnectOptions } from "../../../src/apps/library/main.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 const { NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM } = constants;
 const ORDERS = "http://orders.weir/";

@@ -3,12 +3,12 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { Mesh } from "../../../src/apps/library/main.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 const WITHIN_MS = 20_000;
 
@@ -273,7 +273,7 @@ test("a request that outlasts the close is cut with a sentence, and not sent aga
 
 test("after close nothing keeps the process alive", async () => {
   const { address } = await aControlPlaneServer();
-  const program = fileURLToPath(new URL("../../support/closing-program.ts", import.meta.url));
+  const program = fileURLToPath(new URL("../../support/mesh/closing-program.ts", import.meta.url));
   const running = new RunningProcess(process.execPath, [program, address], {});
   onTestFinished(() => void running.end("SIGKILL"));
   await running.line(/^closed$/m);

@@ -1,8 +1,8 @@
 import type { RequestListener } from "node:http";
 import { interceptors, request } from "undici";
 import { expect, test } from "vitest";
-import { aServer } from "../../support/mesh.ts";
-import { aMeshOf, echo, type SeenRequest } from "../../support/mesh-service.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
 /** Answers `/STATUS?to=LOCATION` with that redirect, and everything else with what it was asked. */
 const moved: RequestListener = (request, response) => {

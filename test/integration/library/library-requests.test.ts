@@ -3,8 +3,8 @@ import { Readable } from "node:stream";
 import { getGlobalDispatcher, request, setGlobalDispatcher, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -2,10 +2,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Mesh } from "../../../src/apps/library/main.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const TOKEN = "a-token-of-a-test-that-is-long-enough";
 

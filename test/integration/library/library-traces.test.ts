@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 /** Traces requests as OpenTelemetry's instrumentation of undici does: by the context in which they are created. */
 function tracing(): AsyncLocalStorage<string> {

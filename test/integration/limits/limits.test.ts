@@ -2,12 +2,12 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aServer } from "../../support/mesh.ts";
-import { aPlainGateway } from "../../support/routed-gateway.ts";
-import { aRoutedMesh, askHttp1, askHttp2 } from "../../support/routed-mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
+import { aRoutedMesh, askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
 
 const ONCE = { rates: [{ name: "once", perSecond: 0.001, matches: [{ path: { prefix: "/a" } }] }] };
 

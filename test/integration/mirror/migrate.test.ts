@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer, registered } from "../../support/mesh.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /**
  * A mesh of its own is the registry that a team leaves: real clients take it for Consul and Eureka. `npm run test:clients --

@@ -1,8 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
-import { aControlPlaneServer, registered } from "../../support/mesh.ts";
-import { anEtcd, aZookeeper, hasEtcd, hasZookeeper } from "../../support/other-registries.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import {
+  anEtcd,
+  aZookeeper,
+  hasEtcd,
+  hasZookeeper,
+} from "../../support/third-party/other-registries.ts";
 
 /** Mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real programs. */
 

@@ -7,12 +7,12 @@ import { zookeeperStore } from "../../../src/apps/mirror/io/zookeeper/zookeeper-
 import type { EntryStore } from "../../../src/apps/mirror/ports/entry-store.ts";
 import { controlPlaneAccess } from "../../../src/io/control-plane-access.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { hasEtcd } from "../../support/other-registries.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { hasEtcd } from "../../support/third-party/other-registries.ts";
 
 const PATIENT = { timeout: 40_000 };
 

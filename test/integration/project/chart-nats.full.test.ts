@@ -9,13 +9,13 @@ import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.t
 import { authenticatorFor } from "../../../src/io/nats/nats-authenticator.ts";
 import { parseServers } from "../../../src/io/nats/nats-settings.ts";
 import { condaProgram } from "../../e2e/harness/conda-program.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { hasTool } from "../../support/requirements.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { hasTool } from "../../support/harness/requirements.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const helm = hasTool("helm")
   ? "helm"

@@ -4,12 +4,12 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { buildPackageInto } from "../../support/built-package.ts";
-import { freePort } from "../../support/free-port.ts";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { buildPackageInto } from "../../support/programs/built-package.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** docs/start/adding-a-service.md and the programs in examples/, as real processes against a real control plane. */
 

@@ -5,13 +5,13 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { type RunningServer, runServer } from "../../../src/apps/control-plane/main.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { freePort } from "../../support/free-port.ts";
-import { natsCredentials } from "../../support/nats-credentials.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsCredentials } from "../../support/nats/nats-credentials.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 /** docs/tasks/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
 

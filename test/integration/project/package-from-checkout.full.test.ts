@@ -1,17 +1,17 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { aCollector } from "../../support/collector.ts";
-import { loadedFiles } from "../../support/dashboard-files.ts";
-import { freePort } from "../../support/free-port.ts";
-import { freshClone } from "../../support/fresh-clone.ts";
-import { ask } from "../../support/http-client.ts";
-import { aServer, registered } from "../../support/mesh.ts";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { freshClone } from "../../support/programs/fresh-clone.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { aCollector } from "../../support/telemetry/collector.ts";
 
 /** Each way of docs/start/installing.md, from a clone in which nothing is installed or built. */
 

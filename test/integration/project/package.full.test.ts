@@ -4,10 +4,10 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { loadedFiles } from "../../support/dashboard-files.ts";
-import { runIn, terminalEnvironment } from "../../support/npm.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { fencesIn, repositoryFile } from "../../support/text-fences.ts";
+import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
+import { fencesIn, repositoryFile } from "../../support/docs/text-fences.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** The package as a person gets it: packed, installed in an empty folder, and used from there. */
 

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { findProgram, installProgram, NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { sha256 } from "../../../scripts/release-archive.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 
 const { archive, checksums, member } = NATS_SERVER.release;
 

@@ -15,11 +15,11 @@ import { OPEN } from "../../../src/io/proxy/mux/frames.ts";
 import { MuxServer } from "../../../src/io/proxy/mux/mux-server.ts";
 import { MuxStream } from "../../../src/io/proxy/mux/mux-stream.ts";
 import type { RelayContext } from "../../../src/io/proxy/relay-context.ts";
-import { frameBytes } from "../../support/http2-frames.ts";
-import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, sendRaw, startProxy } from "../../support/proxy.ts";
-import { tcpService } from "../../support/tcp-service.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { frameBytes } from "../../support/proxy/http2-frames.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, sendRaw, startProxy } from "../../support/proxy/proxy.ts";
+import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 async function proxyTo(port: number, connectTimeoutMs = 20_000) {
   const proxy = await startProxy([endpointAt("a", port, undefined, "http2")], {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { fuzzHttp2 } from "../../fuzz/http2.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
 test("clients and endpoints that break the rules of HTTP/2 harm nobody else, and leave nothing", async () => {
   const report = await fuzzHttp2(seededRandom(23), (cases) => cases > 25_000);

@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { type ServerDuplexStream, type ServerUnaryCall, status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import type { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { startHttp2Server } from "../../support/http2-programs.ts";
-import { closedPort, type TestProxy } from "../../support/proxy.ts";
-import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
-import { textServer } from "../../support/text-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { closedPort, type TestProxy } from "../../support/proxy/proxy.ts";
+import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
 /** How gRPC calls through the agent end when not all is well, and who gets them. */
 

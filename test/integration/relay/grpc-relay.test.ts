@@ -8,10 +8,10 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import type { EchoClient } from "../../support/echo-client.ts";
-import { ECHO_METHODS } from "../../support/echo-server.ts";
-import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
-import { type TextHandlers, textServer } from "../../support/text-server.ts";
+import { type TextHandlers, textServer } from "../../support/control-plane/text-server.ts";
+import type { EchoClient } from "../../support/proxy/echo-client.ts";
+import { ECHO_METHODS } from "../../support/proxy/echo-server.ts";
+import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
 /** What passes through the agent between a gRPC client and a gRPC server: all of it, as it was said. */
 

@@ -4,11 +4,11 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { MAX_HEAD_BYTES } from "../../../src/io/http1/request-head.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
-import { rawEndpoint } from "../../support/raw-endpoint.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
+import { rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 /** Clients and services that speak different versions of HTTP. */
 

@@ -7,12 +7,12 @@ import {
   RST_STREAM,
 } from "../../../src/io/proxy/http2/frames.ts";
 import { responseBlock } from "../../../src/io/proxy/http2/response-block.ts";
-import { ask } from "../../support/http-client.ts";
-import type { Frame } from "../../support/http2-frames.ts";
-import { Http2Client } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import type { Frame } from "../../support/proxy/http2-frames.ts";
+import { Http2Client } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Answers of HTTP/2 that no program of good faith gives. */
 

@@ -10,10 +10,10 @@ import {
   MAX_CLIENT_BUDGET,
   MAX_STREAM_WINDOW,
 } from "../../../src/io/proxy/http2/window-budget.ts";
-import { ask } from "../../support/http-client.ts";
-import { Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Windows grow with the distance, and within bounds. */
 

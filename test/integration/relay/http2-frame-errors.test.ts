@@ -17,9 +17,9 @@ import {
   WINDOW_UPDATE,
 } from "../../../src/io/proxy/http2/frames.ts";
 import { responseBlock } from "../../../src/io/proxy/http2/response-block.ts";
-import { type Frame, frameBytes, framesOf } from "../../support/http2-frames.ts";
-import { endpointAt, startProxy } from "../../support/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
+import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-frames.ts";
+import { endpointAt, startProxy } from "../../support/proxy/proxy.ts";
+import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
 /** Which error of RFC 9113 each wrong frame causes, and whether it ends a stream or the connection. */
 

@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** HTTP/2 that is not gRPC, between programs that speak it. */
 

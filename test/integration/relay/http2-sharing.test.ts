@@ -8,15 +8,15 @@ import {
 import { setTimeout as delay } from "node:timers/promises";
 import { Metadata } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import { ECHO_METHODS, echoServers } from "../../support/echo-server.ts";
-import { ask } from "../../support/http-client.ts";
-import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
-import { rawHttp2Endpoint } from "../../support/raw-http2-endpoint.ts";
-import { clientOf, proxyToGrpc } from "../../support/relayed-grpc.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
-import { textServer } from "../../support/text-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ECHO_METHODS, echoServers } from "../../support/proxy/echo-server.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
+import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 
 /** Many clients share the agent's connections to an endpoint, and must not feel each other. */
 

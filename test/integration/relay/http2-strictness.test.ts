@@ -12,10 +12,10 @@ import {
   SETTINGS,
 } from "../../../src/io/proxy/http2/frames.ts";
 import { HeaderReader } from "../../../src/io/proxy/http2/header-reader.ts";
-import { echo } from "../../support/http-client.ts";
-import { type Frame, frameBytes, framesOf } from "../../support/http2-frames.ts";
-import { echoHttp2, Http2Client, startHttp2Server } from "../../support/http2-programs.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { echo } from "../../support/proxy/http-client.ts";
+import { type Frame, frameBytes, framesOf } from "../../support/proxy/http2-frames.ts";
+import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Requests that no program of good faith sends, and that would harm whoever shares a connection with them. */
 

@@ -7,7 +7,7 @@ import { splitHostPort } from "../../../src/core/model/host-port.ts";
 import { SuspendedConnections } from "../../../src/io/grpc/server/suspended-connections.ts";
 import { EVENT_LOOP } from "../../../src/io/listener/admission.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
-import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy.ts";
+import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
 

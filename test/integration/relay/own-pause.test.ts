@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy.ts";
+import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
 const TIMEOUT_MS = 2_000;

@@ -2,11 +2,16 @@ import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { endpointAt, sendRaw, startProxy, type TestProxyOptions } from "../../support/proxy.ts";
-import { always, rawEndpoint } from "../../support/raw-endpoint.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import {
+  endpointAt,
+  sendRaw,
+  startProxy,
+  type TestProxyOptions,
+} from "../../support/proxy/proxy.ts";
+import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 async function proxyTo(port: number, options?: TestProxyOptions) {
   const proxy = await startProxy([endpointAt("orders-0", port)], options);

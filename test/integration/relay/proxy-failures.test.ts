@@ -1,6 +1,6 @@
 import { request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
-import { ask, echo } from "../../support/http-client.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
 import {
   closedPort,
   endpointAt,
@@ -9,7 +9,7 @@ import {
   startServer,
   type TestProxy,
   type TestProxyOptions,
-} from "../../support/proxy.ts";
+} from "../../support/proxy/proxy.ts";
 
 const cleanups: (() => Promise<void>)[] = [];
 

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { endpointAt, sendRaw, startProxy, type TestProxy } from "../../support/proxy.ts";
-import { always, rawEndpoint } from "../../support/raw-endpoint.ts";
+import { endpointAt, sendRaw, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
 async function proxyTo(port: number): Promise<TestProxy> {
   const proxy = await startProxy([endpointAt("orders-0", port)]);

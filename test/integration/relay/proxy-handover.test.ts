@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { Agent, request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
-import { IS_LINUX } from "../../support/requirements.ts";
+import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Long against the requests of these tests: nothing should wait for it. */
 const GRACE_MS = 20_000;

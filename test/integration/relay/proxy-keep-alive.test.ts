@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { endpointAt, startProxy, startServer } from "../../support/proxy.ts";
+import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 test("a connection outlasts the idle timeout that its client was told, and is closed later", async () => {
   const server = await startServer((_request, response) => response.end());

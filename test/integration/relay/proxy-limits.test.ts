@@ -1,8 +1,8 @@
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
-import { ask } from "../../support/http-client.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 async function proxyTo(
   listener: Parameters<typeof startServer>[0],

@@ -3,8 +3,8 @@ import { connect } from "node:net";
 import { expect, test } from "vitest";
 import type { Random } from "../../../src/core/model/random.ts";
 import { mutatedRequests } from "../../fuzz/mutations.ts";
-import { endpointAt, startProxy, startServer } from "../../support/proxy.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const CLIENTS = 600;
 

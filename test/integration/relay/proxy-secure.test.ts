@@ -10,17 +10,17 @@ import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { TokenList } from "../../../src/io/tls/token-list.ts";
 import type { ListenerSecurity } from "../../../src/ports/listener-security.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { type Answer, ask, echo } from "../../support/http-client.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { type Answer, ask, echo } from "../../support/proxy/http-client.ts";
 import {
   endpointAt,
   sendRaw,
   startProxy,
   startServer,
   type TestProxy,
-} from "../../support/proxy.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+} from "../../support/proxy/proxy.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 const TOKEN = "token-0123456789abcdef";
 const TOKENS = new TokenList([{ name: "app", token: TOKEN }]);

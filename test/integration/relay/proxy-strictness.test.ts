@@ -5,7 +5,7 @@ import {
   startProxy,
   startServer,
   type TestProxy,
-} from "../../support/proxy.ts";
+} from "../../support/proxy/proxy.ts";
 
 /** What the endpoint was asked, in order. */
 const asked: string[] = [];

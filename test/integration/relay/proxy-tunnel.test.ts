@@ -4,8 +4,10 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import type { Protocol } from "../../../src/core/model/instance.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { nothingIsLeft } from "../../support/nothing-left.ts";
+import { hasTool } from "../../support/harness/requirements.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
   endpointAt,
@@ -14,12 +16,10 @@ import {
   startServer,
   type TestProxy,
   type TestProxyOptions,
-} from "../../support/proxy.ts";
-import { hasTool } from "../../support/requirements.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { echo, tcpService, textOf } from "../../support/tcp-service.ts";
-import { connectThrough } from "../../support/tunnel.ts";
+} from "../../support/proxy/proxy.ts";
+import { connectThrough } from "../../support/proxy/tunnel.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const CONNECT = "CONNECT orders.weir:80 HTTP/1.1\r\nHost: orders.weir:80\r\n\r\n";
 const GET = "GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n";

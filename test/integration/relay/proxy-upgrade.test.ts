@@ -9,7 +9,7 @@ import {
   startServer,
   type TestProxy,
   type TestProxyOptions,
-} from "../../support/proxy.ts";
+} from "../../support/proxy/proxy.ts";
 
 const cleanups: (() => Promise<void>)[] = [];
 

@@ -2,14 +2,19 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Http2ServerRequest, Http2ServerResponse, ServerHttp2Stream } from "node:http2";
 import { setTimeout as delay } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { frameBytes } from "../../support/http2-frames.ts";
-import { startHttp2Server } from "../../support/http2-programs.ts";
-import { inboundTo } from "../../support/inbound.ts";
-import { endpointAt, startProxy, startServer, type TestProxyOptions } from "../../support/proxy.ts";
-import { type CallOptions, grpcStatusOf, startCall } from "../../support/relay-call.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { echoOnce, type Upgrades, webSocketInstance } from "../../support/web-sockets.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { frameBytes } from "../../support/proxy/http2-frames.ts";
+import { startHttp2Server } from "../../support/proxy/http2-programs.ts";
+import { inboundTo } from "../../support/proxy/inbound.ts";
+import {
+  endpointAt,
+  startProxy,
+  startServer,
+  type TestProxyOptions,
+} from "../../support/proxy/proxy.ts";
+import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/relay-call.ts";
+import { echoOnce, type Upgrades, webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 
 /** Each client protocol to each instance protocol, through one agent and through two, with each event. */
 

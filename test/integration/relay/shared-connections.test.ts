@@ -7,15 +7,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { MUX_PROTOCOL } from "../../../src/io/proxy/mux/frames.ts";
-import { ask } from "../../support/http-client.ts";
-import { inboundTo } from "../../support/inbound.ts";
-import { aJoinedMesh, closed, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aServer } from "../../support/mesh.ts";
-import { endpointAt, startProxy, type TestProxyOptions } from "../../support/proxy.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { tcpService } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aJoinedMesh, closed, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { inboundTo } from "../../support/proxy/inbound.ts";
+import { endpointAt, startProxy, type TestProxyOptions } from "../../support/proxy/proxy.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 /** HTTP/1.1 between two joined agents, whose connections share one of TLS. */
 

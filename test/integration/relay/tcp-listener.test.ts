@@ -1,16 +1,16 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { nothingIsLeft } from "../../support/nothing-left.ts";
+import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
   endpointAt,
   startProxy,
   type TestProxy,
   type TestProxyOptions,
-} from "../../support/proxy.ts";
-import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
-import { openListener } from "../../support/tcp-test-listener.ts";
+} from "../../support/proxy/proxy.ts";
+import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
 /** More than all buffers on the way. */
 const MANY_BYTES = 10 * 1024 * 1024;

@@ -4,15 +4,15 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { proxyHeader } from "../../../src/io/proxy/tcp/proxy-protocol.ts";
-import { freePort } from "../../support/free-port.ts";
-import { findNginx } from "../../support/nginx.ts";
-import { nothingIsLeft } from "../../support/nothing-left.ts";
-import { endpointAt, startProxy, type TestProxy } from "../../support/proxy.ts";
-import { RunningProcess } from "../../support/running-process.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { allOf, echo, tcpService, textOf } from "../../support/tcp-service.ts";
-import { openListener } from "../../support/tcp-test-listener.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
+import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
+import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
+import { openListener } from "../../support/tcp/tcp-test-listener.ts";
+import { findNginx } from "../../support/third-party/nginx.ts";
 
 const START_TIMEOUT_MS = 10_000;
 

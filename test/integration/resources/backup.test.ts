@@ -1,11 +1,11 @@
 import { readFileSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { aTerminal } from "../../support/commands.ts";
-import { freePort } from "../../support/free-port.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 60_000;

@@ -4,12 +4,12 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { lastGoodFile } from "../../../src/apps/control-plane/resources/io/file-store.ts";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { natsCluster } from "../../support/nats-cluster.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { balancingIn, policyChange } from "../../support/policy-changes.ts";
-import { policyKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
+import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsCluster } from "../../support/nats/nats-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** A replica's copy of the policies that is damaged, and a stream that was restored from an old backup. */
 

@@ -7,12 +7,16 @@ import { ifFresh } from "../../../src/io/nats/kv-bucket.ts";
 import { natsLeaseCell } from "../../../src/io/nats/lease-cell.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { dumpBucket, loadBucket } from "../../compat/jetstream.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { balancingIn, policiesIn, policyChange } from "../../support/policy-changes.ts";
-import { policyKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import {
+  balancingIn,
+  policiesIn,
+  policyChange,
+} from "../../support/control-plane/policy-changes.ts";
+import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

@@ -13,13 +13,18 @@ import { dialNats } from "../../../src/io/nats/nats-dial.ts";
 import { parseServers } from "../../../src/io/nats/nats-settings.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { INBOX_PREFIX, natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { balancingIn, policiesIn, policyChange, policyOf } from "../../support/policy-changes.ts";
-import { writableKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import {
+  balancingIn,
+  policiesIn,
+  policyChange,
+  policyOf,
+} from "../../support/control-plane/policy-changes.ts";
+import { writableKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

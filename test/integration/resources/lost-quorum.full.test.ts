@@ -3,12 +3,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { natsCluster } from "../../support/nats-cluster.ts";
-import { findNatsServer, type NatsServerProcess } from "../../support/nats-server.ts";
-import { policyChange } from "../../support/policy-changes.ts";
-import { policyKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { policyChange } from "../../support/control-plane/policy-changes.ts";
+import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsCluster } from "../../support/nats/nats-cluster.ts";
+import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Allows for elections, and for NATS to retry the removal of a consumer after up to 60 s and then 120 s. */
 const LIMIT_MS = 240_000;

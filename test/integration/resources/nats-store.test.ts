@@ -3,14 +3,14 @@ import { connect } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { NatsStore } from "../../../src/apps/control-plane/resources/io/nats-store.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
-import { smallJetStream } from "../../support/full-jetstream.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { natsCluster } from "../../support/nats-cluster.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { balancingIn, policyChange } from "../../support/policy-changes.ts";
-import { policyKv, writableKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { balancingIn, policyChange } from "../../support/control-plane/policy-changes.ts";
+import { policyKv, writableKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { smallJetStream } from "../../support/nats/full-jetstream.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { natsCluster } from "../../support/nats/nats-cluster.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

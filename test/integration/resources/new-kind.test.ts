@@ -6,14 +6,14 @@ import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
-import { anAgent } from "../../support/agent.ts";
-import { aTerminal } from "../../support/commands.ts";
-import { aControlPlane, anInput } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { freePort } from "../../support/free-port.ts";
-import { serveForTest } from "../../support/grpc-test-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { aControlPlane, anInput } from "../../support/control-plane/control-plane.ts";
+import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
 
 /** All that a new kind takes. The command and the agent are the unchanged programs. */
 const GREETING = {

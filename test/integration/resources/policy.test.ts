@@ -5,8 +5,8 @@ import {
   DiscoveryServiceClient,
   type ResolveResponse,
 } from "../../../src/gen/weir/v1/discovery.ts";
-import { aTerminal } from "../../support/commands.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
 
 /** Policies as operators use them: real processes, and a server that restarts. */
 function stage() {

@@ -10,12 +10,12 @@ import { serviceKey } from "../../../src/core/model/names.ts";
 import { resourceKey } from "../../../src/core/resources/resource.ts";
 import { ensureBucket } from "../../../src/io/nats/kv-bucket.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
-import { natsServer } from "../../support/nats-bus.ts";
-import { findNatsServer } from "../../support/nats-server.ts";
-import { policyChange } from "../../support/policy-changes.ts";
-import { policyKv } from "../../support/resource-stores.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { policyChange } from "../../support/control-plane/policy-changes.ts";
+import { policyKv } from "../../support/control-plane/resource-stores.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { natsServer } from "../../support/nats/nats-bus.ts";
+import { findNatsServer } from "../../support/nats/nats-server.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

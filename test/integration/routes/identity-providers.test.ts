@@ -1,10 +1,10 @@
 import type { JWTPayload } from "jose";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { aPlainGateway } from "../../support/routed-gateway.ts";
-import { aRoutedMesh, askHttp1 } from "../../support/routed-mesh.ts";
-import { fencesIn } from "../../support/text-fences.ts";
-import { aKeyServer, aSigningKey, bearer } from "../../support/token-issuer.ts";
+import { fencesIn } from "../../support/docs/text-fences.ts";
+import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
+import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
+import { aKeyServer, aSigningKey, bearer } from "../../support/security/token-issuer.ts";
 
 const EXAMPLES = fencesIn("docs/tasks/gateway-tokens.md", "route");
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { aMesh } from "../../support/mesh.ts";
-import { aRoutedMesh, tally } from "../../support/routed-mesh.ts";
+import { aMesh } from "../../support/mesh/mesh.ts";
+import { aRoutedMesh, tally } from "../../support/mesh/routed-mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
 
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
 const at = (prefix: string, rule: object) => ({ matches: [{ path: { prefix } }], ...rule });

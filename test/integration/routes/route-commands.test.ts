@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { anAgent } from "../../support/agent.ts";
-import { aTerminal } from "../../support/commands.ts";
-import { aMesh } from "../../support/mesh.ts";
-import { aRoutedMesh, askHttp1, tally } from "../../support/routed-mesh.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { MAIN } from "../../support/weir-process.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aMesh } from "../../support/mesh/mesh.ts";
+import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
+import { MAIN } from "../../support/programs/weir-process.ts";
 
 async function anOperator() {
   const mesh = await aRoutedMesh();

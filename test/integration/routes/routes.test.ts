@@ -1,9 +1,15 @@
 import { describe, expect, test } from "vitest";
 import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
-import { anAgent } from "../../support/agent.ts";
-import { freePort } from "../../support/free-port.ts";
-import { type Asked, aRoutedMesh, askHttp1, askHttp2, tally } from "../../support/routed-mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import {
+  type Asked,
+  aRoutedMesh,
+  askHttp1,
+  askHttp2,
+  tally,
+} from "../../support/mesh/routed-mesh.ts";
 
 const v = (version: string, weight = 1) => ({ subset: { version }, weight });
 

@@ -1,15 +1,21 @@
 import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { AS_TCP, aJoinedMesh, closed, idOf, TCP_LISTENER_SPEC } from "../../support/joined-mesh.ts";
-import { aServer } from "../../support/mesh.ts";
-import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { webSocketInstance } from "../../support/web-sockets.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import {
+  AS_TCP,
+  aJoinedMesh,
+  closed,
+  idOf,
+  TCP_LISTENER_SPEC,
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const ca = await testAuthority();
 const ONLY_WEB = { allow: [{ callers: ["web"] }] };

@@ -21,11 +21,11 @@ import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
 import { startRegistryHttp } from "../../../src/io/http/registry/registry-listener.ts";
 import type { Verb } from "../../../src/ports/authorizer.ts";
-import { aControlPlane, anInput, NO_ALARMS } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { serveForTest } from "../../support/grpc-test-server.ts";
-import { ask } from "../../support/http-client.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { aControlPlane, anInput, NO_ALARMS } from "../../support/control-plane/control-plane.ts";
+import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 import {
   CALLS,
   CHANGES,

@@ -5,14 +5,14 @@ import type { AddressInfo, Server } from "node:net";
 import { connect } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { TestCa } from "../../support/certificates.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/joined-mesh.ts";
-import { aMesh, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { allOf } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aJoinedMesh, TCP_LISTENER_SPEC } from "../../support/mesh/joined-mesh.ts";
+import { aMesh, registered } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { allOf } from "../../support/tcp/tcp-service.ts";
 
 const NAME = "api.example.com";
 

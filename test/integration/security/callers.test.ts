@@ -7,7 +7,7 @@ import { CALLS as EUREKA_CHANGES } from "../../../src/apps/control-plane/compat/
 import { newLookUps } from "../../../src/apps/control-plane/compat/eureka/reads.ts";
 import { ANSWERS } from "../../../src/apps/control-plane/compat/nacos/answers.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
-import { aSecuredPlane } from "../../support/rights.ts";
+import { aSecuredPlane } from "../../support/security/rights.ts";
 import * as table from "./access-table.ts";
 import { allowedFor, CALLERS, type Caller, clusterWithCallers, SERVICES } from "./callers.ts";
 

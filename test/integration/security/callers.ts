@@ -8,8 +8,8 @@ import { onTestFinished } from "vitest";
 import { Issuer } from "../../../src/apps/control-plane/identity/io/certificates/issuer.ts";
 import { signCertificate } from "../../../src/apps/control-plane/identity/io/certificates/x509-signer.ts";
 import { newKey, publicKeyOf } from "../../../src/io/identity/keys.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 import type { Need } from "./access-table.ts";
 
 /** `owner` is the service `orders`, and `other service` one of another namespace. Both bad certificates name an operator. */

@@ -9,10 +9,10 @@ import {
   clientSocket,
   closed,
   TCP_LISTENER_SPEC,
-} from "../../support/joined-mesh.ts";
-import { aServer } from "../../support/mesh.ts";
-import { echo, tcpService, textOf } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const HOUR_MS = 3_600_000;
 const ca = await testAuthority();

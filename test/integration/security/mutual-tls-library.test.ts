@@ -1,12 +1,12 @@
 import { expect, test, vi } from "vitest";
 import { joinedIdentity } from "../../../src/io/joined-identity.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aMesh, aServer } from "../../support/mesh.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 // So that a test decides when a certificate is renewed.
 vi.mock("../../../src/io/joined-identity.ts", () => ({ joinedIdentity: vi.fn() }));

@@ -3,8 +3,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { Pool } from "undici";
 import { expect, onTestFinished, test } from "vitest";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   AS_TCP,
   aJoinedMesh,
@@ -12,11 +11,12 @@ import {
   closed,
   TCP_LISTENER_SPEC,
   WITHIN_MS,
-} from "../../support/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh.ts";
-import { echo, tcpService, textOf } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { echo, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const [ca, next] = [await testAuthority(), await testAuthority()];
 

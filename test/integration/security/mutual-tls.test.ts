@@ -5,10 +5,8 @@ import { type AddressInfo, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { freePort } from "../../support/free-port.ts";
-import { ask, echo } from "../../support/http-client.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   AS_TCP,
   aJoinedMesh,
@@ -16,12 +14,14 @@ import {
   idOf,
   TCP_LISTENER_SPEC,
   WITHIN_MS,
-} from "../../support/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh.ts";
-import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp-service.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { echoOnce, webSocketInstance } from "../../support/web-sockets.ts";
+} from "../../support/mesh/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { echoOnce, webSocketInstance } from "../../support/proxy/web-sockets.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
+import { allOf, echo as echoBytes, tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 
 const ca = await testAuthority();
 const CALLER = "x-weir-caller";

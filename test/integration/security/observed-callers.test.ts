@@ -2,12 +2,12 @@ import { expect, onTestFinished, test } from "vitest";
 import { strictObstacles } from "../../../src/apps/cli/access/strict-obstacles.ts";
 import type { ServiceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { aTerminal } from "../../support/commands.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { aServer, registered } from "../../support/mesh.ts";
-import { testAuthority } from "../../support/test-identity.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aServer, registered } from "../../support/mesh/mesh.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 
 const ca = await testAuthority();
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aTerminal } from "../../support/commands.ts";
+import { aTerminal } from "../../support/programs/commands.ts";
 
 test("a service learns its rights, and gets the one that a refusal asks for", {
   timeout: 120_000,

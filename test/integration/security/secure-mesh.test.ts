@@ -12,13 +12,13 @@ import {
   describe,
   expect,
 } from "vitest";
-import { TestCa } from "../../support/certificates.ts";
-import { echo } from "../../support/http-client.ts";
-import { startServer } from "../../support/proxy.ts";
-import { hasTool } from "../../support/requirements.ts";
-import { writeTokens } from "../../support/secure-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { hasTool } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { echo } from "../../support/proxy/http-client.ts";
+import { startServer } from "../../support/proxy/proxy.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { writeTokens } from "../../support/security/secure-server.ts";
 
 const test = anyTest.runIf(hasTool("openssl"));
 

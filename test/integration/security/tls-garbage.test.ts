@@ -3,9 +3,9 @@ import { connect as connectTcp } from "node:net";
 import { connect } from "node:tls";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer } from "../../support/secure-server.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { aSecureServer } from "../../support/security/secure-server.ts";
 
 /** What strangers send to a TLS port ends their connection and nothing else. */
 let ca: TestCa;

@@ -10,11 +10,11 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
-import { type PairFiles, TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { at } from "../../support/fake-streams.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer, type SecureServer } from "../../support/secure-server.ts";
+import { at } from "../../support/client/fake-streams.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
+import { aSecureServer, type SecureServer } from "../../support/security/secure-server.ts";
 
 let folder: string;
 let ca: TestCa;

@@ -10,12 +10,12 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { startAdmin } from "../../../src/io/http/admin-listener.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
-import { type PairFiles, TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { at } from "../../support/fake-streams.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer, type SecureServer } from "../../support/secure-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { at } from "../../support/client/fake-streams.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { type PairFiles, TestCa } from "../../support/security/certificates.ts";
+import { aSecureServer, type SecureServer } from "../../support/security/secure-server.ts";
 
 /** Only ends a hang: a hundred handshakes take as long as the machine likes. */
 const NOTICED_WITHIN_MS = 90_000;

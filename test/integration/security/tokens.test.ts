@@ -23,13 +23,17 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { TokenList } from "../../../src/io/tls/token-list.ts";
 import type { AdminRequest } from "../../../src/ports/admin-http.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
-import { anInstance } from "../../support/builders.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
-import { ask } from "../../support/http-client.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer, type SecureServer, writeTokens } from "../../support/secure-server.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import {
+  aSecureServer,
+  type SecureServer,
+  writeTokens,
+} from "../../support/security/secure-server.ts";
 
 const OLD = "old-0123456789abcdef";
 const NEW = "new-0123456789abcdef";

@@ -10,10 +10,10 @@ import { openWorkloadFolders } from "../../../src/apps/agent/workload/io/workloa
 import { Secret } from "../../../src/gen/envoy/extensions/transport_sockets/tls/v3/tls.ts";
 import { SecretDiscoveryServiceClient } from "../../../src/gen/envoy/service/secret/v3/sds.ts";
 import { SpiffeWorkloadAPIClient } from "../../../src/gen/spiffe/workload.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 
 const authority = await testAuthority();
 const NAMES = ["orders", "shop/cart"];

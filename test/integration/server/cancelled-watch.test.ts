@@ -4,10 +4,10 @@ import {
   discoveryHandlers,
 } from "../../../src/io/grpc/services/discovery-server.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
-import { aControlPlane } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { serveForTest } from "../../support/grpc-test-server.ts";
-import { RunningProcess } from "../../support/running-process.ts";
+import { aControlPlane } from "../../support/control-plane/control-plane.ts";
+import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { RunningProcess } from "../../support/harness/running-process.ts";
 
 const AGENTS = 40;
 

@@ -7,11 +7,11 @@ import { MAX_OPENED_A_TURN } from "../../../src/io/grpc/server/connection-gate.t
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
 import type { WatchSource } from "../../../src/ports/watch-source.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { at } from "../../support/fake-streams.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { aSecureServer } from "../../support/secure-server.ts";
+import { at } from "../../support/client/fake-streams.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { TestCa } from "../../support/security/certificates.ts";
+import { aSecureServer } from "../../support/security/secure-server.ts";
 
 /** Most of them come in one turn of the event loop, and have spoken before they are let in. */
 const AT_ONCE = 2 * MAX_OPENED_A_TURN;

@@ -1,10 +1,10 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { canMount, SmallDisk } from "../../support/small-disk.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { canMount, SmallDisk } from "../../support/programs/small-disk.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 20_000;

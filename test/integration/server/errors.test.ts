@@ -17,7 +17,7 @@ import {
   unary,
 } from "../../../src/io/grpc/server/handler.ts";
 import { fromServiceError } from "../../../src/io/grpc/status.ts";
-import { connectForTest, serveForTest } from "../../support/grpc-test-server.ts";
+import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 
 const REQUEST: ResolveRequest = { namespace: "", service: "orders", metadata: new Map() };
 const RESPONSE: ResolveResponse = {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
-import { aControlPlane, anInput, TestAgent } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
+import { aControlPlane, anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
 
 /** Whole fleets that come, go, or cannot make up their minds, at one replica on a clock moved by hand. */
 

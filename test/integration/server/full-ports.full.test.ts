@@ -2,7 +2,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { encode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { exchange, get, limitedMesh, open } from "./limited-mesh.ts";
 
 async function aMesh() {

@@ -10,7 +10,7 @@ import {
 } from "../../../src/gen/grpc/health/v1/health.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { fromServiceError } from "../../../src/io/grpc/status.ts";
-import { connectForTest, serveForTest } from "../../support/grpc-test-server.ts";
+import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 
 async function start() {
   const registry = new HealthRegistry();

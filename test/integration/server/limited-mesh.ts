@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { Client, credentials } from "@grpc/grpc-js";
 import { splitHostPort } from "../../../src/core/model/host-port.ts";
-import { freePort } from "../../support/free-port.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 /** The heap that docs/tasks/operating.md plans. */
 export const SMALL_HEAP = { NODE_OPTIONS: "--max-old-space-size=256" };

@@ -12,8 +12,8 @@ import {
 } from "../../../src/gen/nacos/nacos_grpc_service.ts";
 import { RegisterRequest } from "../../../src/gen/weir/v1/registry.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
-import { anInstance } from "../../support/builders.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 import { call, exchange, get, type LimitedMesh, limitedMesh, SMALL_HEAP } from "./limited-mesh.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "weir-limits-"));

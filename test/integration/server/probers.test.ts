@@ -17,9 +17,9 @@ import { grpcProber } from "../../../src/io/grpc/client/grpc-prober.ts";
 import { httpProber } from "../../../src/io/probe/http-prober.ts";
 import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
 import type { ProbeResult } from "../../../src/ports/prober.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 /** Long enough for a busy machine: a test that reaches it fails by its own assertion. */
 const PATIENT_MS = 20_000;

@@ -12,7 +12,7 @@ import { DiscoveryServiceService } from "../../../src/gen/weir/v1/discovery.ts";
 import { RegistryServiceService } from "../../../src/gen/weir/v1/registry.ts";
 import { reflectionServices } from "../../../src/io/grpc/reflection.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
-import { connectForTest, serveForTest } from "../../support/grpc-test-server.ts";
+import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 
 /** Only their names matter here. */
 const SERVED = [DiscoveryServiceService, RegistryServiceService, AdminServiceService].map(

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import type { Endpoint } from "../../../src/core/model/endpoint.ts";
-import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy.ts";
+import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Instances that answer with their ids, behind an agent that keeps sessions. */
 async function withSessions(

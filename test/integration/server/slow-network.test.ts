@@ -1,12 +1,12 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { ask } from "../../support/http-client.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { byteByByte } from "../../support/slow-relay.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { byteByByte } from "../../support/tcp/slow-relay.ts";
 
 /** Only ends a wait for what never comes. */
 const LIMIT_MS = 90_000;

@@ -3,8 +3,8 @@ import { beforeEach, expect, test } from "vitest";
 import { HealthClient, HealthService } from "../../../src/gen/grpc/health/v1/health.ts";
 import { ServerReflectionClient } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { MAX_SMALL_BYTES } from "../../../src/io/grpc/server/small-calls.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
-import { aSecureServer } from "../../support/secure-server.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { aSecureServer } from "../../support/security/secure-server.ts";
 
 let address: string;
 

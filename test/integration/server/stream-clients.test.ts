@@ -16,10 +16,10 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import type { RegistrationResult } from "../../../src/ports/attach-source.ts";
 import type { StreamEnd } from "../../../src/ports/stream-end.ts";
 import type { WatchStream } from "../../../src/ports/watch-source.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { at, FakeLog } from "../../support/fake-streams.ts";
-import { waitUntil } from "../../support/wait-until.ts";
-import { WATCHES_NOTHING } from "../../support/watches-nothing.ts";
+import { at, FakeLog } from "../../support/client/fake-streams.ts";
+import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 
 const WITHIN_MS = 20_000;
 

@@ -8,7 +8,7 @@ import {
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { http2StreamOf } from "../../../src/io/grpc/server/unread-answers.ts";
 import { TokenList } from "../../../src/io/tls/token-list.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 
 const TOKEN = "0123456789abcdef0123";
 

@@ -18,12 +18,12 @@ import {
 } from "../../../src/io/grpc/services/discovery-server.ts";
 import { EndpointsStream } from "../../../src/io/grpc/services/endpoints-stream.ts";
 import { updateEncoder, updateFromWire } from "../../../src/io/wire/update.ts";
-import { aLease } from "../../support/builders.ts";
-import { aControlPlane, anInput } from "../../support/control-plane.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { connectForTest, serveForTest } from "../../support/grpc-test-server.ts";
-import { aCaller, aSecuredPlane } from "../../support/rights.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { aControlPlane, anInput } from "../../support/control-plane/control-plane.ts";
+import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { aCaller, aSecuredPlane } from "../../support/security/rights.ts";
 
 const ORDERS = { namespace: "", service: "orders", metadata: new Map<string, string>() };
 const V2 = new Map([["version", "2"]]);

@@ -7,10 +7,10 @@ import { serviceMeshDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
 import { detailText } from "../../../src/apps/cli/traffic/stat-table.ts";
 import type { Protocol } from "../../../src/core/model/instance.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
-import { anAgent } from "../../support/agent.ts";
-import { anInstance } from "../../support/builders.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { tcpService } from "../../support/tcp-service.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { tcpService } from "../../support/tcp/tcp-service.ts";
 
 const WITHIN = { timeout: 30_000 };
 

@@ -2,9 +2,9 @@ import { writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { loadedFiles } from "../../support/dashboard-files.ts";
-import { aControlPlaneServer, registered } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
+import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
 
 const JSON_TYPE = { "content-type": "application/json" };
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { ask } from "../../support/http-client.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { WeirProcess } from "../../support/weir-process.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { ask } from "../../support/proxy/http-client.ts";
 
 test("an agent logs its requests for Elastic, with the trace that they belong to", async () => {
   const flags = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-format", "ecs"];

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { ecsLog } from "../../../src/io/ecs-log.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
 
 const { processors } = parse(
   readFileSync(repositoryFile("packaging/elastic/filebeat.yml"), "utf8"),

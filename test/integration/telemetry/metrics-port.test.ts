@@ -1,8 +1,8 @@
 import { get } from "node:https";
 import { expect, test } from "vitest";
 import type { Svid } from "../../../src/ports/mesh-identity.ts";
-import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/joined-mesh.ts";
-import { testAuthority } from "../../support/test-identity.ts";
+import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { testAuthority } from "../../support/security/test-identity.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
 

@@ -18,11 +18,11 @@ import { FinishedCalls } from "../../../src/io/grpc/server/finished-calls.ts";
 import { unary } from "../../../src/io/grpc/server/handler.ts";
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
-import { anInstance } from "../../support/builders.ts";
-import { TestCa } from "../../support/certificates.ts";
-import { connectForTest } from "../../support/grpc-test-server.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { TestCa } from "../../support/security/certificates.ts";
 
 /** The figures of a real server after real calls. */
 

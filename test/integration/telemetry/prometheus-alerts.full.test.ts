@@ -3,10 +3,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { dashboardsIn, filledIn } from "../../support/grafana-dashboards.ts";
-import { findPrometheus } from "../../support/prometheus.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { dashboardsIn, filledIn } from "../../support/telemetry/grafana-dashboards.ts";
+import { findPrometheus } from "../../support/third-party/prometheus.ts";
 
 /** packaging/prometheus/alerts.yml, checked by Prometheus' own promtool: each fault fires its alert, and no other one. */
 

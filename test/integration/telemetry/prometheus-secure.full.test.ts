@@ -4,12 +4,12 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { catchUp } from "../../../src/io/member/catch-up.ts";
-import { aServer } from "../../support/mesh.ts";
-import { findPrometheus, Prometheus } from "../../support/prometheus.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { secureCluster } from "../../support/secure-cluster.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { secureCluster } from "../../support/security/secure-cluster.ts";
+import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
 /** Members renew within 30 s of a rotation. */
 const WITHIN_MS = 90_000;

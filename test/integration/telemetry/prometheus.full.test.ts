@@ -8,20 +8,20 @@ import { type RunningServer, runServer } from "../../../src/apps/control-plane/m
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
-import { anInstance } from "../../support/builders.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aServer } from "../../support/mesh/mesh.ts";
+import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import { anInstance } from "../../support/registry/builders.ts";
 import {
   dashboardsIn,
   emptyPanels,
   filledIn,
   type Variable,
-} from "../../support/grafana-dashboards.ts";
-import { ask } from "../../support/http-client.ts";
-import { aServer } from "../../support/mesh.ts";
-import { findNatsServer, NatsServerProcess } from "../../support/nats-server.ts";
-import { findPrometheus, Prometheus } from "../../support/prometheus.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { repositoryFile } from "../../support/text-fences.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+} from "../../support/telemetry/grafana-dashboards.ts";
+import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
 /** packaging/prometheus and packaging/grafana with a real Prometheus, two replicas, an agent and its requests. */
 

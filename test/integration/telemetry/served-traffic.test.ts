@@ -2,11 +2,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { runAgent } from "../../../src/apps/agent/main.ts";
 import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/main.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { freePort } from "../../support/free-port.ts";
-import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { textServer } from "../../support/text-server.ts";
+import { textServer } from "../../support/control-plane/text-server.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
 
 const WITHIN = { timeout: 30_000 };
 

@@ -1,8 +1,8 @@
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { findChromium } from "../../support/chromium.ts";
-import { scratchFolder } from "../../support/scratch-folder.ts";
-import { replicaIn } from "../../support/secure-cluster.ts";
+import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { replicaIn } from "../../support/security/secure-cluster.ts";
+import { findChromium } from "../../support/third-party/chromium.ts";
 
 const WIDE = "wmwmwmwmwmwmwmwmwmwm";
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { aCollector, KIND, type ReceivedSpan } from "../../support/collector.ts";
-import { EchoClient } from "../../support/echo-client.ts";
-import { echoServers } from "../../support/echo-server.ts";
-import { ask, echo } from "../../support/http-client.ts";
-import { Http2Client } from "../../support/http2-programs.ts";
-import { aControlPlaneServer, aServer } from "../../support/mesh.ts";
-import { waitUntil } from "../../support/wait-until.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
+import { EchoClient } from "../../support/proxy/echo-client.ts";
+import { echoServers } from "../../support/proxy/echo-server.ts";
+import { ask, echo } from "../../support/proxy/http-client.ts";
+import { Http2Client } from "../../support/proxy/http2-programs.ts";
+import { aCollector, KIND, type ReceivedSpan } from "../../support/telemetry/collector.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 interface Stats {
   readonly perSecond: number;

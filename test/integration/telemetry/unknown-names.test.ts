@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { anAgent } from "../../support/agent.ts";
-import { aControlPlaneServer, aMesh } from "../../support/mesh.ts";
+import { anAgent } from "../../support/mesh/agent.ts";
+import { aControlPlaneServer, aMesh } from "../../support/mesh/mesh.ts";
 
 async function metricsAt(address: string | undefined): Promise<string> {
   return (await fetch(`http://${address}/metrics`)).text();

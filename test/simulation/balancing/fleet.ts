@@ -4,8 +4,8 @@ import type { AttemptOutcome } from "../../../src/core/model/attempt-outcome.ts"
 import { newFastRandom } from "../../../src/core/model/fast-random.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
 import type { Random } from "../../../src/core/model/random.ts";
-import { endpointNamed } from "../../support/loads.ts";
-import { exponential, lognormal } from "../../support/random-times.ts";
+import { exponential, lognormal } from "../../support/determinism/random-times.ts";
+import { endpointNamed } from "../../support/proxy/loads.ts";
 import { Timeline } from "../timeline.ts";
 import { AgentBalancer, type Balancer, Oracle } from "./balancers.ts";
 import { type Figures, Latencies } from "./latencies.ts";

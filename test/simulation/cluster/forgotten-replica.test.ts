@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../support/builders.ts";
-import { anInput, TestAgent } from "../../support/control-plane.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
+import { anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** Longer than it takes to be dead, and then to be forgotten. */
 const FORGOTTEN_MS = 90_000;

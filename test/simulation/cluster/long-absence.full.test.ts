@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { LOG_ENTRIES } from "../../../src/core/replication/change-log.ts";
-import { aLease } from "../../support/builders.ts";
-import { anInput } from "../../support/control-plane.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 const HOUR_MS = 3_600_000;
 

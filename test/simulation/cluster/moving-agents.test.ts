@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { anInput, TestAgent } from "../../support/control-plane.ts";
-import type { FakeBusNetwork } from "../../support/fake-bus-network.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
+import { anInput, TestAgent } from "../../support/control-plane/control-plane.ts";
+import type { FakeBusNetwork } from "../../support/replication/fake-bus-network.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 function isTold(agent: TestAgent, id: string): boolean {
   return agent.told.join(" ").includes(`+${id}:`);

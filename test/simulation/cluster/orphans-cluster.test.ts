@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { OpenSession } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
-import { aLease } from "../../support/builders.ts";
-import { anInput } from "../../support/control-plane.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** Until a replica is dead, its clients have had two leases, and the adopter has asked. */
 const ADOPTED_MS = 60_000;

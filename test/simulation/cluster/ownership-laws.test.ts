@@ -6,12 +6,12 @@ import type { InstanceRecord } from "../../../src/core/registry/record.ts";
 import type { Registry } from "../../../src/core/registry/registry.ts";
 import { ClusterSubjects } from "../../../src/core/replication/subjects.ts";
 import { ReplicationWire } from "../../../src/io/wire/replication.ts";
-import { aLease, anInstance } from "../../support/builders.ts";
-import { quietLog } from "../../support/control-plane.ts";
-import { FakeBusNetwork } from "../../support/fake-bus-network.ts";
-import { FakeClock } from "../../support/fake-clock.ts";
-import { aRegistry } from "../../support/registry.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { quietLog } from "../../support/control-plane/control-plane.ts";
+import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { aLease, anInstance } from "../../support/registry/builders.ts";
+import { aRegistry } from "../../support/registry/registry.ts";
+import { FakeBusNetwork } from "../../support/replication/fake-bus-network.ts";
 
 const NAMES = ["one", "two", "three", "four"] as const;
 /** The last two found that a drain was lost between owners. */

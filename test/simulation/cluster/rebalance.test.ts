@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { MOVE_GRACE_MS } from "../../../src/apps/control-plane/registry/attach-sessions.ts";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
-import { aLease } from "../../support/builders.ts";
-import { anInput } from "../../support/control-plane.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { registerOrders, XdsTestClient } from "../../support/xds-client.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { registerOrders, XdsTestClient } from "../../support/control-plane/xds-client.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 type Choice = (moveTo: string, from: string) => string;
 

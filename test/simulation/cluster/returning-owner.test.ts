@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import type { LeaseKey } from "../../../src/core/registry/registry.ts";
-import { aLease } from "../../support/builders.ts";
-import { anInput } from "../../support/control-plane.ts";
-import { FakeCluster } from "../../support/fake-cluster.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { aLease } from "../../support/registry/builders.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
 
 /** A client whose session stays at `one`, which the others do not hear. */
 async function cutOff() {

@@ -1,4 +1,4 @@
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { BREAKS, type Break } from "../breaks.ts";
 import { FAULTS, isSlow, type Plan, planOf, randomStep } from "../plan.ts";
 import type { Feature } from "./feature.ts";

@@ -2,7 +2,7 @@ import { ClusterMembers } from "../../../src/apps/control-plane/replication/clus
 import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
 import { RegistrationDates } from "../../../src/core/registry/registration-dates.ts";
 import { Member } from "../../../src/core/replication/member.ts";
-import { CALM } from "../../support/fake-bus-network.ts";
+import { CALM } from "../../support/replication/fake-bus-network.ts";
 import { replaced, replacedGetter } from "../breaks.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Step } from "../plan.ts";

@@ -10,7 +10,7 @@ import { serviceKey } from "../../../src/core/model/names.ts";
 import { failed } from "../../../src/io/http/http-caller.ts";
 import type { Principal } from "../../../src/ports/authorizer.ts";
 import type { RegistryApi } from "../../../src/ports/registry-http.ts";
-import { anInput, quietLog } from "../../support/control-plane.ts";
+import { anInput, quietLog } from "../../support/control-plane/control-plane.ts";
 import { simProber } from "../sim-prober.ts";
 import type { SimProcess } from "../sim-process.ts";
 import type { World } from "../world.ts";

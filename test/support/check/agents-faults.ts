@@ -1,7 +1,7 @@
 import { ALONE } from "../../../src/api/cluster.ts";
 import type { Port, Protocol } from "../../../src/core/model/instance.ts";
 import type { AgentSummary } from "../../../src/ports/control-plane-api.ts";
-import type { anInstance } from "../builders.ts";
+import type { anInstance } from "../registry/builders.ts";
 import { agent, agents, type Change, type Fault, localInstance, orders } from "./changes.ts";
 import { WALL_MS } from "./facts.ts";
 

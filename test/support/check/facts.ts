@@ -8,8 +8,8 @@ import type {
   ServerState,
 } from "../../../src/ports/control-plane-api.ts";
 import type { PolicyStoreState } from "../../../src/ports/policy-store.ts";
-import { anInstance } from "../builders.ts";
-import { FakeControlPlaneApi } from "../fake-control-plane-api.ts";
+import { FakeControlPlaneApi } from "../cli/fake-control-plane-api.ts";
+import { anInstance } from "../registry/builders.ts";
 import { aCluster } from "./cluster.ts";
 
 /** The time at which checks run in tests, milliseconds since 1970. */

@@ -15,8 +15,8 @@ import { openKubernetes } from "../../../src/io/kubernetes/kubernetes-api.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import type { Log } from "../../../src/ports/log.ts";
-import { quietLog } from "../control-plane.ts";
-import { scratchFolder } from "../scratch-folder.ts";
+import { quietLog } from "../control-plane/control-plane.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
 
 type Stored = KubernetesObject & Record<string, unknown>;
 type Reply = readonly [status: number, body: object];

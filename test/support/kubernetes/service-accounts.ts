@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { scratchFolder } from "../scratch-folder.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
 import { aFakeApiServer } from "./fake-api-server.ts";
 
 /** A fake API server that reviews the tokens of its pods, until the test ends. */

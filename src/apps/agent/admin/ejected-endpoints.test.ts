@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { A, B, EPOCH, snapshot } from "../../../../test/support/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../../test/support/watching.ts";
+import { A, B, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../../test/support/client/watching.ts";
 import { formatMetrics } from "../../../core/model/metrics-text.ts";
 import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import { agentMetrics } from "./metrics.ts";

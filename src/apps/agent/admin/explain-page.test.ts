@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { A, B, BASE, EPOCH, snapshot } from "../../../../test/support/endpoint-updates.ts";
-import { upstreamOf, watching } from "../../../../test/support/watching.ts";
+import { A, B, BASE, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
+import { upstreamOf, watching } from "../../../../test/support/client/watching.ts";
 import { explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";

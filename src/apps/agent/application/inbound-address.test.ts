@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fakeNetwork } from "../../../../test/support/fake-network.ts";
+import { fakeNetwork } from "../../../../test/support/client/fake-network.ts";
 import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
 import type { LocalNetwork } from "../../../ports/local-network.ts";
 import { type AgentConfig, agentConfigFrom } from "../config.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { quietLog } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
 import { settingsFor } from "../../../data-plane/settings.ts";

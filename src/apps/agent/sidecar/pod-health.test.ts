@@ -1,7 +1,7 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { FakeLog } from "../../../../test/support/fake-streams.ts";
+import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { matchVia, routeTable } from "../../../core/routing/match.ts";
 import { settingsFor } from "../../../data-plane/settings.ts";

@@ -1,6 +1,6 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { AdminRequest } from "../../../ports/admin-http.ts";
 import { startSidecar } from "./sidecar.ts";
 

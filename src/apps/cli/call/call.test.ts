@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 
 test("a call is sent as it was typed, and its answers are JSON, a line each for programs", async () => {
   const cli = new FakeCli();

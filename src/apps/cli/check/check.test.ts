@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { anAlarm } from "../../../../test/support/check/alarm-faults.ts";
 import { aCluster } from "../../../../test/support/check/cluster.ts";
 import { aListing, anAgent, policiesInNats } from "../../../../test/support/check/facts.ts";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 
 const AGENT = "127.0.0.1:15000";

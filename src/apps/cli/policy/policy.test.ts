@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import { aListing } from "../../../../test/support/fake-policy-api.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import { aListing } from "../../../../test/support/cli/fake-policy-api.ts";
 
 let cli: FakeCli;
 const orders = { namespace: "default", service: "orders", balancing: "peak_ewma" };

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { policiesInNats } from "../../../../test/support/check/facts.ts";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import { aListing as aPolicy } from "../../../../test/support/fake-policy-api.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import { aListing as aPolicy } from "../../../../test/support/cli/fake-policy-api.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { InstanceId, RegistrationId } from "../../../core/model/names.ts";

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import type { MeasuredService, TrafficDetail } from "../../../api/traffic.ts";
 
 let cli: FakeCli;

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import { FakeControlPlaneApi } from "../../../../test/support/fake-control-plane-api.ts";
-import { aTappedRequest } from "../../../../test/support/tapped.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import { FakeControlPlaneApi } from "../../../../test/support/cli/fake-control-plane-api.ts";
+import { aTappedRequest } from "../../../../test/support/telemetry/tapped.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { NOTHING_TAPPED, type TapBatch } from "../../../core/tap/tap.ts";
 import type { TappedRequest, TappedRequests } from "../../../core/tap/tapped-requests.ts";

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
-import { aTappedService } from "../../../../test/support/tapped.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import { aTappedService } from "../../../../test/support/telemetry/tapped.ts";
 import { NOTHING_TAPPED } from "../../../core/tap/tap.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 

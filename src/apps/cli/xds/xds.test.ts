@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { aCluster, aMember } from "../../../../test/support/check/cluster.ts";
-import { FakeCli } from "../../../../test/support/fake-cli.ts";
+import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 
 let cli: FakeCli;

@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { ControlPlane } from "../start.ts";
 import { probePages } from "./admin-pages.ts";

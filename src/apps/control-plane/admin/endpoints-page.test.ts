@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { ControlPlane } from "../start.ts";
 import { WaitingQueries } from "../waiting-queries.ts";

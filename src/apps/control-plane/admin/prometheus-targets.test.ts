@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput, NO_ALARMS } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  aControlPlane,
+  anInput,
+  NO_ALARMS,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { Listed } from "../reads/endpoint-index.ts";

@@ -4,10 +4,10 @@ import {
   anInput,
   quietLog,
   TestAgent,
-} from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
-import { scratchFolder } from "../../../../test/support/scratch-folder.ts";
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { Health } from "../../../core/model/instance.ts";
 import { ALARMS_FILE } from "../../../io/file/formats.ts";
 import { StateFiles } from "../../../io/file/state-files.ts";

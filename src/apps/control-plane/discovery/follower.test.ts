@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { ServiceAgent } from "../../../core/drains/drain-barrier.ts";
 import type { FollowedServices, Follower } from "../../../ports/follower.ts";

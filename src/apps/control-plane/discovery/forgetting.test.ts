@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aReport } from "../../../../test/support/traffic-reports.ts";
-import { XdsTestClient } from "../../../../test/support/xds-client.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { type InstanceId, type RegistrationId, serviceKey } from "../../../core/model/names.ts";
 
 const ORDERS = serviceKey("default", "orders");

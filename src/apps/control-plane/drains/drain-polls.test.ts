@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { PendingAnswer } from "../../../core/drains/drain-question.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../../core/model/names.ts";
 import type { MemberView } from "../../../core/replication/member.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { MeshEvents } from "./mesh-events.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { FakeBusNetwork } from "../../../../test/support/fake-bus-network.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
 import { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { WatchHello } from "../../../ports/watch-service.ts";
 import { GatewayNames } from "./gateway-names.ts";

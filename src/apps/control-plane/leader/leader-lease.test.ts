@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { FakeLog } from "../../../../test/support/fake-streams.ts";
+import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { LeaseCell } from "../../../ports/leadership.ts";
 import { TermGate } from "../resources/core/term-gate.ts";
 import { LeaderLease } from "./leader-lease.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
 import { EndpointIndex, listedIn } from "./endpoint-index.ts";
 import { jsonList } from "./long-text.ts";
 import { Pace, SharedRuns } from "./pace.ts";

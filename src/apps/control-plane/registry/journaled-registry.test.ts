@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-listener.ts";
-import { aControlPlane } from "../../../../test/support/control-plane.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
+import { aControlPlane } from "../../../../test/support/control-plane/control-plane.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { noRegistryStore } from "../../../io/no-registry-store.ts";
 
 test.each(["owner", "other"])(

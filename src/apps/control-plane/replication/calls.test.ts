@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { LeaseResult } from "../../../core/registry/registry.ts";
 import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { ControlPlane } from "../start.ts";

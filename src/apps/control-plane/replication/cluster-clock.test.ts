@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { quietLog } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aHeartbeat } from "../../../../test/support/replication.ts";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aHeartbeat } from "../../../../test/support/replication/replication.ts";
 import { clusterClock } from "./cluster-clock.ts";
 import { ClusterMembers } from "./cluster-members.ts";
 

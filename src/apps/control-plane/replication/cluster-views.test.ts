@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { serverMetrics } from "../admin/metrics.ts";
 
 test("replicas see each other's states, lags, and whether they hold the same", async () => {

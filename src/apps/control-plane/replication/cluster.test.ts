@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
-import { aHeartbeat } from "../../../../test/support/replication.ts";
+import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
+import { aHeartbeat } from "../../../../test/support/replication/replication.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import { ReplicationWire } from "../../../io/wire/replication.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { TestConsul } from "../../../../test/support/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { eurekaApi } from "../compat/eureka/eureka-api.ts";
 import { serviceNames } from "../compat/nacos/answers.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aControlPlane, TestAgent } from "../../../../test/support/control-plane.ts";
-import { policyChange } from "../../../../test/support/policy-changes.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import { aControlPlane, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { probePages } from "../admin/admin-pages.ts";

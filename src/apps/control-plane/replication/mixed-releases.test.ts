@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput, quietLog } from "../../../../test/support/control-plane.ts";
-import { otherRelease } from "../../../../test/support/other-release.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
+import {
+  aControlPlane,
+  anInput,
+  quietLog,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { otherRelease } from "../../../../test/support/replication/other-release.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import { RETIRED_AFTER_MS } from "../../../core/replication/feature-gate.ts";
 import { serverMetrics } from "../admin/metrics.ts";

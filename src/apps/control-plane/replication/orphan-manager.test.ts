@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { anInstance } from "../../../../test/support/builders.ts";
-import { anInput, quietLog } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aProcess, aRegistry, merged } from "../../../../test/support/registry.ts";
+import { anInput, quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import type { anInstance } from "../../../../test/support/registry/builders.ts";
+import { aProcess, aRegistry, merged } from "../../../../test/support/registry/registry.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import type { ReplicaState } from "../../../core/model/replica-state.ts";
 import { expireDue } from "../../../core/registry/expiry.ts";

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { quietLog } from "../../../../test/support/control-plane.ts";
-import type { FakeBus } from "../../../../test/support/fake-bus.ts";
-import { FakeBusNetwork } from "../../../../test/support/fake-bus-network.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aHeartbeat } from "../../../../test/support/replication.ts";
-import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import type { FakeBus } from "../../../../test/support/replication/fake-bus.ts";
+import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
+import { aHeartbeat } from "../../../../test/support/replication/replication.ts";
 import type { PendingAnswer } from "../../../core/drains/drain-question.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { Member } from "../../../core/replication/member.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { noRegistryStore } from "../../../io/no-registry-store.ts";
 import type { LoadedState, RegistryStore } from "../../../ports/registry-store.ts";

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { aLease, anInstance } from "../../../../test/support/builders.ts";
-import { quietLog } from "../../../../test/support/control-plane.ts";
-import { FakeBusNetwork } from "../../../../test/support/fake-bus-network.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aRegistry } from "../../../../test/support/registry.ts";
-import { seededRandom } from "../../../../test/support/seeded-random.ts";
+import { quietLog } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../../test/support/determinism/seeded-random.ts";
+import { aLease, anInstance } from "../../../../test/support/registry/builders.ts";
+import { aRegistry } from "../../../../test/support/registry/registry.ts";
+import { FakeBusNetwork } from "../../../../test/support/replication/fake-bus-network.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { LeaseGroup } from "../../../core/registry/lease.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
+import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import { nacosApi } from "../compat/nacos/nacos-api.ts";
 import type { ControlPlane } from "../start.ts";
 

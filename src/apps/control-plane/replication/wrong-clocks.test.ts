@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
-import { FakeLog } from "../../../../test/support/fake-streams.ts";
+import { FakeLog } from "../../../../test/support/client/fake-streams.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
 import type { ControlPlane } from "../start.ts";
 
 const MONTHS_MS = 75 * 86_400_000;

@@ -1,8 +1,12 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { policyChange } from "../../../../test/support/policy-changes.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { MAX_RESOURCES, MAX_SPEC_BYTES, resourceKey } from "../../../core/resources/resource.ts";
 import { fileSchema } from "../../cli/resources/documents.ts";

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { policyChange } from "../../../../test/support/policy-changes.ts";
+import { policyChange } from "../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { Bus, BusMessage } from "../../../ports/bus.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/security/rights.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { decodeRecord, encodeRecord } from "../../../io/file/registry-records.ts";
 import { instanceFromWire, instanceToWire } from "../../../io/wire/instance.ts";

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../test/support/consul-listener.ts";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { aCaller, aSecuredPlane } from "../../../../test/support/rights.ts";
-import { aReport } from "../../../../test/support/traffic-reports.ts";
-import { XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { TestConsul } from "../../../../test/support/control-plane/consul-listener.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { XdsTestClient } from "../../../../test/support/control-plane/xds-client.ts";
+import { aCaller, aSecuredPlane } from "../../../../test/support/security/rights.ts";
+import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { newestVersion } from "../discovery/change-waits.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aService, EQUAL } from "../../../../test/support/rolled-out-service.ts";
+import { aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 const AUTOMATIC = { rollout: { label: "version", steps: [10, 100], stepTime: "5s" } };
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aService } from "../../../../test/support/rolled-out-service.ts";
-import { aReport, latenciesOf } from "../../../../test/support/traffic-reports.ts";
+import { aService } from "../../../../test/support/control-plane/rolled-out-service.ts";
+import { aReport, latenciesOf } from "../../../../test/support/telemetry/traffic-reports.ts";
 import {
   type ConnectionCounts,
   closedCount,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { aService, EQUAL } from "../../../../test/support/rolled-out-service.ts";
+import { aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 async function aRollout(plan: object = {}) {
   const service = aService("v1", "v2");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ANN, aService, EQUAL } from "../../../../test/support/rolled-out-service.ts";
+import { ANN, aService, EQUAL } from "../../../../test/support/control-plane/rolled-out-service.ts";
 
 test.each([false, true])(
   "a good version passes each step in its time (counted beside the instances: %s)",

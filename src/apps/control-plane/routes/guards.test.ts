@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { aControlPlane } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { aControlPlane } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import {
   compiled,
   decisionFor,
@@ -9,7 +9,7 @@ import {
   type SampleRequest,
   someLocations,
   someMatches,
-} from "../../../../test/support/generated-routes.ts";
+} from "../../../../test/support/mesh/generated-routes.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { hasFilterFields, hasGuardFields } from "../../../core/routing/guarded-route.ts";
 import type { MatchSpec, RouteSpec } from "../../../core/routing/route-spec.ts";

@@ -1,11 +1,14 @@
 import { expect, test } from "vitest";
 import { parse } from "yaml";
-import { aControlPlane, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { otherRelease } from "../../../../test/support/other-release.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
-import { fencesIn } from "../../../../test/support/text-fences.ts";
-import { registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { aControlPlane, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  registerOrders,
+  XdsTestClient,
+} from "../../../../test/support/control-plane/xds-client.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { fencesIn } from "../../../../test/support/docs/text-fences.ts";
+import { otherRelease } from "../../../../test/support/replication/other-release.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import { resourceKey } from "../../../core/resources/resource.ts";
 import { guardlessRulesOf } from "../discovery/view-rules.ts";

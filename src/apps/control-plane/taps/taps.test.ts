@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { anInput } from "../../../../test/support/control-plane.ts";
-import { FakeCluster } from "../../../../test/support/fake-cluster.ts";
-import { aTappedRequest, aTappedService } from "../../../../test/support/tapped.ts";
+import { anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeCluster } from "../../../../test/support/replication/fake-cluster.ts";
+import { aTappedRequest, aTappedService } from "../../../../test/support/telemetry/tapped.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import {

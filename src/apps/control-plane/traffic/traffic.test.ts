@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { ReplicaPair } from "../../../../test/support/replica-pair.ts";
-import { aReport } from "../../../../test/support/traffic-reports.ts";
+import { anInput, TestAgent } from "../../../../test/support/control-plane/control-plane.ts";
+import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
+import { aReport } from "../../../../test/support/telemetry/traffic-reports.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import { AlarmCollector } from "../alarms/alarm-facts.ts";
 import type { ControlPlane } from "../start.ts";

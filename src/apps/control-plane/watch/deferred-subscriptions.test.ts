@@ -1,6 +1,10 @@
 import { beforeEach, expect, test } from "vitest";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import type { ControlPlane } from "../start.ts";
 import { CATCH_UP_MS, GIVE_UP_MS } from "./deferred-subscriptions.ts";

@@ -1,7 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import { MAX_FORMER_STATES } from "../../../core/discovery/digest-history.ts";
 import { EndpointSet } from "../../../core/discovery/endpoint-set.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";

@@ -1,6 +1,10 @@
 import { expect, test } from "vitest";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
 
 const requestOf = (service: string) => ({ namespace: "default", service, resume: undefined });

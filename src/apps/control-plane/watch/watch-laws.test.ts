@@ -1,8 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput, TestAgent } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import {
+  aControlPlane,
+  anInput,
+  TestAgent,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 
 test("whatever happens, a watcher that catches up holds the server's set", () => {

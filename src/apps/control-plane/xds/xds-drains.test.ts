@@ -1,8 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, type anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aProxy, registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import {
+  aControlPlane,
+  type anInput,
+} from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aProxy,
+  registerOrders,
+  XdsTestClient,
+} from "../../../../test/support/control-plane/xds-client.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import { serviceKey } from "../../../core/model/names.ts";
 import type { DrainResult } from "../../../ports/registry-service.ts";
 import type { ControlPlane } from "../start.ts";

@@ -1,8 +1,12 @@
 import { beforeEach, expect, test } from "vitest";
-import { aLease } from "../../../../test/support/builders.ts";
-import { aControlPlane, anInput } from "../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
-import { aProxy, registerOrders, XdsTestClient } from "../../../../test/support/xds-client.ts";
+import { aControlPlane, anInput } from "../../../../test/support/control-plane/control-plane.ts";
+import {
+  aProxy,
+  registerOrders,
+  XdsTestClient,
+} from "../../../../test/support/control-plane/xds-client.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
+import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { ControlPlane } from "../start.ts";
 
 let clock: FakeClock;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInstance } from "../../../../test/support/builders.ts";
+import { anInstance } from "../../../../test/support/registry/builders.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Instance } from "../../../core/model/instance.ts";
 import { ENTRY_FORMATS } from "./entry-formats.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { anInstance } from "../../../../test/support/builders.ts";
+import { anInstance } from "../../../../test/support/registry/builders.ts";
 import { CONSUL_FORMAT, consulText } from "./consul-format.ts";
 import { type MirroredService, markOf } from "./mirrored-service.ts";
 import { planOf, progressText } from "./service-move.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeClock } from "../../../../test/support/fake-clock.ts";
+import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
 import { type Call, probedAfterPauses, unaryApi } from "./api-call.ts";

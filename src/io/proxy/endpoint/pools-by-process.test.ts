@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { waitUntil } from "../../../../test/support/wait-until.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionPool, PoolsByProcess } from "./pools-by-process.ts";
 

@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { type Frame, frameBytes } from "../../../../test/support/http2-frames.ts";
+import { type Frame, frameBytes } from "../../../../test/support/proxy/http2-frames.ts";
 import type { Exchange } from "../../../ports/exchange.ts";
 import { STREAMS } from "../../listener/admission.ts";
 import { EndpointPools } from "../endpoint-pools.ts";

@@ -1,8 +1,8 @@
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { FakeUser } from "../../../../test/support/fake-carrier.ts";
-import { frameBytes } from "../../../../test/support/http2-frames.ts";
-import { waitUntil } from "../../../../test/support/wait-until.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
+import { FakeUser } from "../../../../test/support/proxy/fake-carrier.ts";
+import { frameBytes } from "../../../../test/support/proxy/http2-frames.ts";
 import { Http2Pool } from "./connection-pool.ts";
 import type { AnswerUser, Http2EndpointConnection } from "./endpoint-connection.ts";
 import { GOAWAY, MAX_CONCURRENT_STREAMS, SETTINGS } from "./frames.ts";

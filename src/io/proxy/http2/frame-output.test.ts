@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { framesOf } from "../../../../test/support/http2-frames.ts";
+import { framesOf } from "../../../../test/support/proxy/http2-frames.ts";
 import { FrameOutput } from "./frame-output.ts";
 import {
   CONTINUATION,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Frame, frameBytes } from "../../../../test/support/http2-frames.ts";
+import { type Frame, frameBytes } from "../../../../test/support/proxy/http2-frames.ts";
 import { FrameReader, type FrameUser } from "./frame-reader.ts";
 import {
   CONTINUATION,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCarrier, FakeUser } from "../../../../test/support/fake-carrier.ts";
+import { FakeCarrier, FakeUser } from "../../../../test/support/proxy/fake-carrier.ts";
 import { MAX_FRAME_BYTES } from "./frames.ts";
 import { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FakeCarrier } from "../../../../test/support/fake-carrier.ts";
+import { FakeCarrier } from "../../../../test/support/proxy/fake-carrier.ts";
 import type { Refusal } from "../../http1/refusal.ts";
 import { HeaderReader } from "./header-reader.ts";
 import { Http2Stream } from "./http2-stream.ts";

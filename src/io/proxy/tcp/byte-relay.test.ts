@@ -1,6 +1,6 @@
 import { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { tcpService } from "../../../../test/support/tcp-service.ts";
+import { tcpService } from "../../../../test/support/tcp/tcp-service.ts";
 import { EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { ByteRelay } from "./byte-relay.ts";
 

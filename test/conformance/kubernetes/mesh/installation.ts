@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Stage } from "../../../e2e/harness/stage.ts";
-import { waitUntil } from "../../../support/wait-until.ts";
+import { waitUntil } from "../../../support/harness/wait-until.ts";
 import type { Cluster, ContainerName } from "../cluster.ts";
 import { restrictedNamespace } from "./workloads.ts";
 

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type Run, runOf } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
-import { waitUntil } from "../../../support/wait-until.ts";
+import { waitUntil } from "../../../support/harness/wait-until.ts";
 import { Cluster } from "../cluster.ts";
 import { runInside } from "../inside.ts";
 import { NODE_IP } from "../network.ts";

@@ -1,4 +1,4 @@
-import { waitUntil } from "../../../support/wait-until.ts";
+import { waitUntil } from "../../../support/harness/wait-until.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Installation, STEP_MS } from "./installation.ts";
 import { greenStock, NAMESPACE, PORT, store } from "./workloads.ts";

@@ -6,8 +6,8 @@ import type { SliceObject } from "../../../../src/apps/kubernetes/services/core/
 import { connectApi } from "../../../../src/io/grpc/client/api-client.ts";
 import { type Run, runOf } from "../../../e2e/harness/scale.ts";
 import { Stage } from "../../../e2e/harness/stage.ts";
-import { anInstance } from "../../../support/builders.ts";
-import { waitUntil } from "../../../support/wait-until.ts";
+import { waitUntil } from "../../../support/harness/wait-until.ts";
+import { anInstance } from "../../../support/registry/builders.ts";
 import { Cluster } from "../cluster.ts";
 import { scriptImage } from "../images.ts";
 import { runInside } from "../inside.ts";

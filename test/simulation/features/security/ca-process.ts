@@ -20,7 +20,7 @@ import {
 } from "../../../../src/io/listener/authenticator.ts";
 import type { Clock } from "../../../../src/ports/clock.ts";
 import type { Member } from "../../../../src/ports/mesh-callers.ts";
-import { quietLog } from "../../../support/control-plane.ts";
+import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import type { SimProcess } from "../../sim-process.ts";
 import { simSigner } from "./sim-signer.ts";
 import type { SimTls } from "./sim-tls.ts";

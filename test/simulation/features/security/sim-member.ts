@@ -4,7 +4,7 @@ import { followTrust } from "../../../../src/io/member/follow-trust.ts";
 import { namesOf, type SavedIdentity } from "../../../../src/io/member/identity-folder.ts";
 import { tokenCredential } from "../../../../src/io/member/join-credential.ts";
 import { KeptIdentity } from "../../../../src/io/member/kept-identity.ts";
-import { quietLog } from "../../../support/control-plane.ts";
+import { quietLog } from "../../../support/control-plane/control-plane.ts";
 import { SimProcess } from "../../sim-process.ts";
 import type { World } from "../../world.ts";
 import type { CaProcess } from "./ca-process.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/acme-fixture.ts";
+import { AcmeFixture, Disk, SHOP } from "../../../../../test/support/security/acme-fixture.ts";
 import { orderable } from "./core/hosts.ts";
 import { waitAfter } from "./core/turns.ts";
 

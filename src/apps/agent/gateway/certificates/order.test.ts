@@ -1,13 +1,13 @@
 import { X509Certificate } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
+import { quietLog as log } from "../../../../../test/support/control-plane/control-plane.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import {
   BoulderMock,
   ORDER_STEPS,
   problem,
   type Reply,
-} from "../../../../../test/support/boulder-mock.ts";
-import { quietLog as log } from "../../../../../test/support/control-plane.ts";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+} from "../../../../../test/support/security/boulder-mock.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { acmeAuthority } from "./io/acme-authority.ts";
 import { AcmeFolder } from "./io/acme-folder.ts";

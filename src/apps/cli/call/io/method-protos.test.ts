@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { writtenFiles } from "./method-protos.ts";
 import { MethodRegistry } from "./method-registry.ts";
 

@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { parseResources } from "../documents.ts";
 import { readSourceFiles } from "./source-files.ts";
 

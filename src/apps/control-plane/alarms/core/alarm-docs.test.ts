@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { fencesIn, repositoryFile } from "../../../../../test/support/text-fences.ts";
+import { fencesIn, repositoryFile } from "../../../../../test/support/docs/text-fences.ts";
 import { CATALOGUE } from "../../../../diagnosis/catalogue.ts";
 import { ALARM_RULES } from "../alarm-rules.ts";
 import { parseAlarmSettings } from "../settings.ts";

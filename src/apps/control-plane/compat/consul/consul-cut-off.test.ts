@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-listener.ts";
-import { FakeCluster } from "../../../../../test/support/fake-cluster.ts";
+import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
+import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
 import { closingWhileCutOff } from "../closing-while-cut-off.ts";
 
 const ACCEPTED = { ok: true, detail: "" };

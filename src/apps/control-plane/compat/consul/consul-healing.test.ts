@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-listener.ts";
-import { FakeCluster } from "../../../../../test/support/fake-cluster.ts";
+import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
+import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
 
 test("a failing service stays gone when its successor on the other side has deregistered", async () => {
   const cluster = new FakeCluster();

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { TestConsul } from "../../../../../test/support/consul-listener.ts";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
+import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
+import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { Verb } from "../../../../ports/authorizer.ts";
 import type { ControlPlane } from "../../start.ts";
 

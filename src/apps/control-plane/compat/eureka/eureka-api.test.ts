@@ -1,8 +1,8 @@
 import { gunzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
+import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../../ports/http-answer.ts";
 import type { RegistryApi, RegistryRequest } from "../../../../ports/registry-http.ts";
 import type { ControlPlane } from "../../start.ts";

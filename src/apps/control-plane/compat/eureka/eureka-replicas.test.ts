@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { aControlPlane } from "../../../../../test/support/control-plane.ts";
-import { ReplicaPair } from "../../../../../test/support/replica-pair.ts";
+import { aControlPlane } from "../../../../../test/support/control-plane/control-plane.ts";
+import { ReplicaPair } from "../../../../../test/support/replication/replica-pair.ts";
 import { eurekaApi } from "./eureka-api.ts";
 
 test.each([

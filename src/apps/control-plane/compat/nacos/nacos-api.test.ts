@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";

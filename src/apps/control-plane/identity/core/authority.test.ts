@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { aToken, BASE, replica, root } from "../../../../../test/support/authorities.ts";
+import { aToken, BASE, replica, root } from "../../../../../test/support/security/authorities.ts";
 import {
   type Authority,
   chainOf,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BASE, replica } from "../../../../../test/support/authorities.ts";
+import { BASE, replica } from "../../../../../test/support/security/authorities.ts";
 import type { Authority } from "./authority.ts";
 import {
   checkNatsMember,

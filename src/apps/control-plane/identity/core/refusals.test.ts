@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aToken, BASE, replica } from "../../../../../test/support/authorities.ts";
+import { aToken, BASE, replica } from "../../../../../test/support/security/authorities.ts";
 import { acceptedBy } from "./accepted.ts";
 import { type Authority, DAY_MS, leastNowMs, tidied, withRevoked } from "./authority.ts";
 import { refusalsOf, withDeleted, withRefusals } from "./refusals.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aToken, BASE, replica } from "../../../../../test/support/authorities.ts";
+import { aToken, BASE, replica } from "../../../../../test/support/security/authorities.ts";
 import type { Authority, Holder } from "./authority.ts";
 import { fitted, holdersOf, makersAfter, UNKNOWN_JOIN, withHolder } from "./holders.ts";
 import { revocationOf, withRevocation } from "./revocation.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { quietLog } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { noteAddress, OwnAddress, type OwnAddressOptions } from "./own-address.ts";
 
 /** A replica whose stored address is 10.0.0.1, and whose peer reaches only 10.0.0.0/24. */

@@ -1,9 +1,13 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { balancingIn, policyChange, policyOf } from "../../../../../test/support/policy-changes.ts";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import {
+  balancingIn,
+  policyChange,
+  policyOf,
+} from "../../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import { resourceKey } from "../../../../core/resources/resource.ts";
 import { storageFailed } from "../../../../io/file/storage-error.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { quietLog } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { policyChange } from "../../../../../test/support/policy-changes.ts";
+import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
+import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import { numbered, type Revision } from "../core/revision.ts";
 import { StreamUsage } from "../core/stream-usage.ts";

@@ -6,9 +6,9 @@ import {
   factsOf,
   published,
 } from "../../../../../test/simulation/jetstream/sim-stream.ts";
-import { quietLog } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { policyChange } from "../../../../../test/support/policy-changes.ts";
+import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
+import { policyChange } from "../../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { BucketStream } from "../ports/bucket-stream.ts";
 import { entryKey } from "./nats-bucket.ts";

@@ -1,10 +1,14 @@
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { quietLog } from "../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
-import { balancingIn, policyChange, policyOf } from "../../../../../test/support/policy-changes.ts";
-import { scratchFolder } from "../../../../../test/support/scratch-folder.ts";
+import { quietLog } from "../../../../../test/support/control-plane/control-plane.ts";
+import {
+  balancingIn,
+  policyChange,
+  policyOf,
+} from "../../../../../test/support/control-plane/policy-changes.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { scratchFolder } from "../../../../../test/support/harness/scratch-folder.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ResourceStore } from "../ports/resource-store.ts";
 import { readResourceFile } from "./file-store.ts";

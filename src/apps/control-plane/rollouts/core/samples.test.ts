@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { aReport } from "../../../../../test/support/traffic-reports.ts";
+import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
 import { ABANDONED } from "../../../../core/model/request-outcome.ts";
 import { resultOfStatus } from "../../../../core/resilience/outcome.ts";
 import { RequestCounter } from "../../../../core/telemetry/request-counter.ts";

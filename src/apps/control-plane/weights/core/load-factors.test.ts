@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { seededRandom } from "../../../../../test/support/seeded-random.ts";
-import { aReport } from "../../../../../test/support/traffic-reports.ts";
+import { seededRandom } from "../../../../../test/support/determinism/seeded-random.ts";
+import { aReport } from "../../../../../test/support/telemetry/traffic-reports.ts";
 import type { AttemptOutcome } from "../../../../core/model/attempt-outcome.ts";
 import { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { EndpointTraffic } from "../../../../core/telemetry/traffic-report.ts";

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
-import { aCaller, aSecuredPlane } from "../../../../../test/support/rights.ts";
-import { registerOrders, XdsTestClient } from "../../../../../test/support/xds-client.ts";
+import {
+  registerOrders,
+  XdsTestClient,
+} from "../../../../../test/support/control-plane/xds-client.ts";
+import { aCaller, aSecuredPlane } from "../../../../../test/support/security/rights.ts";
 import { withMeshTlsMark } from "../../../../core/model/mesh-tls.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 import { Cluster } from "../../../../gen/envoy/config/cluster/v3/cluster.ts";

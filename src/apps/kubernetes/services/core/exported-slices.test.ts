@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { endpoint } from "../../../../../test/support/endpoint-updates.ts";
+import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aService } from "../../../../../test/support/kubernetes/service-objects.ts";
 import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import type { Port } from "../../../../core/model/instance.ts";

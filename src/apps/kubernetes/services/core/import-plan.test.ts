@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { expect, test } from "vitest";
-import { endpoint } from "../../../../../test/support/endpoint-updates.ts";
+import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
 import { aPod, aService, aSlice } from "../../../../../test/support/kubernetes/service-objects.ts";
 import type { KubernetesObject } from "../../../../core/kubernetes/object.ts";
 import type { Instance } from "../../../../core/model/instance.ts";

@@ -1,8 +1,8 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { ChannelMesh } from "../../../../../test/support/channel-mesh.ts";
-import { endpoint } from "../../../../../test/support/endpoint-updates.ts";
-import { FakeClock } from "../../../../../test/support/fake-clock.ts";
+import { endpoint } from "../../../../../test/support/client/endpoint-updates.ts";
+import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
 import type { ChannelService } from "../../../../ports/channel-balancing.ts";
 import { MeshConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";

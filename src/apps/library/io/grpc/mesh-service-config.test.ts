@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 import { expect, test } from "vitest";
-import { ChannelMesh } from "../../../../../test/support/channel-mesh.ts";
+import { ChannelMesh } from "../../../../../test/support/mesh/channel-mesh.ts";
 import { MeshConfig } from "./mesh-plan.ts";
 import { meshServiceConfig } from "./mesh-service-config.ts";
 

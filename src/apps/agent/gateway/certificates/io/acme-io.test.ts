@@ -1,10 +1,10 @@
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { TestCa } from "../../../../../../test/support/certificates.ts";
-import { freePort } from "../../../../../../test/support/free-port.ts";
-import { aServer } from "../../../../../../test/support/mesh.ts";
-import { scratchFolder } from "../../../../../../test/support/scratch-folder.ts";
+import { freePort } from "../../../../../../test/support/harness/free-port.ts";
+import { scratchFolder } from "../../../../../../test/support/harness/scratch-folder.ts";
+import { aServer } from "../../../../../../test/support/mesh/mesh.ts";
+import { TestCa } from "../../../../../../test/support/security/certificates.ts";
 import { acmeAuthority } from "./acme-authority.ts";
 import { AcmeFolder } from "./acme-folder.ts";
 import { siteKeys } from "./site-keys.ts";

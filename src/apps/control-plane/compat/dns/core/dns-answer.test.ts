@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../../../../../test/support/seeded-random.ts";
+import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import type { Endpoint, EndpointState } from "../../../../../core/model/endpoint.ts";
 import { answerTo, type DnsRecord } from "./dns-answer.ts";
 import { dnsEndpoints } from "./dns-endpoint.ts";

@@ -3,9 +3,12 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { type DecodedPacket, decode, encode, type RecordType } from "dns-packet";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { aControlPlane, anInput } from "../../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../../test/support/fake-clock.ts";
-import { seededRandom } from "../../../../../../test/support/seeded-random.ts";
+import {
+  aControlPlane,
+  anInput,
+} from "../../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
+import { seededRandom } from "../../../../../../test/support/determinism/seeded-random.ts";
 import { Tally } from "../../../../../core/model/tally.ts";
 import type { DnsCode } from "../core/dns-answer.ts";
 import { startDns } from "./dns-server.ts";

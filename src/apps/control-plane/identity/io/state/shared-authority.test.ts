@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { quietLog } from "../../../../../../test/support/control-plane.ts";
-import { FakeClock } from "../../../../../../test/support/fake-clock.ts";
+import { quietLog } from "../../../../../../test/support/control-plane/control-plane.ts";
+import { FakeClock } from "../../../../../../test/support/determinism/fake-clock.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { systemClock } from "../../../../../io/system-clock.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { quietLog as log } from "../../../../../../test/support/control-plane.ts";
+import { quietLog as log } from "../../../../../../test/support/control-plane/control-plane.ts";
 import { newKey, publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { systemClock as clock } from "../../../../../io/system-clock.ts";
 import { type Authority, DAY_MS } from "../../../identity/core/authority.ts";

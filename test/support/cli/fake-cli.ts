@@ -1,0 +1,201 @@
+import type { CallEnd, MethodCall } from "../../../src/apps/cli/call/ports/method-caller.ts";
+import type { CliContext } from "../../../src/apps/cli/context.ts";
+import type { LocalIdentity } from "../../../src/apps/cli/identity/ports/local-identity.ts";
+import { runCli } from "../../../src/apps/cli/programs/program.ts";
+import type { Configured, Flags, Programs } from "../../../src/apps/cli/programs/programs.ts";
+import { VERBS } from "../../../src/apps/cli/verbs.ts";
+import type { SendResult } from "../../../src/apps/control-plane/alarms/ports/alarm-channel.ts";
+import type { MigrationConfig, MirrorConfig } from "../../../src/apps/mirror/config.ts";
+import type { MigrationPlan } from "../../../src/apps/mirror/main.ts";
+import { ControlPlaneClient } from "../../../src/client/control-plane-client.ts";
+import type { StopSignal } from "../../../src/core/model/signals.ts";
+import type { ServicePolicy } from "../../../src/core/policies/service-policy.ts";
+import { keyOfName } from "../../../src/core/resources/resource.ts";
+import type { ControlPlaneAccessSettings } from "../../../src/ports/control-plane-access.ts";
+import type { KubernetesApi } from "../../../src/ports/kubernetes-api.ts";
+import { fakeNetwork } from "../client/fake-network.ts";
+import { FakeAttachSource, FakeLog, FakeWatchSource } from "../client/fake-streams.ts";
+import { FakeClock } from "../determinism/fake-clock.ts";
+import { FakeCheckProbe } from "./fake-check-probe.ts";
+import { FakeControlPlaneApi } from "./fake-control-plane-api.ts";
+
+// Loaded in advance, so that a command waits only for promises during a test.
+await Promise.all(VERBS.map(({ load }) => load()));
+
+/** A terminal, a control plane and a keyboard for tests of the command line. */
+export class FakeCli {
+  systemd: CliContext["systemd"] = { notify: undefined, unitSettings: async () => undefined };
+  kubernetes: KubernetesApi | undefined;
+  readonly api = new FakeControlPlaneApi();
+  /** Control planes at further addresses. */
+  readonly others = new Map<string, FakeControlPlaneApi>();
+  readonly watches = new FakeWatchSource();
+  readonly attachments = new FakeAttachSource();
+  readonly probe = new FakeCheckProbe();
+  readonly clock = new FakeClock();
+  /** Existing text files by path. */
+  readonly files = new Map<string, string>();
+  /** Policies in a server's policy file. */
+  kept: ServicePolicy[] = [];
+  /** What becomes of test messages, by channel. */
+  alarmResults = new Map<string, SendResult>();
+  readonly env: Record<string, string | undefined> = {};
+  /** Standard output, for programs, and standard error, for people. */
+  out = "";
+  said = "";
+  /** Addresses of all connections. */
+  readonly connected: string[] = [];
+  /** Access settings of the last connection. */
+  access: ControlPlaneAccessSettings = {};
+  /** The started programs, with their settings. */
+  readonly started: {
+    readonly program: string;
+    readonly flags: Flags;
+    readonly command: readonly string[];
+  }[] = [];
+  /** What the last `weir mirror` was asked to do. */
+  mirrored: MirrorConfig | undefined;
+  /** What the last `weir migrate` was asked to do, and what it would do. */
+  migrated: MigrationConfig | undefined;
+  migrationPlan: MigrationPlan = { services: [], left: new Map(), isWeirKnown: true };
+  /** The configuration of every program, or the error of reading it. */
+  configured: Configured | Error = new Error("a test that starts a program must set `configured`");
+  agentIsReady = true;
+  /** Of standard output; `undefined` for a file or a pipe. */
+  terminalSize: { rows: number; columns: number } | undefined;
+  /** What an agent answers on its other pages. */
+  agentAnswer: (path: string) => { status: number; body: string } = () => ({
+    status: 404,
+    body: "there is no such page\n",
+  });
+  /** Calls of methods, each with its service. */
+  readonly calls: (MethodCall & { readonly service: string })[] = [];
+  /** The answers to every call, and its end. */
+  answers: readonly unknown[] = [];
+  callEnd: CallEnd = { status: "OK", message: "" };
+  press: (signal: StopSignal) => void = () => undefined;
+  hangUp: () => void = () => undefined;
+
+  /** Runs one command line, written as in a shell without quotes. @returns its exit code. */
+  run(line: string): Promise<number> {
+    return runCli(line.split(" "), this.#context(), this.#programs());
+  }
+
+  /** Runs a command while time passes second by second. @param each runs before every second. */
+  async runToEnd(line: string, each: () => void = () => undefined): Promise<number> {
+    let exit: number | undefined;
+    const ended = this.run(line).then((code) => {
+      exit = code;
+      return code;
+    });
+    while (exit === undefined) {
+      await new Promise((resolve) => setImmediate(resolve));
+      each();
+      this.clock.advance(1_000);
+    }
+    return await ended;
+  }
+
+  #context(): CliContext {
+    const stopped = new Promise<StopSignal>((resolve) => {
+      this.press = resolve;
+    });
+    return {
+      env: this.env,
+      systemd: this.systemd,
+      clock: this.clock,
+      commit: async () => "0123456789ab",
+      version: "1.2.3",
+      newId: () => "process-1",
+      terminal: {
+        hasColours: false,
+        size: () => this.terminalSize,
+        out: (text) => {
+          this.out += text;
+        },
+        say: (text) => {
+          this.said += `${text}\n`;
+        },
+      },
+      signals: {
+        stop: () => stopped,
+        onHangup: (listener) => {
+          this.hangUp = listener;
+        },
+      },
+      connect: async (address, access) => {
+        this.connected.push(address);
+        this.access = access;
+        return this.others.get(address) ?? this.api;
+      },
+      client: async (addresses) =>
+        new ControlPlaneClient(addresses, {
+          ...{ clock: this.clock, random: () => 0.5, log: new FakeLog() },
+          ...{ softwareVersion: "1.2.3", newId: () => "process-1" },
+          ...{ watchSource: this.watches, attachSource: this.attachments },
+        }),
+      openMethods: async (_address, _access, { namespace, service }) => ({
+        call: async (call, onAnswer) => {
+          this.calls.push({ ...call, service: `${namespace}/${service}` });
+          for (const answer of this.answers) onAnswer(answer);
+          return this.callEnd;
+        },
+        close: async () => undefined,
+      }),
+      network: async () => fakeNetwork,
+      localIdentity: async () => ({ isInitialised: () => false }) as unknown as LocalIdentity,
+      joinedServers: () => [],
+      withIdentity: async (_addresses, access) => access,
+      kubernetes: async () => this.kubernetes ?? Promise.reject(new Error("no cluster here")),
+      checkProbe: async () => this.probe,
+      readText: async (path) => this.files.get(path) ?? "",
+      readPolicies: async () =>
+        this.kept.map(({ namespace, service, balancing }) => ({
+          key: keyOfName({ kind: "Policy", namespace, name: service }),
+          spec: JSON.stringify({ balancing }),
+        })),
+      readDocuments: () => Promise.reject(new Error("no files here")),
+      backupFolder: () => Promise.reject(new Error("no folders here")),
+      testAlarms: async () => this.alarmResults,
+      agentPage: async (address, path, access) => {
+        this.connected.push(address);
+        this.access = access;
+        if (path !== "/ready") return this.agentAnswer(path);
+        return { status: this.agentIsReady ? 200 : 503, body: "no control plane yet\n" };
+      },
+    };
+  }
+
+  #programs(): Programs {
+    const configure =
+      (program: string) =>
+      async (flags: Flags, command: readonly string[] = []) => {
+        this.started.push({ program, flags, command });
+        if (this.configured instanceof Error) throw this.configured;
+        return this.configured;
+      };
+    return {
+      withEnvironment: () => this.#programs(),
+      server: configure("server"),
+      agent: configure("agent"),
+      dev: configure("dev"),
+      gateway: configure("gateway"),
+      capture: configure("capture"),
+      kubernetes: configure("kubernetes"),
+      haproxy: (settings) => configure("haproxy")({ settings: JSON.stringify(settings) }),
+      demo: () => configure("demo")({}),
+      mirror: (config) => {
+        this.mirrored = config;
+        return configure("mirror")({});
+      },
+      migrate: (config) => {
+        this.migrated = config;
+        return configure("migrate")({});
+      },
+      planMigration: async (config) => {
+        this.migrated = config;
+        return this.migrationPlan;
+      },
+    };
+  }
+}

@@ -1,0 +1,88 @@
+import {
+  type ConsulListener,
+  type ConsulListenerOptions,
+  openConsulListener,
+} from "../../../src/apps/control-plane/compat/consul/consul-listener.ts";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { linearRegExp } from "../../../src/config/linear-regexp.ts";
+import { failed } from "../../../src/io/http/http-caller.ts";
+import type { Principal } from "../../../src/ports/authorizer.ts";
+import type { HttpAnswer } from "../../../src/ports/http-answer.ts";
+import type { ProbeResult } from "../../../src/ports/prober.ts";
+import type { SavedBody } from "../../../src/ports/saved-body.ts";
+import type { FakeClock } from "../determinism/fake-clock.ts";
+import { quietLog } from "./control-plane.ts";
+
+/** What Consul's API answered, with its JSON read. */
+export interface ConsulAnswer {
+  readonly status: number;
+  // biome-ignore lint/suspicious/noExplicitAny: tests look into any answer.
+  readonly body: any;
+  readonly index: number;
+  readonly headers: HttpAnswer["headers"];
+}
+
+/** Consul's API on a clock that is moved by hand. */
+export class TestConsul {
+  /** What every probe finds. */
+  result: ProbeResult = { ok: true, detail: "fine" };
+  /** In its place, what probes by TCP find. */
+  tcpResult: ProbeResult | undefined;
+  caller: Principal = { name: "test", peer: "127.0.0.1:40000" };
+  readonly listener: ConsulListener;
+
+  constructor(
+    plane: ControlPlane,
+    clock: FakeClock,
+    memory?: SavedBody,
+    peers?: ConsulListenerOptions["peers"],
+  ) {
+    this.listener = openConsulListener({
+      registry: plane.access.registry,
+      clock,
+      random: () => 0.5,
+      prober: { probe: async ({ kind }) => (kind === "tcp" && this.tcpResult) || this.result },
+      log: quietLog,
+      softwareVersion: "test",
+      memory,
+      records: plane.registry,
+      contact: plane.contact,
+      replicas: () => [],
+      linearRegExp,
+      peers,
+    });
+  }
+
+  /** @param target `/v1/health/service/web?passing` */
+  async ask(
+    method: "GET" | "PUT" | "POST",
+    target: string,
+    body: unknown = "",
+  ): Promise<ConsulAnswer> {
+    const url = new URL(target, "http://consul");
+    const request = {
+      ...{ method, signal: new AbortController().signal, caller: this.caller },
+      ...{ accept: "", acceptsGzip: false },
+      path: url.pathname.split("/").filter(Boolean).map(decodeURIComponent),
+      query: url.searchParams,
+      body: typeof body === "string" ? body : JSON.stringify(body),
+    };
+    const answer = await Promise.resolve(request).then(this.listener.api).catch(failed);
+    const text = String(answer.body);
+    const isJson = answer.contentType === "application/json";
+    return {
+      status: answer.status,
+      body: isJson ? JSON.parse(text) : text,
+      index: Number(answer.headers?.["x-consul-index"]),
+      headers: answer.headers,
+    };
+  }
+
+  get(target: string): Promise<ConsulAnswer> {
+    return this.ask("GET", target);
+  }
+
+  put(target: string, body?: unknown): Promise<ConsulAnswer> {
+    return this.ask("PUT", target, body);
+  }
+}

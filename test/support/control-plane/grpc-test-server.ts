@@ -1,0 +1,29 @@
+import {
+  type ChannelCredentials,
+  type Client,
+  type ClientOptions,
+  credentials,
+} from "@grpc/grpc-js";
+import { onTestFinished } from "vitest";
+import { type GrpcService, startGrpcServer } from "../../../src/io/grpc/server/server.ts";
+
+/** Runs a real server on a free port until the test ends. @returns its address. */
+export async function serveForTest(services: readonly GrpcService[]): Promise<string> {
+  const server = await startGrpcServer("127.0.0.1:0", services);
+  onTestFinished(() => server.stop());
+  return server.address;
+}
+
+type ClientClass<T extends Client> = new (
+  address: string,
+  credentials: ChannelCredentials,
+  options?: Partial<ClientOptions>,
+) => T;
+
+/** A client with its own connection, closed when the test ends. */
+export function connectForTest<T extends Client>(Type: ClientClass<T>, address: string): T {
+  const options = { "grpc.use_local_subchannel_pool": 1 };
+  const client = new Type(address, credentials.createInsecure(), options);
+  onTestFinished(() => client.close());
+  return client;
+}

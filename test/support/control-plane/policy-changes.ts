@@ -1,0 +1,29 @@
+import { asPolicy } from "../../../src/apps/control-plane/policies/policies.ts";
+import type {
+  ResourceChange,
+  ResourceStore,
+} from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import type { ServiceKey } from "../../../src/core/model/names.ts";
+import { resourceKey } from "../../../src/core/resources/resource.ts";
+
+let changeCount = 0;
+
+export const policyOf = (service: ServiceKey) => resourceKey("Policy", service);
+
+/** Sets a service's balancing policy, or deletes it. */
+export function policyChange(
+  service: ServiceKey,
+  balancing?: string,
+  more: Partial<ResourceChange> = {},
+): ResourceChange {
+  const spec = balancing === undefined ? undefined : JSON.stringify({ balancing });
+  const changeId = `change-${++changeCount}`;
+  return { key: policyOf(service), spec, expected: "", changedBy: "ann", changeId, ...more };
+}
+
+/** Newest first. */
+export const policiesIn = (store: ResourceStore, service: ServiceKey) =>
+  store.history.of(policyOf(service)).map(asPolicy);
+
+export const balancingIn = (store: ResourceStore, service: ServiceKey) =>
+  policiesIn(store, service)[0]?.policy?.balancing;

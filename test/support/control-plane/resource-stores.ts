@@ -1,0 +1,81 @@
+import { join } from "node:path";
+import { onTestFinished } from "vitest";
+import {
+  lastGoodFile,
+  openFileStore,
+} from "../../../src/apps/control-plane/resources/io/file-store.ts";
+import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
+import {
+  NatsStore,
+  type NatsStoreOptions,
+} from "../../../src/apps/control-plane/resources/io/nats-store.ts";
+import type { ResourceStore } from "../../../src/apps/control-plane/resources/ports/resource-store.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+import { waitUntil } from "../harness/wait-until.ts";
+import { INBOX_PREFIX, natsServer } from "../nats/nats-bus.ts";
+import { findNatsServer, type NatsServerProcess } from "../nats/nats-server.ts";
+import { quietLog } from "./control-plane.ts";
+
+/** One kind of store, for the tests that all kinds must pass. */
+export interface PolicyStoreFixture {
+  readonly name: string;
+  readonly isHere: boolean;
+  /** An empty store. After it was closed, `again` reopens its content. */
+  start(): Promise<{ store: ResourceStore; again: (() => Promise<ResourceStore>) | undefined }>;
+}
+
+export const POLICY_STORE_FIXTURES: readonly PolicyStoreFixture[] = [
+  {
+    name: "memory",
+    isHere: true,
+    start: async () => ({ store: memoryStore(systemClock), again: undefined }),
+  },
+  {
+    name: "a file",
+    isHere: true,
+    start: async () => {
+      const path = join(scratchFolder(), "state", "policies");
+      const again = async (): Promise<ResourceStore> => openFileStore(path, systemClock);
+      return { store: await again(), again };
+    },
+  },
+  {
+    name: "JetStream",
+    isHere: findNatsServer() !== undefined,
+    start: async () => {
+      const server = await natsServer({ hasJetStream: true });
+      const path = join(scratchFolder(), "policies-last-good");
+      const again = (): Promise<ResourceStore> => writableKv({ server, path });
+      return { store: await again(), again };
+    },
+  },
+];
+
+/** The policy store of one server of a cluster, perhaps not writable yet. */
+export function policyKv(
+  { server, path }: { readonly server: NatsServerProcess; readonly path: string },
+  more: Partial<NatsStoreOptions> = {},
+): NatsStore {
+  const store = new NatsStore({
+    servers: [server.url],
+    name: "test",
+    inboxPrefix: INBOX_PREFIX,
+    clock: systemClock,
+    random: Math.random,
+    log: quietLog,
+    bucket: "weir-policies-test",
+    replicas: 1,
+    lastGood: lastGoodFile(path, () => undefined),
+    ...more,
+  });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+/** The same store, once it is writable. */
+export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<NatsStore> {
+  const store = policyKv(of);
+  await waitUntil("policies can be written", 20_000, () => store.state.isWritable);
+  return store;
+}

@@ -1,0 +1,113 @@
+import { onTestFinished } from "vitest";
+import { AlarmCollector } from "../../../src/apps/control-plane/alarms/alarm-facts.ts";
+import type { RolloutAction } from "../../../src/apps/control-plane/rollouts/core/commands.ts";
+import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
+import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
+import { ROLLOUT_RULES } from "../../../src/diagnosis/rollout-rules.ts";
+import { FakeClock } from "../determinism/fake-clock.ts";
+import { aReport, latenciesOf } from "../telemetry/traffic-reports.ts";
+import { aControlPlane, anInput } from "./control-plane.ts";
+
+const ORDERS = "default/orders" as ServiceKey;
+export const ANN = { name: "ann", peer: "" };
+
+/** Requests of a second, failed ones among them, their latency, open connections, and agents that eject the instance. */
+type Second = readonly [
+  requests: number,
+  failed?: number,
+  ms?: number,
+  open?: number,
+  ejectedBy?: number,
+];
+
+/** A service at a control plane in virtual time, with an instance of each version. */
+export function aService(...versions: string[]) {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock, { settleAfterMs: 0 });
+  const starts = new Map<string, number>();
+  const register = (id: string) => {
+    const metadata = new Map([["version", id]]);
+    const registrationId = `${id}-${starts.get(id) ?? 0}` as RegistrationId;
+    const more = { registrationId, leaseMs: 300_000, metadata };
+    plane.replica.register(anInput({ id, ...more }));
+  };
+  const { rollouts } = plane.access;
+  const service = {
+    plane,
+    versions,
+    /** Lets seconds pass with this traffic by version. */
+    async run(seconds: number, traffic: Record<string, Second> = {}, isServed = false) {
+      for (let i = 0; i < seconds; i++) {
+        const endpoints = Object.entries(traffic).map(([id, second]) => {
+          const [requests, failed = 0, ms = 20, inFlight = 0, ejectedBy = 0] = second;
+          return {
+            id,
+            succeeded: requests - failed,
+            failed,
+            cancelled: 0,
+            inFlight,
+            ejectedBy,
+            ...latenciesOf(requests, ms),
+          };
+        });
+        const names = { namespace: "default", service: "orders", source: "" };
+        plane.traffic.reported(
+          aReport({ ...names, endpoints, retries: 0, unavailable: 0, isServed }),
+        );
+        service.versions.forEach(register);
+        clock.advance(1_000);
+        await new Promise(setImmediate);
+      }
+    },
+    start: (version: string, plan = {}) =>
+      rollouts.start(
+        ANN,
+        ORDERS,
+        { ...DEFAULT_PLAN, stepTimeMs: 10_000, to: { version }, ...plan },
+        "",
+      ),
+    change: (action: RolloutAction) => rollouts.change(ANN, ORDERS, action, ""),
+    apply(kind: string, spec: object, name = "orders") {
+      const wanted = {
+        kind,
+        namespace: "default",
+        name,
+        spec: JSON.stringify(spec),
+        etag: "",
+        source: "",
+      };
+      return plane.access.resources.apply(ANN, [wanted], { isValidateOnly: false, requestId: "" });
+    },
+    /** From now on, these versions have an instance. */
+    async runs(...ids: string[]) {
+      for (const id of service.versions.filter((one) => !ids.includes(one))) {
+        const registrationId = `${id}-${starts.get(id) ?? 0}`;
+        void plane.replica.deregister({ service: ORDERS, instanceId: id, registrationId } as never);
+        starts.set(id, (starts.get(id) ?? 0) + 1);
+      }
+      service.versions = ids;
+      await service.run(3);
+    },
+    weights: () =>
+      Object.fromEntries(
+        plane.discovery
+          .find(ORDERS)
+          ?.endpoints()
+          .map(({ id, weight }) => [id, weight > 0]) ?? [],
+      ),
+    spec: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec,
+    register,
+    status: () => rollouts.get(ANN, ORDERS),
+    retired: () => plane.features.open.rollouts.running.followed.get(ORDERS)?.spec.retired,
+    alarms() {
+      const facts = new AlarmCollector(plane).facts([], []);
+      return ROLLOUT_RULES.flatMap(({ id, find }) =>
+        find(facts, 0)?.map(({ what }) => `${id}: ${what}`),
+      );
+    },
+  };
+  onTestFinished(() => void plane.stop());
+  return service;
+}
+
+export const EQUAL = { v1: [100], v2: [100] } as const;

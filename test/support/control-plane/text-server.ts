@@ -1,0 +1,41 @@
+import {
+  type handleBidiStreamingCall,
+  type handleClientStreamingCall,
+  type handleServerStreamingCall,
+  type handleUnaryCall,
+  Server,
+  ServerCredentials,
+  type ServerOptions,
+} from "@grpc/grpc-js";
+import { onTestFinished } from "vitest";
+import { ECHO_METHODS } from "../proxy/echo-server.ts";
+
+/** Handlers for each kind of gRPC call, with texts as messages. */
+export interface TextHandlers {
+  readonly unary: handleUnaryCall<string, string>;
+  readonly clientStream: handleClientStreamingCall<string, string>;
+  readonly serverStream: handleServerStreamingCall<string, string>;
+  readonly bidi: handleBidiStreamingCall<string, string>;
+}
+
+export interface TextServer {
+  readonly port: number;
+  readonly server: Server;
+}
+
+/** A real gRPC server with the test's handlers, stopped when the test ends. `EchoClient` calls it. */
+export async function textServer(
+  handlers: Partial<TextHandlers>,
+  options: ServerOptions = {},
+): Promise<TextServer> {
+  const server = new Server({ "grpc.enable_channelz": 0, ...options });
+  server.addService(ECHO_METHODS, { ...handlers });
+  onTestFinished(() => server.forceShutdown());
+  const port = await new Promise<number>((resolve, reject) => {
+    const credentials = ServerCredentials.createInsecure();
+    server.bindAsync("127.0.0.1:0", credentials, (error, bound) =>
+      error === null ? resolve(bound) : reject(error),
+    );
+  });
+  return { port, server };
+}

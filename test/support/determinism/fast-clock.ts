@@ -1,0 +1,18 @@
+import type { Clock } from "../../../src/ports/clock.ts";
+
+/**
+ * A clock that runs `factor` times as fast, for programs that would wait minutes beside real processes.
+ *
+ * @param aheadMs how far the wall clock is ahead.
+ */
+export function fastClock(factor: number, aheadMs = 0): Clock {
+  return {
+    nowMs: () => performance.now() * factor,
+    // As fast, because programs add the one to the other.
+    wallMs: () => performance.timeOrigin + performance.now() * factor + aheadMs,
+    after(delayMs, task) {
+      const timer = setTimeout(task, delayMs / factor);
+      return () => clearTimeout(timer);
+    },
+  };
+}

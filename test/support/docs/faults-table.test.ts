@@ -1,0 +1,78 @@
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { ALL_FAULTS } from "../../simulation/features/all.ts";
+import { repositoryFile } from "./text-fences.ts";
+
+/** test/faults.md names the tests of each fault in docs/reference/guarantees.md. Every named test must exist. */
+
+const WANTED = [
+  ...["A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A10"],
+  ...Array.from({ length: 16 }, (_, i) => `B${i + 1}`),
+  ...Array.from({ length: 10 }, (_, i) => `C${i + 1}`),
+  ...Array.from({ length: 8 }, (_, i) => `D${i + 1}`),
+  ...["F1", "F2", "F3", "F4", "F5", "F6"],
+];
+
+const rows = read("docs/reference/guarantees.md")
+  .split("\n")
+  .filter((line) => /^\| [A-Z]\d+ \|/.test(line))
+  .map((line) => line.split("|").slice(1, -1).map(trimmed));
+
+const sections = read("test/faults.md")
+  .split(/^## /m)
+  .slice(1)
+  .map((section) => {
+    const [id = "", ...lines] = section.split("\n").filter((line) => line !== "");
+    return { id, references: lines.map((line) => line.replace(/^- /, "")) };
+  });
+
+function trimmed(text: string): string {
+  return text.trim();
+}
+
+function read(path: string): string {
+  return readFileSync(repositoryFile(path), "utf8");
+}
+
+/** Steps of the compose test, which are found by their titles. */
+const composeSteps = `${read("scripts/compose-faults.mjs")}${read("scripts/compose-test.mjs")}`;
+
+/** For each kind of reference, a check that its target exists. */
+const KINDS: Readonly<Record<string, (name: string) => boolean>> = {
+  simulation: (names) => names.split(", ").every((name) => ALL_FAULTS.includes(name)),
+  e2e: (name) => globSync(repositoryFile(`test/e2e/*/${name}.ts`)).length > 0,
+  bench: (name) => existsSync(repositoryFile(`bench/${name}/${name}.ts`)),
+  compose: (step) => composeSteps.includes(step),
+};
+
+function exists(reference: string): boolean {
+  const [, path, name] = /^`([^`]+\.test\.ts)` "(.+)"$/.exec(reference) ?? [];
+  if (path !== undefined && name !== undefined) {
+    return existsSync(repositoryFile(path)) && read(path).includes(name);
+  }
+  const [, kind = "", what = ""] = /^(\w+): (.+)$/.exec(reference) ?? [];
+  return KINDS[kind]?.(what) ?? false;
+}
+
+test("every fault has a row of four columns with a guarantee", () => {
+  expect(rows.map(([id]) => id)).toEqual(WANTED);
+  for (const cells of rows) {
+    expect(cells, cells[0]).toHaveLength(4);
+    expect(cells[2], cells[0]).not.toBe("");
+  }
+});
+
+test("every fault has a test", () => {
+  const tested = sections.filter(({ references }) => references.length > 0);
+  expect(tested.map(({ id }) => id)).toEqual(WANTED);
+});
+
+test.each(sections)("what $id names exists", ({ references }) => {
+  expect(references.filter((reference) => !exists(reference))).toEqual([]);
+});
+
+test("a reference to a missing test is found", () => {
+  expect(exists('`src/core/registry/expiry.test.ts` "no such test"')).toBe(false);
+  expect(exists("simulation: meteorite")).toBe(false);
+  expect(exists("e2e: nowhere")).toBe(false);
+});

@@ -1,0 +1,18 @@
+import { Client, credentials } from "@grpc/grpc-js";
+import { registerGrpcMesh } from "../../../src/apps/library/io/grpc/mesh-scheme.ts";
+import { ECHO_METHODS } from "../proxy/echo-server.ts";
+import { ChannelMesh, endpointOf } from "./channel-mesh.ts";
+
+/**
+ * Calls an echo server once, at the port given as argument, closes its mesh, and leaves its client open. The
+ * program should end by itself.
+ */
+const mesh = new ChannelMesh();
+mesh.has([endpointOf({ name: "a", port: Number(process.argv[2]) })]);
+const close = registerGrpcMesh("default", mesh.services);
+const client = new Client("weir:orders", credentials.createInsecure());
+const { path, requestSerialize, responseDeserialize } = ECHO_METHODS.unary;
+client.makeUnaryRequest(path, requestSerialize, responseDeserialize, "hello", (error, answer) => {
+  process.stdout.write(error === null ? (answer ?? "") : error.message);
+  close();
+});

@@ -1,0 +1,97 @@
+import { onTestFinished } from "vitest";
+import {
+  type GrpcMeshOptions,
+  registerGrpcMesh,
+} from "../../../src/apps/library/io/grpc/mesh-scheme.ts";
+import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import type { Endpoint } from "../../../src/core/model/endpoint.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { ChannelBalancer } from "../../../src/data-plane/upstream/channel-balancer.ts";
+import { ServiceTable } from "../../../src/data-plane/upstream/service-table.ts";
+import type { UpstreamService } from "../../../src/data-plane/upstream/upstream-service.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import type { Clock } from "../../../src/ports/clock.ts";
+import {
+  BASE,
+  type EndpointOverrides,
+  EPOCH,
+  endpoint,
+  snapshot,
+} from "../client/endpoint-updates.ts";
+import { FakeLog } from "../client/fake-streams.ts";
+import { seededRandom } from "../determinism/seeded-random.ts";
+import type { EchoServer } from "../proxy/echo-server.ts";
+
+/** The endpoint for a server, with its real address. */
+export function endpointOf(
+  server: Pick<EchoServer, "name" | "port">,
+  overrides: EndpointOverrides = {},
+): Endpoint {
+  const address = { kind: "ip" as const, value: "127.0.0.1" };
+  return { ...endpoint(server.name, { port: server.port, ...overrides }), address };
+}
+
+/** A mesh in which the test plays the control plane. */
+export class ChannelMesh {
+  readonly table: ServiceTable;
+  readonly services: ChannelBalancer;
+  /** Endpoints that drain or left, and have no request in flight. */
+  readonly idle: string[] = [];
+  /** Services that clients requested. */
+  readonly asked: string[] = [];
+  #version = 0;
+
+  constructor(policy: PolicyName = "round_robin", clock: Clock = systemClock) {
+    this.table = new ServiceTable({
+      clock,
+      log: new FakeLog(),
+      wantsAll: false,
+      settingsOf: () => ({
+        policy,
+        connectTimeoutMs: 1_000,
+        requestTimeoutMs: 1_000,
+        idleTimeoutMs: 1_000,
+        retryAttempts: 0,
+        maxConnectionsPerEndpoint: 1,
+      }),
+      isPolicyFixed: () => true,
+      onSubscribe: (namespace, service) => this.asked.push(`${namespace}/${service}`),
+      onForget: () => undefined,
+      onIdle: (_key, { id }) => this.idle.push(id),
+      onChange: () => undefined,
+    });
+    const random = seededRandom(1);
+    this.services = new ChannelBalancer({ table: this.table, clock, random, namespace: "default" });
+  }
+
+  /** Opens the mesh to clients until the test ends. @returns a function that closes it earlier. */
+  open(name = "default", options: GrpcMeshOptions = {}): () => void {
+    const close = registerGrpcMesh(name, this.services, options);
+    onTestFinished(close);
+    return close;
+  }
+
+  /** Sets the endpoints of a service, as the control plane would. */
+  has(endpoints: readonly Endpoint[], service = "orders"): void {
+    this.table.subscribe("default", service);
+    const version = ++this.#version;
+    const update =
+      endpoints.length === 0
+        ? { ...BASE, kind: "absent" as const, exists: false }
+        : snapshot([...endpoints]);
+    this.table.apply({ ...update, service, version }, EPOCH);
+  }
+
+  upstream(service = "orders"): UpstreamService {
+    const upstream = this.table.entry(serviceKey("default", service))?.upstream;
+    if (upstream === undefined) throw new Error(`no client requested ${service}`);
+    return upstream;
+  }
+
+  /** Requests in flight by endpoint, including endpoints that left. */
+  inFlight(): Record<string, number> {
+    const upstream = this.upstream();
+    const loads = [...upstream.loads, ...upstream.retired];
+    return Object.fromEntries(loads.map((load) => [load.endpoint.id, load.inFlight]));
+  }
+}

@@ -1,0 +1,103 @@
+import fc from "fast-check";
+import { readRules } from "../../../src/config/route-documents.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { type Decision, decide } from "../../../src/core/routing/decide.ts";
+import type { LocationSpec, MatchSpec, RouteSpec } from "../../../src/core/routing/route-spec.ts";
+import type { ServiceRules } from "../../../src/core/routing/service-rules.ts";
+
+/** Generates the parts of Routes from so few hosts and paths that they often overlap, and that tests can try every request. */
+
+const location = {
+  host: fc.constantFrom("a.test", "b.a.test", "*.a.test", "*.test"),
+  path: fc.constantFrom(
+    ...["/", "/a", "/a/b", "/ab", "/A"].flatMap((path) => [{ prefix: path }, { exact: path }]),
+    ...["/a/.*", ".*\\.js", "/(a|b)/[0-9]+", "/b|/a/b", "/ab?", "/[^a].*"].map((regex) => ({
+      regex,
+    })),
+  ),
+};
+
+const value = fc.constantFrom(
+  "1",
+  { prefix: "1" },
+  { regex: "[0-9]2" },
+  { present: true },
+  { present: false },
+);
+
+/** The hosts and paths of a guard. */
+export const someLocations: fc.Arbitrary<LocationSpec[]> = fc.array(
+  fc.record(location, { requiredKeys: [] }).filter((one) => Object.keys(one).length > 0),
+  { minLength: 1, maxLength: 2 },
+);
+
+const condition = fc.oneof(
+  fc.constant({}),
+  fc.record({ method: fc.constantFrom("GET", "POST") }),
+  fc.record({ headers: fc.record({ v: value }) }),
+  fc.record({ query: fc.record({ v: value }) }),
+);
+
+/** The matches of a rule. */
+export const someMatches: fc.Arbitrary<MatchSpec[]> = fc.array(
+  fc
+    .tuple(fc.subarray(["host", "path"] as const), fc.record(location), condition)
+    .map(([fields, all, rest]) => ({
+      ...Object.fromEntries(fields.map((field) => [field, all[field]])),
+      ...rest,
+    })),
+  { minLength: 1, maxLength: 2 },
+);
+
+/** A request, whose header and query parameter `v` have the same value. */
+export interface SampleRequest {
+  readonly host: string;
+  readonly path: string;
+  readonly method?: string;
+  readonly v?: string;
+}
+
+const PATHS = "/ /a /a/ /A /A/b /a;x /ab /a/b /a/b/c /a/7 /b /b/7 /a/x.js /x.js".split(" ");
+
+/** Requests on both sides of every generated condition. */
+export const SAMPLE_REQUESTS: readonly SampleRequest[] = [
+  "a.test",
+  "b.a.test",
+  "c.a.test",
+  "other",
+].flatMap((host) =>
+  PATHS.flatMap((path) =>
+    ["GET", "POST"].flatMap((method) => ["", "1", "12"].map((v) => ({ host, path, method, v }))),
+  ),
+);
+
+/** Validates and compiles a Route as an agent does. */
+export function compiled(route: RouteSpec): ServiceRules {
+  const rules = readRules(serviceKey("default", "edge"), [
+    { kind: "Route", spec: JSON.stringify(route) },
+  ]);
+  if (typeof rules !== "object") throw new Error(rules);
+  return rules;
+}
+
+/** The decision of a gateway, or of a client that applies no filters. */
+export function decisionFor(
+  rules: ServiceRules,
+  { host, path, method = "GET", v = "" }: SampleRequest,
+  appliesFilters = true,
+): Decision {
+  const request = { host, method, header: (name: string): string => (name === "v" ? v : "") };
+  return decide(
+    rules,
+    request,
+    { path: `${path}?v=${v}`, strippedPrefix: "", isPublic: true },
+    {
+      random: () => 0,
+      caller: () => "",
+      rulesOf: () => undefined,
+      canServe: () => true,
+      stickyKey: () => "",
+      appliesFilters: () => appliesFilters,
+    },
+  );
+}

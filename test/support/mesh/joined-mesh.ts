@@ -1,0 +1,127 @@
+import { connect, type Socket } from "node:net";
+import { onTestFinished, vi } from "vitest";
+import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
+import { runAgent } from "../../../src/apps/agent/main.ts";
+import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
+import { splitHostPort } from "../../../src/core/model/host-port.ts";
+import type { ServiceKey } from "../../../src/core/model/names.ts";
+import { resourceKey } from "../../../src/core/resources/resource.ts";
+import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
+import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
+import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { updateEncoder } from "../../../src/io/wire/update.ts";
+import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import { aControlPlane } from "../control-plane/control-plane.ts";
+import { FakeClock } from "../determinism/fake-clock.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+import { waitUntil } from "../harness/wait-until.ts";
+import { type Asked, ask } from "../proxy/http-client.ts";
+
+export const WITHIN_MS = 20_000;
+
+export const idOf = (service: string) => `spiffe://weir/ns/default/svc/${service}`;
+
+function once(stop: () => Promise<void>) {
+  let stopped: Promise<void> | undefined;
+  const call = () => {
+    stopped ??= stop();
+    return stopped;
+  };
+  onTestFinished(call);
+  return call;
+}
+
+/** A control plane in plaintext, for agents whose identities a test makes and changes by hand. */
+export async function aJoinedMesh() {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const plane = aControlPlane(new FakeClock(), { clock: systemClock, encoder: updateEncoder });
+  const others = [resourceService(plane.access.resources), ...plane.features.open.gateways.grpc()];
+  const services = weirServices({ ...plane.access, health: new HealthRegistry(), others });
+  const server = await startGrpcServer("127.0.0.1:0", services);
+  const stop = once(async () => {
+    await plane.stop();
+    await server.stop();
+  });
+  const admins: string[] = [];
+  const pageOf = async (admin: string, path: string) =>
+    (await fetch(`http://${admin}${path}`)).text();
+
+  /** @param fileText its settings; it subscribes to `orders` */
+  async function agent(
+    identity: MeshIdentity | undefined,
+    fileText = "",
+    stateDir = scratchFolder(),
+  ) {
+    const any = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", drainDeadline: "0s" };
+    const flags = { controlPlane: server.address, ...any, stateDir, subscribe: "orders" };
+    const config = agentConfigFrom({ flags, env: {}, fileText, filePath: "agent.yaml" });
+    const running = await runAgent(config, "test", { identity });
+    admins.push(running.adminAddress);
+    const port = splitHostPort(running.listenAddress).port;
+    const endpoints = async (): Promise<{ ports: { port: number }[] }[]> =>
+      JSON.parse(await pageOf(running.adminAddress, "/endpoints")).services[0]?.endpoints ?? [];
+    return {
+      ...running,
+      port,
+      address: running.listenAddress,
+      stateDir,
+      stop: once(() => running.stop()),
+      ask: (asked?: Asked) => ask({ port }, asked),
+      /** Waits for that many endpoints of `orders`. @returns the first port of each */
+      async sees(count = 1) {
+        await waitUntil(
+          "the endpoints",
+          WITHIN_MS,
+          async () => (await endpoints()).length === count,
+        );
+        return (await endpoints()).map(({ ports }) => ports[0]?.port ?? 0);
+      },
+      /** To its first TCP entrance. */
+      connect(): Socket {
+        const { host, port } = splitHostPort(running.tcpAddresses[0] ?? "");
+        return clientSocket(connect({ host, port, allowHalfOpen: true }));
+      },
+    };
+  }
+
+  return {
+    plane,
+    address: server.address,
+    stop,
+    agent,
+    /** An agent beside a program of `orders`. @param more fields of its entry */
+    beside: (identity: MeshIdentity | undefined, port: number, more = "", stateDir?: string) =>
+      agent(
+        identity,
+        `instances: [{ service: orders, id: o-${port}, port: ${port}, probe: { none: true }, ${more} }]`,
+        stateDir,
+      ),
+    /** Stores a resource of `orders`, and waits until the agents so far have it. */
+    async apply(kind: string, spec: object, { name = "orders" } = {}) {
+      const key = resourceKey(kind, `default/${name}` as ServiceKey);
+      const change = { key, changedBy: "test", changeId: crypto.randomUUID(), expected: "" };
+      const { revision } = await plane.resources.store.write({
+        ...change,
+        spec: JSON.stringify(spec),
+      });
+      for (const admin of admins) {
+        await waitUntil("the resource", WITHIN_MS, async () => {
+          const { resources } = JSON.parse(await pageOf(admin, "/resources"));
+          return resources.some((one: { revision: number }) => one.revision === revision);
+        });
+      }
+    },
+  };
+}
+
+export function clientSocket<One extends Socket>(socket: One): One {
+  onTestFinished(() => void socket.destroy());
+  return socket.on("error", () => {});
+}
+
+export const closed = (socket: { once(event: "close", listener: () => void): unknown }) =>
+  new Promise<void>((resolve) => socket.once("close", resolve));
+
+export const TCP_LISTENER_SPEC = "tcp: [{ listen: '127.0.0.1:0', service: orders }]";
+export const AS_TCP = "defaults: { protocol: tcp }";

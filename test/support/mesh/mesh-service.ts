@@ -1,0 +1,31 @@
+import type { IncomingHttpHeaders, RequestListener } from "node:http";
+import type { ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "./mesh.ts";
+
+/** A request as its service received it, with the whole body. */
+export interface SeenRequest {
+  readonly method: string | undefined;
+  readonly url: string | undefined;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+}
+
+/** A mesh with one real HTTP server as each of its services. */
+export async function aMeshOf(
+  services: Readonly<Record<string, RequestListener>>,
+  options: ConnectOptions = {},
+): Promise<Mesh> {
+  const { address } = await aControlPlaneServer();
+  for (const [service, listener] of Object.entries(services)) {
+    const { port } = await aServer(listener);
+    await registered(address, `${service}-1`, port, { service });
+  }
+  return await aMesh(address, options);
+}
+
+/** A server that answers with the request, as JSON. */
+export const echo: RequestListener = async (request, response) => {
+  const { method, url, headers } = request;
+  const body = Buffer.concat(await request.toArray()).toString();
+  response.end(JSON.stringify({ method, url, headers, body } satisfies SeenRequest));
+};

@@ -1,0 +1,87 @@
+import { createServer, type RequestListener, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { onTestFinished, vi } from "vitest";
+import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
+import { runServer } from "../../../src/apps/control-plane/main.ts";
+import { type ConnectOptions, Mesh } from "../../../src/apps/library/main.ts";
+import type { CompatListenerAddresses } from "../../../src/core/model/compat-listeners.ts";
+import type { Protocol, ServiceDefaults } from "../../../src/core/model/instance.ts";
+import type { RegistrationId } from "../../../src/core/model/names.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import type { ControlPlaneApi } from "../../../src/ports/control-plane-api.ts";
+import { quietLog } from "../control-plane/control-plane.ts";
+import { anInstance } from "../registry/builders.ts";
+
+/** Runs a control plane in this process. @param more settings. @returns its gRPC address. */
+export async function aControlPlaneServer(more: Readonly<Record<string, string>> = {}): Promise<{
+  address: string;
+  adminAddress: string;
+  compatListeners: CompatListenerAddresses;
+  stop(): Promise<void>;
+}> {
+  vi.stubEnv("WEIR_LOG_LEVEL", "silent");
+  const flags = { listen: "127.0.0.1:0", admin: "127.0.0.1:0", settleAfter: "0s", ...more };
+  const server = await runServer(serverConfigFrom({ flags, env: {} }).settings, "test");
+  let stopped: Promise<void> | undefined;
+  const stop = () => {
+    stopped ??= server.stop();
+    return stopped;
+  };
+  onTestFinished(async () => {
+    await stop();
+    vi.unstubAllEnvs();
+  });
+  const { grpcAddress: address, adminAddress, compatListeners } = server;
+  return { address, adminAddress, compatListeners, stop };
+}
+
+/** A mesh that is closed when the test ends. */
+export async function aMesh(controlPlane: string, more: ConnectOptions = {}): Promise<Mesh> {
+  const mesh = await Mesh.connect({ controlPlane: [controlPlane], log: quietLog, ...more });
+  onTestFinished(() => mesh.close(0));
+  return mesh;
+}
+
+/** A real HTTP server. */
+export async function aServer(
+  listener: RequestListener,
+): Promise<{ server: Server; port: number }> {
+  const server = createServer(listener);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
+  onTestFinished(() => {
+    server.closeAllConnections();
+    server.close();
+  });
+  return { server, port: (server.address() as AddressInfo).port };
+}
+
+/** Registers an endpoint on this machine for 5 minutes, as an independent program would. */
+export async function registered(
+  controlPlane: string,
+  id: string,
+  port: number,
+  more: {
+    readonly service?: string;
+    readonly defaults?: ServiceDefaults;
+    readonly protocol?: Protocol;
+    readonly version?: string;
+  } = {},
+): Promise<ControlPlaneApi> {
+  const api = connectApi(controlPlane);
+  onTestFinished(() => api.close());
+  const { service = "orders", defaults, protocol = "http1" } = more;
+  const ports = [{ name: "http", port, protocol }];
+  const process = `${id}-process` as RegistrationId;
+  const labels =
+    more.version === undefined ? {} : { metadata: new Map([["version", more.version]]) };
+  const instance = anInstance({
+    id,
+    service,
+    ports,
+    leaseMs: 300_000,
+    registrationId: process,
+    ...labels,
+  });
+  await api.registry.register({ instance, defaults, leaseToken: new Uint8Array() });
+  return api;
+}

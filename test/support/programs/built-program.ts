@@ -1,0 +1,87 @@
+/** The command `weir` as it ships, bundled once for each state of the sources. It starts in a quarter of their time. */
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from "node:fs";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+
+/** What decides the bundle's content, beside `src`. */
+const INPUTS = [
+  "package.json",
+  "package-lock.json",
+  "scripts/build-program.mjs",
+  "scripts/program.mjs",
+];
+
+/** Longer than any run, so that no build is removed while a run still starts it. */
+const KEEP_UNUSED_MS = 6 * 3_600_000;
+
+/**
+ * Returns the path of the bundle of the current sources, and builds it first if there is none. A build's folder is
+ * named by the hash of its inputs and never changes, so it cannot be stale, and concurrent runs do not disturb each
+ * other. `dist` would not do: `npm pack` replaces it.
+ */
+export function builtProgram(root = ROOT): string {
+  const builds = join(root, "node_modules", ".cache", "weir-programs");
+  const home = join(builds, hashOfInputs(root));
+  if (existsSync(home)) {
+    utimesSync(home, new Date(), new Date());
+    return join(home, "dist", "apps", "cli", "main.js");
+  }
+  mkdirSync(builds, { recursive: true });
+  removeUnused(builds);
+  const fresh = mkdtempSync(`${home}.new-`);
+  try {
+    cpSync(join(root, "package.json"), join(fresh, "package.json"));
+    const script = join(root, "scripts", "build-program.mjs");
+    execFileSync(process.execPath, [script, join(fresh, "dist")], { stdio: "pipe" });
+    // A source that was saved during the build makes it the build of no known state.
+    if (home === join(builds, hashOfInputs(root))) publish(fresh, home);
+  } finally {
+    rmSync(fresh, { recursive: true, force: true });
+  }
+  return builtProgram(root);
+}
+
+function hashOfInputs(root: string): string {
+  const sources = readdirSync(join(root, "src"), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && !entry.name.endsWith(".test.ts"))
+    .map((entry) => relative(root, join(entry.parentPath, entry.name)));
+  const hash = createHash("sha256");
+  for (const path of [...INPUTS, ...sources.sort()]) {
+    const content = readFileSync(join(root, path));
+    hash.update(`${path} ${content.length}\n`).update(content);
+  }
+  return hash.digest("hex").slice(0, 16);
+}
+
+function publish(fresh: string, home: string): void {
+  try {
+    renameSync(fresh, home);
+  } catch (error) {
+    // Another process has built the same.
+    if (!existsSync(home)) throw error;
+  }
+}
+
+function removeUnused(builds: string): void {
+  for (const name of readdirSync(builds)) {
+    const usedAtMs = statSync(join(builds, name), { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - usedAtMs > KEEP_UNUSED_MS) {
+      rmSync(join(builds, name), { recursive: true, force: true });
+    }
+  }
+}

@@ -1,0 +1,16 @@
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import { repositoryFile } from "../docs/text-fences.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+
+/** @returns a folder with what a clone of the working tree would have. Nothing is installed or built in it. */
+export function freshClone(): string {
+  const clone = join(scratchFolder(), "weir");
+  const root = repositoryFile(".");
+  const list = ["ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "-z"];
+  const files = execFileSync("git", list, { cwd: root, encoding: "utf8" }).split("\0");
+  for (const file of files.filter((name) => name !== "" && existsSync(join(root, name))))
+    cpSync(join(root, file), join(clone, file), { recursive: true });
+  return clone;
+}

@@ -1,0 +1,78 @@
+import { spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import { expect, onTestFinished } from "vitest";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { RunningProcess } from "../harness/running-process.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+import { aControlPlaneServer, aMesh, aServer, registered } from "../mesh/mesh.ts";
+import { MAIN } from "./weir-process.ts";
+
+export const PORTS = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
+
+/** The interpreter itself: `python3` may be a version manager's script, which starts slowly. */
+const python = spawnSync("python3", ["-c", "import sys; print(sys.executable)"], {
+  encoding: "utf8",
+});
+export const hasPython = python.status === 0;
+
+/** Reacts to one signal as it is told, and ends with 9 at SIGVTALRM. */
+const PROGRAM = `
+import os, resource, signal, sys, time
+name, reaction, ends = sys.argv[1:]
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+def handle(*_):
+    os.write(1, f"got {name}\\n".encode())
+    if ends == "true": os._exit(3)
+signal.signal(signal.SIGVTALRM, lambda *_: os._exit(9))
+signal.signal(signal.Signals[name], {"handles": handle, "ignores": signal.SIG_IGN, "dies": signal.SIG_DFL}[reaction])
+os.write(1, b"up\\n")
+while True: time.sleep(0.05)`;
+
+/** The agent of a program, with a request of another client in flight. The test itself serves the instance's port. */
+export async function underLoad(flags: readonly string[], program: readonly string[]) {
+  const { address } = await aControlPlaneServer();
+  const { server, port } = await aServer(() => undefined);
+  const joins = ["--control-plane", address, "--service", "orders", "--port", `${port}`];
+  // Detached, so that it has no terminal, even where the test has one.
+  const command = ["--", python.stdout.trim(), "-IS", "-c", PROGRAM, ...program];
+  const agent = new RunningProcess(
+    process.execPath,
+    [MAIN, "agent", ...PORTS, ...joins, ...flags, ...command],
+    // The control plane above has set WEIR_LOG_LEVEL=silent in this process.
+    { cwd: scratchFolder(), detached: true, env: { PATH: process.env["PATH"] } },
+  );
+  onTestFinished(() => void agent.end("SIGKILL"));
+  await agent.line(/^up$/m);
+  const api = connectApi(address);
+  onTestFinished(() => api.close());
+  const states = async () => {
+    const request = { namespace: "default", service: "orders", metadata: new Map() };
+    const { instances } = await api.registry.listInstances(request);
+    return instances.filter(({ instance }) => instance.id !== "other").map(({ state }) => state);
+  };
+  await expect.poll(states).toEqual(["healthy"]);
+  const mesh = await aMesh(address, { subscribe: ["orders"] });
+  const answered = mesh
+    .fetch("http://orders.weir/", { method: "POST" })
+    .then(({ status }) => status, String);
+  const lost = answered.then((end) => Promise.reject(new Error(`${end}\n${agent.stderr}`)));
+  const [, response] = await Promise.race([once(server, "request"), lost]);
+  // The drain of a service's last instance waits for nothing.
+  await registered(address, "other", port);
+  const answer = () => {
+    response.end();
+    return answered;
+  };
+  return { agent, states, answer };
+}
+
+const REACTIONS = ["handles", "ignores", "dies"] as const;
+export const diedOf = (signal: NodeJS.Signals) => 128 + constants.signals[signal];
+export const deliveries = ({ stdout }: RunningProcess) => stdout.match(/^got .*/gm) ?? [];
+
+export function table(rows: readonly (readonly [NodeJS.Signals, ...string[]])[]) {
+  return rows.flatMap(([signal, ...flags]) =>
+    REACTIONS.map((reaction) => ({ signal, flags, reaction })),
+  );
+}

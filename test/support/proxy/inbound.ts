@@ -1,0 +1,36 @@
+import { onTestFinished } from "vitest";
+import type { Protocol } from "../../../src/core/model/instance.ts";
+import { serviceKey } from "../../../src/core/model/names.ts";
+import { InboundPath } from "../../../src/data-plane/request/inbound-path.ts";
+import { AccessLog } from "../../../src/data-plane/telemetry/access-log.ts";
+import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
+import { openInbound } from "../../../src/io/proxy/inbound-listener.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import { quietLog } from "../control-plane/control-plane.ts";
+import { anInstance } from "../registry/builders.ts";
+
+/** The port of an agent that hands its requests to the program at `port`. */
+export async function inboundTo(
+  port: number,
+  protocol: Protocol = "http1",
+  identity?: MeshIdentity,
+): Promise<number> {
+  const instance = anInstance({ service: "orders", ports: [{ name: "http", port, protocol }] });
+  const local = { key: "default/orders/o-1", instance, defaults: undefined, probe: undefined };
+  const accessLog = new AccessLog(quietLog);
+  const handler = new InboundPath(local, {
+    clock: systemClock,
+    accessLog,
+    connectTimeoutMs: 1_000,
+  });
+  const pools = new EndpointPools();
+  const service = serviceKey("default", "orders");
+  const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
+  const { address, stop } = await openInbound(listener, { pools, identity });
+  onTestFinished(async () => {
+    await stop(0);
+    pools.destroy();
+  });
+  return Number(address.slice(address.lastIndexOf(":") + 1));
+}

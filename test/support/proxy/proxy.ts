@@ -1,0 +1,186 @@
+import { createServer, type RequestListener, type Server } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import type { Endpoint } from "../../../src/core/model/endpoint.ts";
+import {
+  type Address,
+  NO_LOCALITY,
+  NO_METADATA,
+  type Protocol,
+} from "../../../src/core/model/instance.ts";
+import { withMeshTlsMark } from "../../../src/core/model/mesh-tls.ts";
+import { type InstanceId, type RegistrationId, serviceKey } from "../../../src/core/model/names.ts";
+import { type PathRoute, routeTable } from "../../../src/core/routing/match.ts";
+import { RequestPath, type ServiceLookup } from "../../../src/data-plane/request/request-path.ts";
+import { Sessions } from "../../../src/data-plane/request/sessions.ts";
+import { AccessLog } from "../../../src/data-plane/telemetry/access-log.ts";
+import { AllowedSockets } from "../../../src/data-plane/upstream/allowed-sockets.ts";
+import { poolKey } from "../../../src/data-plane/upstream/attempt-target.ts";
+import { Ejections } from "../../../src/data-plane/upstream/ejections.ts";
+import {
+  type ServiceSettings,
+  UpstreamService,
+} from "../../../src/data-plane/upstream/upstream-service.ts";
+import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
+import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
+import { ProxyListener, type ProxyListenerOptions } from "../../../src/io/proxy/proxy-listener.ts";
+import { systemClock } from "../../../src/io/system-clock.ts";
+import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
+import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
+import { seededRandom } from "../determinism/seeded-random.ts";
+
+/** A real agent data path over loopback sockets, with one service, `orders`. */
+export interface TestProxy {
+  readonly address: string;
+  readonly port: number;
+  readonly url: string;
+  readonly listener: ProxyListener;
+  readonly pools: EndpointPools;
+  readonly path: RequestPath;
+  readonly service: UpstreamService;
+  readonly accessLines: object[];
+  retire(id: string): void;
+  stop(): Promise<void>;
+}
+
+export interface TestProxyOptions {
+  readonly settings?: Partial<ServiceSettings>;
+  readonly routes?: readonly PathRoute[];
+  readonly maxInFlight?: number;
+  readonly listen?: string;
+  readonly takeOver?: boolean;
+  /** Calls all endpoints by mutual TLS. */
+  readonly identity?: MeshIdentity | undefined;
+  readonly listener?: Partial<ProxyListenerOptions>;
+}
+
+const SETTINGS: ServiceSettings = {
+  policy: "round_robin",
+  connectTimeoutMs: 1_000,
+  requestTimeoutMs: 10_000,
+  idleTimeoutMs: 10_000,
+  retryAttempts: 2,
+  maxConnectionsPerEndpoint: 64,
+};
+
+export async function startProxy(
+  endpoints: readonly Endpoint[],
+  options: TestProxyOptions = {},
+): Promise<TestProxy> {
+  const settings = { ...SETTINGS, ...options.settings };
+  const sockets = new AllowedSockets(["/"]);
+  const service = new UpstreamService(serviceKey("default", "orders"), settings, sockets);
+  const { identity } = options;
+  service.transport.update(identity?.trust().mode);
+  const marked = (one: Endpoint) => ({ ...one, metadata: withMeshTlsMark(one.metadata) });
+  service.update(identity === undefined ? endpoints : endpoints.map(marked));
+  const accessLines: object[] = [];
+  const random = seededRandom(7);
+  const pools = new EndpointPools(identity);
+  const ejections = new Ejections({
+    clock: systemClock,
+    random,
+    prober: tcpProber,
+    retirePool: (key) => pools.retire(key),
+  });
+  const path = new RequestPath({
+    clock: systemClock,
+    random,
+    table: tableOf(service),
+    routes: routeTable("default", options.routes ?? []),
+    accessLog: new AccessLog(logTo(accessLines), "all"),
+    ejections,
+    sessions: new Sessions(sessionSigner(undefined)),
+    ...(options.maxInFlight === undefined ? {} : { maxInFlight: options.maxInFlight }),
+  });
+  const listener = new ProxyListener({ handler: path, pools, ...options.listener });
+  const address = await listener.listen(options.listen ?? "127.0.0.1:0", {
+    takeOver: options.takeOver ?? false,
+  });
+  return {
+    address,
+    port: Number(address.slice(address.lastIndexOf(":") + 1)),
+    url: `http://${address}`,
+    listener,
+    pools,
+    path,
+    service,
+    accessLines,
+    retire: (id) => pools.retire(poolKey(service.key, id, `${id}-run`)),
+    stop: async () => {
+      await listener.stop(0);
+      ejections.stop();
+      pools.destroy();
+    },
+  };
+}
+
+function tableOf(service: UpstreamService): ServiceLookup {
+  const lookup = (namespace: string, name: string): UpstreamService | undefined =>
+    serviceKey(namespace, name) === service.key ? service : undefined;
+  return { lookup, waitFor: async (namespace, name) => lookup(namespace, name) };
+}
+
+function logTo(lines: object[]) {
+  const keep = (fields: object) => void lines.push(fields);
+  return { debug: keep, info: keep, warn: keep, error: keep };
+}
+
+export function endpointAt(
+  id: string,
+  port: number,
+  address?: Address,
+  protocol: Protocol = "http1",
+): Endpoint {
+  return {
+    id: id as InstanceId,
+    registrationId: `${id}-run` as RegistrationId,
+    address: address ?? { kind: "ip", value: "127.0.0.1" },
+    ports: [{ name: "http", port, protocol }],
+    weight: 100,
+    priority: 0,
+    locality: NO_LOCALITY,
+    state: "healthy",
+    metadata: NO_METADATA,
+    hash: 0n,
+    operatorRevision: 0,
+  };
+}
+
+/** A real HTTP server on a free port. */
+export async function startServer(
+  listener: RequestListener,
+): Promise<{ server: Server; port: number; stop(): Promise<void> }> {
+  const server = createServer(listener);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  return {
+    server,
+    port: (server.address() as AddressInfo).port,
+    stop: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
+  };
+}
+
+/** A closed port, which was free a moment ago. */
+export async function closedPort(): Promise<number> {
+  const { port, stop } = await startServer(() => {});
+  await stop();
+  return port;
+}
+
+/** Sends bytes and resolves with everything received until the other side closes. */
+export function sendRaw(port: number, bytes: string | Buffer): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(port, "127.0.0.1");
+    let received = "";
+    socket.setEncoding("latin1");
+    socket.on("data", (text) => {
+      received += text;
+    });
+    socket.on("error", reject);
+    socket.on("close", () => resolve(received));
+    socket.write(bytes);
+  });
+}

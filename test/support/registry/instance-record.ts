@@ -1,0 +1,24 @@
+import type { RegistrationId, ServiceKey } from "../../../src/core/model/names.ts";
+import type { ServedProcess } from "../../../src/core/registry/instance-state.ts";
+import { LeaseGroup } from "../../../src/core/registry/lease.ts";
+import { InstanceRecord, ServiceEntry } from "../../../src/core/registry/record.ts";
+import { aProcess } from "./registry.ts";
+
+/** Time of the first registration in all of these records. */
+export const FIRST_REGISTERED_HLC = 1_700_000_000_000 * 1024 + 5;
+
+/** A registry's record of an instance of `default/orders`. */
+export function aRecord(
+  registrationId: string,
+  generation: number,
+  leaseMs = 15_000,
+): InstanceRecord {
+  const service = new ServiceEntry<InstanceRecord>(
+    "default/orders" as ServiceKey,
+    "default",
+    "orders",
+  );
+  const of = { registrationId: registrationId as RegistrationId, generation, leaseMs };
+  const process = aProcess(of, { firstHlc: FIRST_REGISTERED_HLC }) as ServedProcess;
+  return new InstanceRecord(service, process, new LeaseGroup(leaseMs, "", 0));
+}

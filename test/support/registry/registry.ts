@@ -1,0 +1,72 @@
+import type { ServiceDefaults } from "../../../src/core/model/instance.ts";
+import type { ValidInstance } from "../../../src/core/model/validate-instance.ts";
+import { type ProcessState, UNDECIDED } from "../../../src/core/registry/instance-state.ts";
+import type { InstanceRecord } from "../../../src/core/registry/record.ts";
+import { Registry } from "../../../src/core/registry/registry.ts";
+import type { RegistryListener } from "../../../src/core/registry/registry-listener.ts";
+import type { RegistryOptions } from "../../../src/core/registry/registry-options.ts";
+import { aLease, anInstance } from "./builders.ts";
+
+const nothing = (): void => undefined;
+
+/** The registry of replica `us`. */
+export function aRegistry(
+  listener: Partial<RegistryListener> = {},
+  options: Partial<RegistryOptions> = {},
+): Registry {
+  return new Registry(
+    {
+      upserted: nothing,
+      removed: nothing,
+      serviceChanged: nothing,
+      written: nothing,
+      handedOver: nothing,
+      ...listener,
+    },
+    { self: { replicaId: "us", epoch: 1 }, ...options },
+  );
+}
+
+/** A process of an instance, as its owner, by default the replica `them`, tells of it. */
+export function aProcess(
+  of: Parameters<typeof anInstance>[0] = {},
+  more: Partial<ProcessState> & {
+    readonly owner?: string;
+    readonly adoption?: number;
+    readonly revision?: number;
+    readonly isSuspect?: boolean;
+    readonly defaults?: ServiceDefaults;
+  } = {},
+): ProcessState {
+  const {
+    owner = "them",
+    adoption = 0,
+    revision = 0,
+    isSuspect = false,
+    defaults,
+    ...state
+  } = more;
+  const instance: ValidInstance = anInstance(of);
+  return {
+    registrationId: instance.registrationId,
+    firstHlc: 1_000,
+    attachment: {
+      ...{ instance, defaults, adoption, revision, isSuspect },
+      owner: { replicaId: owner, epoch: 1 },
+    },
+    decision: UNDECIDED,
+    end: undefined,
+    ...state,
+  };
+}
+
+/** Merges what another replica knows of an instance of `default/orders`. @returns its record */
+export function merged(registry: Registry, ...state: readonly ProcessState[]): InstanceRecord {
+  const { id = "a" } = state[0]?.attachment?.instance ?? {};
+  const lease = aLease(id);
+  const time = { nowMs: 0, wallMs: 1_700_000_000_000 };
+  registry.merge(lease.service, lease.instanceId, state, time);
+  const record = registry.find(lease);
+  if (record === undefined) throw new Error(`there is no ${id}`);
+  return record;
+}

@@ -1,0 +1,273 @@
+import type { Random } from "../../../src/core/model/random.ts";
+import type { Clock } from "../../../src/ports/clock.ts";
+import { FakeBus, type FakeNetwork, type Packet } from "./fake-bus.ts";
+
+/** Faults of the link from one node to another. Shares are between 0 and 1. */
+export interface LinkFaults {
+  /** Messages that are lost without notice to the sender. */
+  dropShare: number;
+  /** Messages that arrive twice. */
+  duplicateShare: number;
+  /** Messages that later ones overtake; all others keep their order, whatever their delays. */
+  reorderShare: number;
+  /** Shortest and longest delay, uniformly distributed. */
+  delayMs: readonly [number, number];
+  /** All messages are lost, while the nodes stay connected to their servers. */
+  isCut: boolean;
+}
+
+/** A local network. */
+export const CALM: Readonly<LinkFaults> = {
+  dropShare: 0,
+  duplicateShare: 0,
+  reorderShare: 0,
+  delayMs: [0, 2],
+  isCut: false,
+};
+
+/** Longest extra delay of an overtaken message. */
+const REORDER_MS = 50;
+
+/** A NATS server disconnects a client that does not read for this long. Source: its `write_deadline`. */
+const CUT_OFF_AFTER_MS = 10_000;
+
+interface Link extends LinkFaults {
+  /** Arrival time of the last ordered message. */
+  lastDueMs: number;
+  /** Ordered messages under way. Each timer delivers the first one, so rounded times cannot swap two. */
+  readonly inOrder: (() => void)[];
+}
+
+/** How often each fault happened. */
+export interface FiredFaults {
+  dropped: number;
+  cut: number;
+  duplicated: number;
+  reordered: number;
+  lostWithConnection: number;
+  frozen: number;
+}
+
+export interface FakeBusNetworkOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  /** The default is that of a NATS server. */
+  readonly maxPayloadBytes?: number;
+  /** Shortest and longest time until a node connects, uniformly distributed, as with the adapter's first waits. */
+  readonly reconnectMs?: readonly [number, number];
+}
+
+/**
+ * A message bus in memory on a fake clock. The same seed and the same calls give the same deliveries. Faults
+ * are set per link, from node to node; `outage` affects all nodes.
+ */
+export class FakeBusNetwork implements FakeNetwork {
+  readonly clock: Clock;
+  readonly maxPayloadBytes: number;
+  readonly fired: FiredFaults = {
+    dropped: 0,
+    cut: 0,
+    duplicated: 0,
+    reordered: 0,
+    lostWithConnection: 0,
+    frozen: 0,
+  };
+  readonly #random: Random;
+  readonly #reconnectMs: readonly [number, number];
+  readonly #nodes = new Map<string, FakeBus>();
+  readonly #links = new Map<string, Link>();
+  readonly #away = new Set<string>();
+  readonly #frozen = new Map<
+    string,
+    { readonly sinceMs: number; readonly waiting: (() => void)[] }
+  >();
+  #default: LinkFaults = { ...CALM };
+  #isDown = false;
+
+  constructor({ clock, random, maxPayloadBytes, reconnectMs }: FakeBusNetworkOptions) {
+    this.clock = clock;
+    this.#random = random;
+    this.maxPayloadBytes = maxPayloadBytes ?? 1024 * 1024;
+    this.#reconnectMs = reconnectMs ?? [0, 200];
+  }
+
+  /** Adds a node, which connects soon. It replaces a node of the same name, as after a crash. */
+  join(name: string): FakeBus {
+    this.#nodes.get(name)?.leave();
+    const node = new FakeBus(name, this);
+    this.#nodes.set(name, node);
+    this.#away.delete(name);
+    this.#frozen.delete(name);
+    this.#connectSoon(node);
+    return node;
+  }
+
+  /** The faults of one direction, to be read and set. */
+  link(from: string, to: string): LinkFaults {
+    return this.#linkOf(from, to);
+  }
+
+  /** Sets faults for all links, including future ones. */
+  everyLink(faults: Partial<LinkFaults>): void {
+    this.#default = { ...this.#default, ...faults };
+    for (const link of this.#links.values()) Object.assign(link, faults);
+  }
+
+  /** Cuts all links from `from` to `to`, and leaves the opposite direction unchanged. */
+  cut(from: readonly string[], to: readonly string[]): void {
+    for (const a of from) {
+      for (const b of to) if (a !== b) this.#linkOf(a, b).isCut = true;
+    }
+  }
+
+  /** Cuts all links between the two groups. */
+  partition(one: readonly string[], other: readonly string[]): void {
+    this.cut(one, other);
+    this.cut(other, one);
+  }
+
+  /** Ends all faults of links. Disconnected and frozen nodes stay as they are. */
+  calm(): void {
+    this.everyLink(CALM);
+  }
+
+  /** Stops the servers; messages under way are lost. */
+  outage(): void {
+    this.#isDown = true;
+    for (const node of this.#nodes.values()) node.disconnected();
+  }
+
+  /** Starts the servers again; each node connects at its next attempt. */
+  restore(): void {
+    this.#isDown = false;
+    for (const node of this.#nodes.values()) this.#connectSoon(node);
+  }
+
+  /** Disconnects one node; messages under way to it are lost. */
+  disconnect(name: string): void {
+    this.#away.add(name);
+    const node = this.#nodes.get(name);
+    node?.disconnected();
+  }
+
+  connect(name: string): void {
+    this.#away.delete(name);
+    const node = this.#nodes.get(name);
+    if (node !== undefined) this.#connectSoon(node);
+  }
+
+  /** Ends a process without a goodbye. */
+  kill(name: string): void {
+    this.#nodes.get(name)?.leave();
+  }
+
+  /** Stops a process from reading. The test must hold its timers as well. */
+  freeze(name: string): void {
+    if (!this.#frozen.has(name)) {
+      this.#frozen.set(name, { sinceMs: this.clock.nowMs(), waiting: [] });
+      this.fired.frozen++;
+    }
+  }
+
+  /** Lets the process read waiting messages, unless the server has disconnected it meanwhile. */
+  thaw(name: string): void {
+    const frozen = this.#frozen.get(name);
+    const node = this.#nodes.get(name);
+    this.#frozen.delete(name);
+    if (frozen === undefined || node === undefined) return;
+    const isCutOff =
+      frozen.waiting.length > 0 && this.clock.nowMs() - frozen.sinceMs >= CUT_OFF_AFTER_MS;
+    if (!isCutOff) for (const arrive of frozen.waiting) arrive();
+    else {
+      this.fired.lostWithConnection += frozen.waiting.length;
+      node.disconnected();
+      this.#connectSoon(node);
+    }
+  }
+
+  /** For nodes. @returns the number of nodes with a listener */
+  broadcast(from: FakeBus, packet: Packet): number {
+    let count = 0;
+    for (const node of this.#nodes.values()) {
+      if (node === from || !node.hears(packet.subject)) continue;
+      count++;
+      this.send(from, node, () => node.receive(packet));
+    }
+    return count;
+  }
+
+  /** For nodes: calls `arrive` when the message reaches `to`, unless a fault loses it. */
+  send(from: FakeBus, to: FakeBus, arrive: () => void): void {
+    const link = this.#linkOf(from.name, to.name);
+    if (link.isCut) {
+      this.fired.cut++;
+      return;
+    }
+    if (this.#happens(link.dropShare)) {
+      this.fired.dropped++;
+      return;
+    }
+    this.#schedule(link, to, arrive);
+    if (this.#happens(link.duplicateShare)) {
+      this.fired.duplicated++;
+      this.#schedule(link, to, arrive);
+    }
+  }
+
+  /** For nodes: the delay of one message. */
+  latencyMs([from, to]: readonly [number, number] = this.#default.delayMs): number {
+    return from + this.#random() * (to - from);
+  }
+
+  /** For nodes: removes a closed node. */
+  leave(node: FakeBus): void {
+    if (this.#nodes.get(node.name) === node) this.#nodes.delete(node.name);
+  }
+
+  #schedule(link: Link, to: FakeBus, arrive: () => void): void {
+    const nowMs = this.clock.nowMs();
+    const dueMs = nowMs + this.latencyMs(link.delayMs);
+    const { session } = to;
+    const task = (): void => this.#arrive(to, session, arrive);
+    if (this.#happens(link.reorderShare)) {
+      this.fired.reordered++;
+      this.clock.after(dueMs - nowMs + this.#random() * REORDER_MS, task);
+      return;
+    }
+    link.lastDueMs = Math.max(dueMs, link.lastDueMs);
+    link.inOrder.push(task);
+    this.clock.after(link.lastDueMs - nowMs, () => link.inOrder.shift()?.());
+  }
+
+  #arrive(to: FakeBus, session: number, arrive: () => void): void {
+    if (to.session !== session) {
+      this.fired.lostWithConnection++;
+      return;
+    }
+    const frozen = this.#frozen.get(to.name);
+    if (frozen === undefined) arrive();
+    else frozen.waiting.push(() => this.#arrive(to, session, arrive));
+  }
+
+  #connectSoon(node: FakeBus): void {
+    const { session } = node;
+    this.clock.after(this.latencyMs(this.#reconnectMs), () => {
+      const isThis = this.#nodes.get(node.name) === node && node.session === session;
+      if (isThis && !this.#isDown && !this.#away.has(node.name)) node.connected();
+    });
+  }
+
+  #happens(share: number): boolean {
+    return share > 0 && this.#random() < share;
+  }
+
+  #linkOf(from: string, to: string): Link {
+    const key = `${from} ${to}`;
+    let link = this.#links.get(key);
+    if (link === undefined) {
+      link = { ...this.#default, lastDueMs: 0, inOrder: [] };
+      this.#links.set(key, link);
+    }
+    return link;
+  }
+}

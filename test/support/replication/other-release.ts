@@ -1,0 +1,18 @@
+import { Envelope } from "../../../src/gen/weir/replication/v1/replication.ts";
+import { repeat } from "../../../src/timing/repeat.ts";
+import type { ReplicaPair } from "./replica-pair.ts";
+import { aHeartbeat } from "./replication.ts";
+
+/** Sends the heartbeats of a replica of another release. @returns stops it */
+export function otherRelease(
+  pair: ReplicaPair,
+  id: string,
+  { protocolVersion = 2, capabilities = [] as string[] } = {},
+) {
+  const { bus, codec, subjects } = pair.join(id);
+  return repeat(pair.clock, 1_000, () => {
+    const heartbeat = aHeartbeat(id, 1, { capabilities, wallMs: pair.clock.wallMs() });
+    const envelope = { ...Envelope.decode(codec.encode(heartbeat)), protocolVersion };
+    bus.publish(subjects.of("hb", id), Envelope.encode(envelope).finish());
+  });
+}

@@ -1,0 +1,38 @@
+import {
+  type Authority,
+  DAY_MS,
+  type Root,
+} from "../../../src/apps/control-plane/identity/core/authority.ts";
+import {
+  newToken,
+  type TokenOptions,
+} from "../../../src/apps/control-plane/identity/core/tokens.ts";
+
+/** An active root whose texts are all its name. */
+export const root = (name: string): Root => ({
+  ...{ cert: name, anchor: name, pin: name, chain: "", cross: `${name}-cross`, succession: "" },
+  ...{ isOwn: false, expiresAtMs: Infinity, state: "active", untilMs: 0 },
+});
+
+/** Its holder is `ID.k`. */
+export const replica = (id: string) => ({
+  replicaId: id,
+  holder: `${id}.k`,
+  publicKey: id,
+  sealed: "",
+});
+
+/** A strict cluster of one replica. */
+export const BASE: Authority = {
+  ...{ id: "a", trustDomain: "weir", version: 1, trustVersion: 1, generation: 1, mode: "strict" },
+  ...{ leafLifeMs: DAY_MS, longLeavesUntilMs: 0, tokens: [], revoked: [] },
+  roots: [root("A")],
+  replicas: [replica("one")],
+};
+
+/** Made at time 0. */
+export function aToken(params: Partial<TokenOptions> = {}, id = "t") {
+  const usual = { role: "service", names: ["shop/cart"], isBearer: false, uses: 0 };
+  const made = { id, secretHash: "hash", createdBy: "admin" };
+  return newToken({ ...usual, ttlMs: undefined, ...params }, made, 0);
+}

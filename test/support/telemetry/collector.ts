@@ -1,0 +1,50 @@
+import { aServer } from "../mesh/mesh.ts";
+
+/** A span as OTLP names it, with its attributes as a record. */
+export interface ReceivedSpan {
+  readonly traceId: string;
+  readonly spanId: string;
+  /** `undefined` for the first span of a trace. */
+  readonly parentSpanId?: string;
+  readonly name: string;
+  readonly kind: number;
+  readonly status: { readonly code?: number };
+  readonly attributes: Readonly<Record<string, string | number>>;
+  /** Of its resource. */
+  readonly serviceName: string;
+}
+
+/** Numbers of span kinds. Source: trace.proto of OTLP. */
+export const KIND = { server: 2, client: 3 };
+
+type Fields = readonly {
+  readonly key: string;
+  readonly value: { readonly stringValue?: string; readonly intValue?: number };
+}[];
+
+function recordOf(fields: Fields): Record<string, string | number> {
+  const pairs = fields.map(({ key, value }) => [key, value.stringValue ?? Number(value.intValue)]);
+  return Object.fromEntries(pairs);
+}
+
+/** A server that takes spans as a collector of OpenTelemetry does, OTLP in JSON. */
+export async function aCollector(): Promise<{ url: string; spans: readonly ReceivedSpan[] }> {
+  const spans: ReceivedSpan[] = [];
+  const { port } = await aServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    if (request.url !== "/v1/traces" || request.method !== "POST") {
+      response.writeHead(404).end();
+      return;
+    }
+    for (const { resource, scopeSpans } of JSON.parse(body).resourceSpans) {
+      const serviceName = String(recordOf(resource.attributes)["service.name"]);
+      for (const { spans: received } of scopeSpans) {
+        for (const span of received) {
+          spans.push({ ...span, attributes: recordOf(span.attributes), serviceName });
+        }
+      }
+    }
+    response.writeHead(200, { "content-type": "application/json" }).end("{}");
+  });
+  return { url: `http://127.0.0.1:${port}`, spans };
+}

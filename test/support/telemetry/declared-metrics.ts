@@ -1,0 +1,103 @@
+/** The metrics as the sources declare them. A running mesh would show some only in rare states. */
+import { globSync, readFileSync } from "node:fs";
+import ts from "typescript";
+import { repositoryFile } from "../docs/text-fences.ts";
+
+export interface DeclaredMetric {
+  readonly name: string;
+  readonly type: string;
+  readonly labels: readonly string[];
+  readonly help: string;
+}
+
+const NAME = /^(weir|nodejs|process)_[a-z_]+$/;
+
+const read = (path: string) => readFileSync(repositoryFile(path), "utf8");
+
+function below(node: ts.Node): ts.Node[] {
+  const all = [node];
+  ts.forEachChild(node, (child) => void all.push(...below(child)));
+  return all;
+}
+
+/** The declaration of that name which is nearest to `use`. */
+function declarationOf(use: ts.Identifier): ts.Node | undefined {
+  for (let scope = use.parent; scope !== undefined; scope = scope.parent) {
+    if (!ts.isBlock(scope) && !ts.isSourceFile(scope)) continue;
+    const found = scope.statements
+      .flatMap((one): readonly ts.NamedDeclaration[] => {
+        if (ts.isVariableStatement(one)) return one.declarationList.declarations;
+        return ts.isFunctionDeclaration(one) ? [one] : [];
+      })
+      .find(({ name }) => name?.getText() === use.text);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+/** `start`, and the functions and constants of its file that it uses, directly or not, with what is pushed to them. */
+function reachedFrom(start: readonly ts.Node[]): Set<ts.Node> {
+  const nodes = new Set(start.flatMap(below));
+  for (const node of nodes) {
+    if (!ts.isIdentifier(node)) continue;
+    if (ts.isPropertyAccessExpression(node.parent) && node.parent.name === node) continue;
+    const declaration = declarationOf(node);
+    if (declaration === undefined) continue;
+    const pushes = below(ts.findAncestor(declaration, ts.isBlock) ?? declaration).filter(
+      (one) => ts.isCallExpression(one) && one.expression.getText() === `${node.text}.push`,
+    );
+    for (const one of [declaration, ...pushes].flatMap(below)) nodes.add(one);
+  }
+  return nodes;
+}
+
+function labelsIn(start: readonly ts.Node[]): string[] {
+  const names = [...reachedFrom(start)]
+    .filter(ts.isObjectLiteralExpression)
+    .filter(({ parent }) => (parent as ts.NamedDeclaration).name?.getText() === "labels")
+    .flatMap(({ properties }) => properties.flatMap(({ name }) => name?.getText() ?? []));
+  return [...new Set(names)].sort();
+}
+
+/** A declaration is a call `gauge(name, help, samples)`, or a row `[name, help]` of a table that a loop writes. */
+function metricsAt(node: ts.Node, prefix: string): DeclaredMetric[] {
+  const isRow = ts.isArrayLiteralExpression(node);
+  if (!isRow && !ts.isCallExpression(node)) return [];
+  const [first, second] = isRow ? node.elements : node.arguments;
+  const name =
+    first
+      ?.getText()
+      .slice(1, -1)
+      .replace(/\$\{prefix\}/, prefix) ?? "";
+  if (second === undefined || !NAME.test(name)) return [];
+  const writer = isRow ? ts.findAncestor(node, ts.isBlock) : node;
+  const type = /\b(counter|gauge|histogram)\(/.exec(writer?.getText() ?? "")?.[1];
+  const help = [...reachedFrom([second])].find(ts.isStringLiteral)?.text;
+  if (writer === undefined || type === undefined || help === undefined) return [];
+  return [{ name, type, labels: labelsIn([writer]), help }];
+}
+
+/** The files that several programs share, by the function that writes their metrics. */
+const SHARED: Readonly<Record<string, string>> = {
+  routeMetrics: "src/core/telemetry/route-metrics.ts",
+  connectionMetrics: "src/core/telemetry/connection-metrics.ts",
+};
+
+function metricsIn(path: string, prefix = ""): DeclaredMetric[] {
+  const text = read(path);
+  if (!text.includes("MetricsText")) return [];
+  const shared = [...text.matchAll(/(\w+)\(\s*text,\s*"(\w+)"/g)].flatMap(([, name = "", given]) =>
+    SHARED[name] ? metricsIn(SHARED[name], given) : [],
+  );
+  const nodes = below(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
+  return [...shared, ...nodes.flatMap((node) => metricsAt(node, prefix))];
+}
+
+/** @param folder of a program */
+export function declaredMetrics(folder: string): DeclaredMetric[] {
+  const own = globSync(`${folder}/**/*.ts`, {
+    cwd: repositoryFile("."),
+    exclude: ["**/*.test.ts"],
+  });
+  return own.flatMap((path) => metricsIn(path)).sort((a, b) => (a.name < b.name ? -1 : 1));
+}

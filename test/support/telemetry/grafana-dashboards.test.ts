@@ -1,0 +1,103 @@
+import { execFileSync } from "node:child_process";
+import { describe, expect, test } from "vitest";
+import { repositoryFile } from "../docs/text-fences.ts";
+import { scratchFolder } from "../harness/scratch-folder.ts";
+import { dashboardsIn, type Variable } from "./grafana-dashboards.ts";
+
+/** packaging/grafana follows the rules of Grafana's dashboard-linter. Source: its docs/rules, June 2026. */
+
+const DATASOURCE = "$datasource";
+
+/** Those that the dashboards use, of the many that Grafana knows. */
+const UNITS = ["short", "s", "bytes", "reqps", "ops", "percentunit", "bool_yes_no"];
+
+const METRIC = /\b(?:weir|nodejs|process)_\w+/g;
+
+test("the files are what scripts/grafana-dashboards.mjs writes", () => {
+  const folder = scratchFolder();
+  execFileSync(process.execPath, [repositoryFile("scripts/grafana-dashboards.mjs"), folder]);
+  expect(dashboardsIn()).toEqual(dashboardsIn(folder));
+});
+
+test.each([
+  ["Failed", 0, "green"],
+  ["Failed", 1, "red"],
+  ["Refused", 0.11, "red"],
+  ["Healthy instances", 0, "red"],
+  ["Healthy instances", 80, "green"],
+  ["Requests", 5_000, "text"],
+  ["NATS", 0, "red"],
+  ["Leaders", 1, "green"],
+  ["Leaders", 2, "red"],
+  ["CA ends in", 30 * 86_400, "red"],
+])("the figure %s at %d is %s", (name, figure, colour) => {
+  const panel = dashboardsIn()
+    .flatMap(({ panels }) => panels)
+    .find(({ type, title }) => type === "stat" && title === name);
+  const steps = panel?.fieldConfig.defaults.thresholds?.steps ?? [];
+  expect(steps.findLast(({ value }) => figure >= (value ?? figure))?.color).toBe(colour);
+});
+
+describe.each(dashboardsIn())("$title", ({ id, uid, editable, templating, panels }) => {
+  const variable = (name: string): Variable | undefined =>
+    templating.list.find((one) => one.name === name);
+
+  test("can be imported, and is not edited in place", () => {
+    expect({ id, editable }).toEqual({ id: null, editable: false });
+    expect(uid).toMatch(/^[a-z-]{8,40}$/);
+  });
+
+  test("lets the user choose the data source, the jobs and the instances", () => {
+    const sources = templating.list.filter(({ type }) => type === "datasource");
+    expect(sources).toMatchObject([
+      { name: "datasource", label: "Data source", query: "prometheus" },
+    ]);
+    const choice = { type: "query", multi: true, allValue: ".+" };
+    expect(variable("job")).toMatchObject({ ...choice, label: "Job" });
+    expect(variable("instance")).toMatchObject({ ...choice, label: "Instance" });
+    for (const { type, refresh, datasource } of templating.list) {
+      if (type !== "query") continue;
+      expect(refresh).toBe(2);
+      expect(datasource?.uid).toBe(DATASOURCE);
+    }
+  });
+
+  test.each(panels)("$title: title, description, unit and data source", (panel) => {
+    expect(panel.title).not.toBe("");
+    expect(panel.description).not.toBe("");
+    expect(UNITS).toContain(panel.fieldConfig.defaults.unit);
+    expect(panel.targets).not.toEqual([]);
+    for (const { datasource } of [panel, ...panel.targets]) {
+      expect(datasource.uid).toBe(DATASOURCE);
+    }
+  });
+
+  test.each(panels.flatMap(({ title, targets }) => targets.map(({ expr }) => ({ title, expr }))))(
+    "$title: $expr",
+    ({ expr }) => {
+      const metrics = expr.match(METRIC) ?? [];
+      const filtered = expr.match(
+        /\b(?:weir_agent_\w+\{agent=~"\$agent"|(?!weir_agent_)\w+\{job=~"\$job", instance=~"\$instance")/g,
+      );
+      expect(metrics).not.toEqual([]);
+      expect(filtered).toHaveLength(metrics.length);
+      const counters = metrics.filter((name) => /_(?:total|bucket|sum)$/.test(name));
+      const rates = expr.match(/rate\(\w+\{[^}]*\}\[\$__rate_interval\]\)/g) ?? [];
+      expect(rates).toHaveLength(counters.length);
+    },
+  );
+
+  test("every figure has colours of its own, and shows the present", () => {
+    for (const { title, fieldConfig, targets } of panels.filter(({ type }) => type === "stat")) {
+      expect(fieldConfig.defaults.thresholds?.steps[0]?.value, title).toBeNull();
+      expect(targets, title).toMatchObject([{ instant: true }]);
+    }
+  });
+
+  test("no panel covers another", () => {
+    const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
+      Array.from({ length: w * h }, (_, i) => `${x + (i % w)} ${y + Math.floor(i / w)}`),
+    );
+    expect(new Set(cells).size).toBe(cells.length);
+  });
+});

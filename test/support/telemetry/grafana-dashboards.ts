@@ -1,0 +1,77 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { repositoryFile } from "../docs/text-fences.ts";
+import type { Prometheus } from "../third-party/prometheus.ts";
+
+export interface Panel {
+  readonly type: string;
+  readonly title: string;
+  readonly description: string;
+  readonly datasource: { readonly uid: string };
+  readonly gridPos: {
+    readonly x: number;
+    readonly y: number;
+    readonly w: number;
+    readonly h: number;
+  };
+  readonly fieldConfig: {
+    readonly defaults: {
+      readonly unit: string;
+      readonly noValue?: string;
+      readonly thresholds?: {
+        readonly steps: readonly { readonly color: string; readonly value: number | null }[];
+      };
+    };
+  };
+  readonly targets: readonly {
+    readonly expr: string;
+    readonly instant?: boolean;
+    readonly datasource: { readonly uid: string };
+  }[];
+}
+
+export interface Variable {
+  readonly name: string;
+  readonly label: string;
+  readonly type: string;
+  readonly query: string | { readonly query: string };
+  readonly datasource?: { readonly uid: string };
+  readonly refresh?: number;
+  readonly multi?: boolean;
+  readonly allValue?: string;
+}
+
+export interface Dashboard {
+  readonly id: null;
+  readonly uid: string;
+  readonly title: string;
+  readonly editable: boolean;
+  readonly schemaVersion: number;
+  readonly templating: { readonly list: readonly Variable[] };
+  readonly panels: readonly Panel[];
+}
+
+/** @param folder in the repository, or an absolute one. */
+export function dashboardsIn(folder = repositoryFile("packaging/grafana")): Dashboard[] {
+  const files = readdirSync(folder).filter((name) => name.endsWith(".json"));
+  return files.map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
+}
+
+/** As Grafana fills it in for `default/orders`, when everything else is selected. */
+export function filledIn(expression: string, interval = "6s"): string {
+  return expression
+    .replaceAll(/\$(?:job|instance)\b/g, ".+")
+    .replaceAll("$agent", ".*")
+    .replaceAll("$service", "default/orders")
+    .replaceAll("$__rate_interval", interval);
+}
+
+/** The titles of the panels for which none of the queries gives a value. */
+export async function emptyPanels(prometheus: Prometheus): Promise<string[]> {
+  const empty: string[] = [];
+  for (const { title, targets } of dashboardsIn().flatMap(({ panels }) => panels)) {
+    const answers = await Promise.all(targets.map(({ expr }) => prometheus.query(filledIn(expr))));
+    if (answers.flat().length === 0) empty.push(title);
+  }
+  return empty;
+}
