@@ -1,7 +1,7 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { hadStreamBacklog } from "./listener/admission.ts";
+import type { Admission } from "./listener/admission.ts";
 
 interface HeapLimits {
   /** Both halves of the young generation together. */
@@ -41,11 +41,14 @@ export function keepHeapSmall(): void {
  * For a proxy. Under a burst of short connections, V8 would grow its heap by 150 MB. It reads `--max-semi-space-size` only
  * at the start of the process, but the factor of growth each time.
  */
-export function limitHeapGrowth(): void {
+export function limitHeapGrowth(admission: Admission): void {
   let flags = "";
   const update = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space");
-    const wanted = growthFlags(hadStreamBacklog() ? WITH_BACKLOG : USUAL, young?.space_size ?? 0);
+    const wanted = growthFlags(
+      admission.hadStreamBacklog ? WITH_BACKLOG : USUAL,
+      young?.space_size ?? 0,
+    );
     if (wanted !== flags) setFlagsFromString(wanted);
     flags = wanted;
   };

@@ -5,7 +5,7 @@ import type { ListenerState, ProcessState, StateDirectoryState } from "../api/se
 import { errorMessage } from "../core/model/mesh-error.ts";
 import type { ServerCertificates } from "../ports/certificates.ts";
 import type { FinishedCallCount, ServerHost } from "../ports/server-host.ts";
-import { isOverloaded } from "./listener/admission.ts";
+import type { Admission } from "./listener/admission.ts";
 import { countOpenFiles, openFilesLimit } from "./open-files.ts";
 
 /** Ten samples a second find every lag that a user would notice. */
@@ -18,6 +18,7 @@ const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 
 
 /** Facts about a server's ports, for operators. */
 export interface PortFacts {
+  readonly admission?: Admission;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
   /** Answers by code. */
   readonly dnsAnswers?: ReadonlyMap<string, number>;
@@ -62,7 +63,7 @@ export class NodeServerHost implements ServerHost {
     const heap = getHeapStatistics();
     return {
       eventLoopLagMs: this.#lag.maxMs(),
-      isOverloaded: isOverloaded(),
+      isOverloaded: this.#ports.admission?.isOverloaded ?? false,
       heapUsedBytes: heap.used_heap_size,
       heapLimitBytes: heap.heap_size_limit,
       openFiles: countOpenFiles(),

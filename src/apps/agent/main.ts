@@ -4,6 +4,7 @@ import { startWithCleanup } from "../../lifecycle/cleanup-stack.ts";
 import type { RunningAgent as Running } from "./application/running-agent.ts";
 import type { AgentConfig } from "./config.ts";
 import { finishStart } from "./runtime/io/process-limits.ts";
+import { openRuntime } from "./runtime/main.ts";
 import { type AgentStartOptions, startStandalone } from "./standalone/main.ts";
 
 /** A standalone agent or a sidecar that has started. */
@@ -18,11 +19,14 @@ export function runAgent(
   return startWithCleanup(options.signal, async (cleanup) => {
     if (config.role === "machine")
       throw new MeshError("INVALID_ARGUMENT", "the setting programs works only with `weir agent`");
+    const program = config.role === "standalone" ? options.command?.[0] : undefined;
+    const name = { address: config.listen, program };
+    const runtime = await openRuntime(config, softwareVersion, name, cleanup);
     const agent =
       config.role === "standalone"
-        ? await startStandalone(config, softwareVersion, options, cleanup)
-        : await (await import("./sidecar/main.ts")).startPodAgent(config, softwareVersion, cleanup);
-    finishStart(agent.log);
+        ? await startStandalone(config, runtime, options, cleanup)
+        : await (await import("./sidecar/main.ts")).startPodAgent(config, runtime, cleanup);
+    finishStart(runtime);
     return agent;
   });
 }

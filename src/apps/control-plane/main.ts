@@ -14,6 +14,7 @@ import { weirServices } from "../../io/grpc/services/weir-services.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
 import { dashboardFiles } from "../../io/http/dashboard-files.ts";
+import { Admission } from "../../io/listener/admission.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../io/listener-security.ts";
 import { noRegistryStore } from "../../io/no-registry-store.ts";
 import { reserveOpenFiles } from "../../io/open-files.ts";
@@ -160,7 +161,8 @@ function startPlane(
   const calls = new FinishedCalls();
   const dnsAnswers = new Tally<DnsCode>([]);
   const finishedCalls = () => calls.list();
-  const facts = { finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
+  const admission = new Admission();
+  const facts = { admission, finishedCalls, dnsAnswers: dnsAnswers.counts, certificates, ca };
   const host = new NodeServerHost(stateDir, { ...facts, redundancy: ownNats?.redundancy });
   cleanup.defer(() => host.stop());
   const cluster = clusterOf(started);
@@ -196,7 +198,7 @@ function startPlane(
   });
   cleanup.defer(() => plane.stop());
   const peers = cluster && { ...cluster, ...lead };
-  return { plane, host, calls, dnsAnswers, peers };
+  return { plane, host, admission, calls, dnsAnswers, peers };
 }
 
 /**
@@ -274,7 +276,7 @@ async function startServer(
   const replica = new CleanupStack();
   cleanup.defer(replica.close);
   const state = { fenced: fence.resolve, stateFiles };
-  const { plane, host, calls, dnsAnswers, peers } = startPlane(
+  const { plane, host, admission, calls, dnsAnswers, peers } = startPlane(
     started,
     softwareVersion,
     security,
@@ -297,11 +299,11 @@ async function startServer(
     (port) => port.stop(),
   );
   const grpc = await cleanup.open(
-    () => startGrpcServer(config.listen, services, security, calls),
+    () => startGrpcServer(config.listen, services, { admission, security, finished: calls }),
     (port) => port.stop(),
   );
   cleanup.defer(() => replica.close().finally(() => health.end()));
-  const deps = { security, log, softwareVersion, dnsAnswers, stateFiles, peers };
+  const deps = { admission, security, log, softwareVersion, dnsAnswers, stateFiles, peers };
   const compatListeners = await cleanup.open(
     () => openCompatListeners(config, { ...deps, ...registryOf(plane) }),
     (ports) => ports.stop(),

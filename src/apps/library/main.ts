@@ -12,6 +12,7 @@ import { lastKnownGoodIn } from "../../io/file/last-known-good.ts";
 import { grpcProber } from "../../io/grpc/client/grpc-prober.ts";
 import { TlsDialer } from "../../io/identity/endpoint-tls.ts";
 import { joinedIdentity } from "../../io/joined-identity.ts";
+import { Admission } from "../../io/listener/admission.ts";
 import { systemNetwork } from "../../io/local-network.ts";
 import type { OpenIdentity } from "../../io/member/open-identity.ts";
 import { pinoLog } from "../../io/pino-log.ts";
@@ -108,12 +109,14 @@ function meshDependencies(
   const { random } = client;
   const dialer = new TlsDialer(member);
   const pools = new UpstreamPools(dialer);
+  const admission = new Admission();
   return {
     ...client,
     hostName,
     identity: member,
     // Loaded on demand, because programs without an identity rarely need the relay.
-    openListeners: async (all) => (await import("./io/inbound.ts")).openListeners(all, member),
+    openListeners: async (all) =>
+      (await import("./io/inbound.ts")).openListeners(all, member, admission),
     release: joined?.stop,
     servedPorts,
     stopSignal: () => stopSignal(["SIGINT", "SIGTERM"]),

@@ -35,7 +35,7 @@ export interface AdmissionLoop {
    * Returns a queue that takes precedence for now. While that queue is busy, this queue starts only one piece of work
    * for each of that queue's quotas.
    */
-  readonly yieldsTo?: () => AdmissionQueue | undefined;
+  readonly yieldsTo?: (() => AdmissionQueue | undefined) | undefined;
 }
 
 /** The state of a queue, for metrics. */

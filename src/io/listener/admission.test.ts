@@ -2,9 +2,17 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
-import { admitConnection, EVENT_LOOP, limitBacklog } from "./admission.ts";
+import { Admission, admitConnection } from "./admission.ts";
 
-// These tests fail if Node changes the two internal properties that admission uses.
+test("the overload of one program does not affect another program in the same process", () => {
+  const [overloaded, other] = [new Admission(), new Admission()];
+  overloaded.streams.countRejection();
+  expect([overloaded.isOverloaded, overloaded.hadStreamBacklog]).toEqual([true, true]);
+  expect([other.isOverloaded, other.hadStreamBacklog]).toEqual([false, false]);
+  expect(other.stats["stream"]?.rejected).toBe(0);
+});
+
+// The following tests fail if Node changes the two internal properties that admission uses.
 
 async function aServer() {
   const server = createServer().listen(0, "127.0.0.1");
@@ -16,10 +24,10 @@ async function aServer() {
 test("a flood changes the backlog of the listening socket, and its end restores it", async () => {
   const server = await aServer();
   const listen = vi.spyOn(Reflect.get(server, "_handle"), "listen");
-  const now = vi.spyOn(EVENT_LOOP, "nowMs").mockReturnValue(0);
-  const overloaded = vi.spyOn(EVENT_LOOP as { overloaded(): void }, "overloaded").mockReturnValue();
-  onTestFinished(() => void vi.restoreAllMocks());
-  limitBacklog([server], 4_096);
+  const admission = new Admission();
+  const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
+  const overloaded = vi.spyOn(admission.loop, "overloaded");
+  admission.limitBacklog([server], 4_096);
   for (let i = 0; i < 100; i++) server.emit("connection");
   now.mockReturnValue(1_000);
   await vi.waitFor(() => expect(listen).toHaveBeenCalledTimes(2), 20_000);
@@ -35,11 +43,8 @@ test("a client that leaves while it waits gets no handshake", async () => {
   const policy = { perTurn: 1, oldestEvery: 1, newestFirstAfterMs: 0, maxWaitMs: 1, maxWaiting: 1 };
   const hasRoom = () => Reflect.get(socket, "_readableState").ended;
   const begin = vi.fn();
-  admitConnection(
-    socket,
-    begin,
-    new AdmissionQueue(policy, { ...EVENT_LOOP, nowMs: () => 0, hasRoom }),
-  );
+  const queue = new AdmissionQueue(policy, { ...new Admission().loop, nowMs: () => 0, hasRoom });
+  admitConnection(queue, socket, begin);
   await once(socket, "close");
   expect(begin).not.toHaveBeenCalled();
 });

@@ -11,29 +11,6 @@ import { Saturation } from "../../core/resilience/saturation.ts";
 /** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
 
-let overloadedAtMs = Number.NEGATIVE_INFINITY;
-let streamBacklogAtMs = Number.NEGATIVE_INFINITY;
-
-/** The event loop of this process. */
-export const EVENT_LOOP: AdmissionLoop = {
-  nowMs: () => performance.now(),
-  nextTurn: (task) => void setImmediate(task),
-  overloaded() {
-    overloadedAtMs = performance.now();
-  },
-};
-
-const SATURATION = new Saturation(() => performance.nodeTiming.idleTime);
-
-/** Requests await turns only while there are many of them, so an idle proxy spends nothing on this measurement. */
-const REQUEST_LOOP: AdmissionLoop = {
-  ...EVENT_LOOP,
-  nextTurn(task) {
-    if (SATURATION.observe(performance.now())) EVENT_LOOP.overloaded?.();
-    setImmediate(task);
-  },
-};
-
 /** During a lasting flood, an accept queue never empties. */
 const MAX_EMPTYING_MS = 10_000;
 
@@ -47,24 +24,6 @@ const REQUEST_LIMITS = {
   maxWaiting: 10_000,
 };
 
-/** The HTTP/1.1 requests of all proxy ports. Ports share the queues because they share the event loop. Each quota takes 10 to 20 ms. */
-export const REQUESTS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, REQUEST_LOOP);
-
-/** The HTTP/2 requests of all proxy ports. */
-export const STREAMS = new AdmissionQueue(
-  { ...REQUEST_LIMITS, perTurn: 128, maxTurnMs: 100, shedsEarly: true },
-  {
-    ...REQUEST_LOOP,
-    overloaded() {
-      overloadedAtMs = performance.now();
-      streamBacklogAtMs = overloadedAtMs;
-    },
-  },
-);
-
-/** The unary calls of all gRPC ports. */
-export const CALLS = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, EVENT_LOOP);
-
 const CONNECTION_LIMITS = {
   oldestEvery: 16,
   newestFirstAfterMs: 1_000,
@@ -72,34 +31,109 @@ const CONNECTION_LIMITS = {
   maxWaiting: 8_192,
 };
 
-/** The new connections of all proxy ports. They wait before anything is read, which is when they are cheapest to reject. */
-const CONNECTIONS = new AdmissionQueue(
-  { ...CONNECTION_LIMITS, perTurn: 16 },
-  { ...EVENT_LOOP, yieldsTo: () => duringFlood(REQUESTS) },
-);
+/**
+ * The admission queues and the overload state of one program. A program creates one instance when it starts, and passes it to
+ * all of its ports, because they share the event loop. Each quota takes 10 to 20 ms.
+ */
+export class Admission {
+  #overloadedAtMs = Number.NEGATIVE_INFINITY;
+  #streamBacklogAtMs = Number.NEGATIVE_INFINITY;
+  readonly #saturation = new Saturation(() => performance.nodeTiming.idleTime);
+  /** The ports whose connections arrive faster than the program accepts them. */
+  readonly #flooded = new Set<BacklogLimit>();
 
-/** Handshakes have their own quota, because many silent connections may begin theirs at the same moment. */
-const HANDSHAKES = new AdmissionQueue({ ...CONNECTION_LIMITS, perTurn: 8 }, EVENT_LOOP);
+  /** The event loop, for queues that report their overload to this program. */
+  readonly loop = {
+    nowMs: (): number => performance.now(),
+    nextTurn: (task: () => void): void => void setImmediate(task),
+    overloaded: (): void => {
+      this.#overloadedAtMs = performance.now();
+    },
+  } satisfies AdmissionLoop;
 
-/** The ports whose connections arrive faster than this process accepts them. */
-const FLOODED = new Set<BacklogLimit>();
+  /** Requests await turns only while there are many of them, so an idle proxy spends nothing on this measurement. */
+  readonly #requestLoop: AdmissionLoop = {
+    ...this.loop,
+    nextTurn: (task) => {
+      if (this.#saturation.observe(performance.now())) this.loop.overloaded();
+      setImmediate(task);
+    },
+  };
 
-/** During a flood of connections, the work of open connections goes first. The rest of a finite burst is admitted at full speed. */
-export function duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
-  return FLOODED.size > 0 ? preferred : undefined;
-}
+  /** The HTTP/1.1 requests of all proxy ports. */
+  readonly requests = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 192 }, this.#requestLoop);
 
-/** Keeps the kernel's accept queues of a port short while the port is flooded. */
-export function limitBacklog(sockets: readonly Server[], fullLength: number): void {
-  const after = (delayMs: number, task: () => void): void => void setTimeout(task, delayMs).unref();
-  const limit = new BacklogLimit({ ...EVENT_LOOP, after }, sockets.length, (length) => {
-    if (Number.isFinite(length)) FLOODED.add(limit);
-    else FLOODED.delete(limit);
-    const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));
-    // Linux lets a second listen(2) change the backlog, but Node's public method rejects the call.
-    for (const socket of sockets) Reflect.get(socket, "_handle")?.listen?.(each);
-  });
-  for (const socket of sockets) socket.on("connection", () => limit.accepted());
+  /** The HTTP/2 requests of all proxy ports. */
+  readonly streams = new AdmissionQueue(
+    { ...REQUEST_LIMITS, perTurn: 128, maxTurnMs: 100, shedsEarly: true },
+    {
+      ...this.#requestLoop,
+      overloaded: () => {
+        this.loop.overloaded();
+        this.#streamBacklogAtMs = this.#overloadedAtMs;
+      },
+    },
+  );
+
+  /** The unary calls of all gRPC ports. */
+  readonly calls = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, this.loop);
+
+  /** The new connections of all proxy ports. They wait before anything is read, which is when they are cheapest to reject. */
+  readonly connections = new AdmissionQueue(
+    { ...CONNECTION_LIMITS, perTurn: 16 },
+    { ...this.loop, yieldsTo: () => this.duringFlood(this.requests) },
+  );
+
+  /** Handshakes have their own quota, because many silent connections may begin theirs at the same moment. */
+  readonly #handshakes = new AdmissionQueue({ ...CONNECTION_LIMITS, perTurn: 8 }, this.loop);
+
+  /** Whether work has recently arrived faster than the program could start it. */
+  get isOverloaded(): boolean {
+    return performance.now() - this.#overloadedAtMs < REPORTED_MS;
+  }
+
+  /** Whether HTTP/2 requests have recently waited long or were shed. */
+  get hadStreamBacklog(): boolean {
+    return performance.now() - this.#streamBacklogAtMs < REPORTED_MS;
+  }
+
+  /** The state of the proxy's queues by kind of work. */
+  get stats(): Record<string, AdmissionStats> {
+    return {
+      connection: this.connections.stats,
+      handshake: this.#handshakes.stats,
+      request: this.requests.stats,
+      stream: this.streams.stats,
+    };
+  }
+
+  /** During a flood of connections, the work of open connections goes first. The rest of a finite burst is admitted at full speed. */
+  duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
+    return this.#flooded.size > 0 ? preferred : undefined;
+  }
+
+  /** Keeps the kernel's accept queues of a port short while the port is flooded. */
+  limitBacklog(sockets: readonly Server[], fullLength: number): void {
+    const after = (delayMs: number, task: () => void): void =>
+      void setTimeout(task, delayMs).unref();
+    const limit = new BacklogLimit({ ...this.loop, after }, sockets.length, (length) => {
+      if (Number.isFinite(length)) this.#flooded.add(limit);
+      else this.#flooded.delete(limit);
+      const each = Math.min(fullLength, Math.max(MIN_BACKLOG, Math.ceil(length / sockets.length)));
+      // Linux lets a second listen(2) change the backlog, but Node's public method rejects the call.
+      for (const socket of sockets) Reflect.get(socket, "_handle")?.listen?.(each);
+    });
+    for (const socket of sockets) socket.on("connection", () => limit.accepted());
+  }
+
+  /** Calls `begin` when the program has time for a TLS handshake. The handshake's timeout must start only then. */
+  admitHandshake(socket: Socket, begin: () => void): void {
+    const admit = (): void => admitConnection(this.#handshakes, socket, begin);
+    if (this.#flooded.size === 0) return void admit();
+    socket.on("error", ignore);
+    // The client may have left while the connection was in the kernel's queue. The next turn reads its end.
+    setImmediate(setImmediate, () => closeIfAbandoned(socket) || admit());
+  }
 }
 
 /** Waits for a turn in which a port accepts no connection, so that closing the port resets none. */
@@ -114,7 +148,7 @@ export async function emptyAcceptQueue(
 }
 
 /** Calls `open` when the queue admits the connection. A rejected connection is reset, which is cheap and makes its client back off. */
-export function admitConnection(socket: Socket, open: () => void, queue = CONNECTIONS): void {
+export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () => void): void {
   if (queue.tryStart()) return void open();
   // A connection that breaks while it waits must not end the process.
   socket.on("error", ignore);
@@ -128,39 +162,10 @@ export function admitConnection(socket: Socket, open: () => void, queue = CONNEC
   });
 }
 
-/** Calls `begin` when the process has time for a TLS handshake. The handshake's timeout must start only then. */
-export function admitHandshake(socket: Socket, begin: () => void): void {
-  const admit = (): void => admitConnection(socket, begin, HANDSHAKES);
-  if (FLOODED.size === 0) return void admit();
-  socket.on("error", ignore);
-  // The client may have left while the connection was in the kernel's queue. The next turn reads its end.
-  setImmediate(setImmediate, () => closeIfAbandoned(socket) || admit());
-}
-
 /** Node emits `end` only after the buffered bytes were consumed. A socket that is not being read never counts as ended. */
 function closeIfAbandoned(socket: Socket): boolean {
   if (Reflect.get(socket, "_readableState")?.ended === true) socket.destroy();
   return socket.destroyed;
-}
-
-/** Returns the state of the queues by kind of work. */
-export function admissionStats(): Record<string, AdmissionStats> {
-  return {
-    connection: CONNECTIONS.stats,
-    handshake: HANDSHAKES.stats,
-    request: REQUESTS.stats,
-    stream: STREAMS.stats,
-  };
-}
-
-/** Whether work has recently arrived faster than this process could start it. */
-export function isOverloaded(): boolean {
-  return performance.now() - overloadedAtMs < REPORTED_MS;
-}
-
-/** Whether HTTP/2 requests have recently waited long or were shed. */
-export function hadStreamBacklog(): boolean {
-  return performance.now() - streamBacklogAtMs < REPORTED_MS;
 }
 
 function ignore(): void {}

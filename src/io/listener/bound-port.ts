@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from "node:n
 import { type HostPort, joinHostPort, overlaps } from "../../core/model/host-port.ts";
 import type { BindOptions } from "../../ports/listener.ts";
 import { errorParts } from "../error-text.ts";
-import { limitBacklog } from "./admission.ts";
+import type { Admission } from "./admission.ts";
 import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
 /** Only Linux spreads connections over the sockets that share a port. */
@@ -12,12 +12,20 @@ export const CAN_SHARE_PORTS = process.platform === "linux";
 /** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
 const BACKLOG = 4_096;
 
-export interface SocketOptions extends BindOptions {
+/** How a port that expects crowds accepts its connections. */
+interface CrowdOptions {
   /**
    * Sockets that share the port, where the system allows that. Node accepts one connection from each in a turn of the
-   * event loop, which takes milliseconds under load. Default: 1.
+   * event loop, which takes milliseconds under load.
    */
-  readonly socketCount?: number;
+  readonly socketCount: number;
+  /** Shortens the accept queues during a flood. On a database's port, an ignored connection could cause a failover. */
+  readonly admission: Admission;
+}
+
+export interface SocketOptions extends BindOptions {
+  /** Default: one socket, with an accept queue of constant length. */
+  readonly crowds?: CrowdOptions;
 }
 
 /** Gets each connection paused, before anything was read from it. */
@@ -29,7 +37,7 @@ interface BoundPort {
   readonly bound: HostPort;
   /** Empty while the port is suspended. */
   sockets: readonly Server[];
-  readonly socketCount: number;
+  readonly crowds: CrowdOptions | undefined;
   unreserve?: () => void;
   reopening?: Promise<void> | undefined;
   /** The first one gets the connections. */
@@ -106,9 +114,9 @@ function suspendIfUnwanted(port: BoundPort): void {
 }
 
 async function reopen(port: BoundPort): Promise<void> {
-  const { bound, holders, socketCount } = port;
+  const { bound, holders, crowds } = port;
   const first = await open(newSocket(holders), bound, CAN_SHARE_PORTS);
-  port.sockets = await withFurtherSockets(first, holders, socketCount);
+  port.sockets = await withFurtherSockets(first, holders, crowds);
   suspendIfUnwanted(port);
 }
 
@@ -124,9 +132,9 @@ function addressOf(server: Server): HostPort {
 async function withFurtherSockets(
   first: Server,
   holders: readonly Holder[],
-  count: number,
+  crowds: CrowdOptions | undefined,
 ): Promise<Server[]> {
-  const length = CAN_SHARE_PORTS ? count - 1 : 0;
+  const length = CAN_SHARE_PORTS && crowds ? crowds.socketCount - 1 : 0;
   // The port works without the further sockets, so one that cannot be bound is left out.
   const further = Array.from({ length }, () =>
     open(newSocket(holders), addressOf(first), true).catch(() => []),
@@ -134,8 +142,7 @@ async function withFurtherSockets(
   const sockets = [first, ...(await Promise.all(further)).flat()];
   // For example out of file descriptors: one connection is lost, but the listener keeps working.
   for (const one of sockets) one.on("error", (error) => process.emitWarning(error));
-  // Only the ports that expect crowds have several sockets. On a database's port, an ignored connection could cause a failover.
-  if (sockets.length > 1) limitBacklog(sockets, BACKLOG);
+  if (sockets.length > 1) crowds?.admission.limitBacklog(sockets, BACKLOG);
   return sockets;
 }
 
@@ -151,15 +158,15 @@ async function openPort(
   options: SocketOptions,
   holders: Holder[],
 ): Promise<BoundPort> {
-  const { socketCount = 1 } = options;
+  const { crowds } = options;
   const first = await bind(newSocket(holders), address, options);
   const bound = addressOf(first);
-  const sockets = await withFurtherSockets(first, holders, socketCount);
+  const sockets = await withFurtherSockets(first, holders, crowds);
   const port = {
     key: joinHostPort(address.host, bound.port),
     bound,
     sockets,
-    socketCount,
+    crowds,
     holders,
   };
   PORTS.set(port.key, port);

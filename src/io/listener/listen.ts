@@ -6,7 +6,7 @@ import { echo } from "../../core/model/text.ts";
 import type { ServerCertificates } from "../../ports/certificates.ts";
 import { errorParts } from "../error-text.ts";
 import { closeIfInReserve } from "../open-files.ts";
-import { admitConnection, admitHandshake, emptyAcceptQueue, isOverloaded } from "./admission.ts";
+import { type Admission, admitConnection, emptyAcceptQueue } from "./admission.ts";
 import { holdPort, type SocketOptions } from "./bound-port.ts";
 import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
@@ -34,8 +34,8 @@ export interface ListenOptions extends SocketOptions {
   readonly tls?: TlsOptions | undefined;
   /** In place of `certificates`, for a port that reads something before the handshake. */
   readonly acceptor?: Acceptor;
-  /** New connections and their TLS handshakes wait for admission. Admin ports leave this off, so that they respond during an overload. */
-  readonly usesAdmission?: boolean;
+  /** Makes new connections and their TLS handshakes wait for admission. Admin ports leave it out, so that they respond during an overload. */
+  readonly admission?: Admission;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
   /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
@@ -76,7 +76,7 @@ export async function listen(
     throw new MeshError("INVALID_ARGUMENT", message);
   }
   const sockets = new Set<Socket>();
-  const { maxConnections = Number.POSITIVE_INFINITY } = options;
+  const { admission, maxConnections = Number.POSITIVE_INFINITY } = options;
   let servedCount = 0;
   let acceptedCount = 0;
   const server = newServer(options, (socket) => {
@@ -101,8 +101,8 @@ export async function listen(
     Object.assign(socket, { readableFlowing: null }).read(0);
     server.emit("connection", socket);
   };
-  const serve = options.usesAdmission
-    ? (socket: Socket) => admitConnection(socket, () => open(socket))
+  const serve = admission
+    ? (socket: Socket) => admitConnection(admission.connections, socket, () => open(socket))
     : open;
   const held = await holdPort(wanted, options, (socket) => {
     acceptedCount++;
@@ -129,7 +129,7 @@ export async function listen(
       }),
     async stop(graceMs = 0) {
       const endMs = performance.now() + graceMs;
-      if (graceMs > 0 && options.usesAdmission && isOverloaded() && held.isLastHolder())
+      if (graceMs > 0 && admission?.isOverloaded && held.isLastHolder())
         await emptyAcceptQueue(() => acceptedCount, graceMs / 2);
       isStopped = true;
       held.release();
@@ -156,7 +156,7 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
 
 /** Also for connections that were accepted elsewhere: emit `connection` with each. */
 export function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
-  const { certificates, protocols = [], tls = {}, alsoPlaintext } = port;
+  const { certificates, protocols = [], tls = {}, alsoPlaintext, admission } = port;
   const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
@@ -172,8 +172,8 @@ export function newServer(port: ListenOptions, accept: (socket: Socket) => void)
   // Node reports failed and slow handshakes, but leaves their sockets open.
   secure.on("tlsClientError", (_error, socket) => socket.destroy());
   const begin = (socket: Socket): void => void secure.emit("connection", socket);
-  const handshake = port.usesAdmission
-    ? (socket: Socket) => admitHandshake(socket, () => begin(socket))
+  const handshake = admission
+    ? (socket: Socket) => admission.admitHandshake(socket, () => begin(socket))
     : begin;
   const server = alsoPlaintext
     ? mixedServer(handshake, alsoPlaintext, accept)

@@ -5,6 +5,7 @@ import type { BindOptions, OpenListener } from "../../ports/listener.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { MeshPort } from "../identity/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
+import type { Admission } from "../listener/admission.ts";
 import { type ListenOptions, listen } from "../listener/listen.ts";
 import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import type { TlsOrPlaintext } from "../listener/tls-or-plaintext.ts";
@@ -32,6 +33,7 @@ const NOTHING = Buffer.alloc(0);
 
 export interface InboundListenerOptions extends BindOptions {
   readonly pools: EndpointPools;
+  readonly admission: Admission;
   /** Adds mutual TLS to the port. */
   readonly identity?: MeshIdentity | undefined;
 }
@@ -39,20 +41,23 @@ export interface InboundListenerOptions extends BindOptions {
 /** Opens the port by which callers reach one port of a local program. @throws MeshError */
 export async function openInbound(
   spec: InboundListenerSpec,
-  { pools, identity, ...bind }: InboundListenerOptions,
+  { pools, admission, identity, ...bind }: InboundListenerOptions,
 ): Promise<OpenListener> {
   const { service, handler, mayMove = false } = spec;
   const mesh = identity && new MeshPort(identity, service);
   const port = { takeOver: false, mayMove, name: service, flag: "--inbound", ...bind };
   if (!spec.isTcp) {
-    const listener = new ProxyListener({ handler, pools, mesh });
-    const address = await listener.listen(spec.listen, { ...port, ...secured(mesh, {}) });
+    const listener = new ProxyListener({ handler, pools, admission, mesh });
+    const address = await listener.listen(spec.listen, {
+      ...port,
+      ...secured(mesh, admission, {}),
+    });
     return { address, stop: (...times) => listener.stop(...times) };
   }
   const options = {
     errorCode: "INVALID_ARGUMENT",
     ...port,
-    ...secured(mesh, {
+    ...secured(mesh, admission, {
       requiredProtocol: MESH_TCP_PROTOCOL,
       silenceMs: () => SILENCE_MS[spec.isStrict() ? "strict" : "permissive"],
     }),
@@ -67,15 +72,11 @@ export async function openInbound(
 
 function secured(
   mesh: MeshPort | undefined,
+  admission: Admission,
   alsoPlaintext: TlsOrPlaintext,
 ): Partial<ListenOptions> {
   return mesh
-    ? {
-        certificates: mesh.certificates,
-        tls: MESH_SERVER_TLS,
-        alsoPlaintext,
-        usesAdmission: true,
-      }
+    ? { certificates: mesh.certificates, tls: MESH_SERVER_TLS, alsoPlaintext, admission }
     : {};
 }
 

@@ -5,6 +5,7 @@ import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshPort } from "../identity/mesh-port.ts";
 import { RENEWAL_PROTOCOL } from "../identity/renewal-protocol.ts";
+import type { Admission } from "../listener/admission.ts";
 import { dialAgain, neverDial } from "../listener/dial.ts";
 import { type Listener, type ListenOptions, listen, sweepEvery } from "../listener/listen.ts";
 import { ClientTokens } from "./client-tokens.ts";
@@ -27,6 +28,7 @@ export interface UpstreamPort {
 export interface ProxyListenerOptions {
   readonly handler: ExchangeHandler;
   readonly pools: EndpointPools;
+  readonly admission: Admission;
   /** How long a client may take to send a request's head. Default: 15 s. */
   readonly headTimeoutMs?: number;
   /** TLS and tokens. Default: plaintext, and no token is required. */
@@ -45,9 +47,9 @@ const PORT = {
   errorCode: "INVALID_ARGUMENT",
   protocols: ["h2", "http/1.1"],
   takeOver: false,
-  socketCount: 8,
-  usesAdmission: true,
 } as const;
+
+const SOCKET_COUNT = 8;
 
 /** Accepts client connections. Each starts as HTTP/1.1 and switches when the preface of HTTP/2 arrives. */
 export class ProxyListener {
@@ -63,12 +65,21 @@ export class ProxyListener {
   #allowDialling: (() => void) | undefined;
   #stopSweep: (() => void) | undefined;
 
-  constructor({ handler, pools, headTimeoutMs, security = {}, mesh, edge }: ProxyListenerOptions) {
+  constructor({
+    handler,
+    pools,
+    admission,
+    headTimeoutMs,
+    security = {},
+    mesh,
+    edge,
+  }: ProxyListenerOptions) {
     this.#mesh = mesh;
     const scheme = edge?.scheme ?? (security.certificates === undefined ? "http" : "https");
     this.#context = {
       handler,
       pools,
+      admission,
       scheme,
       tokens: security.tokens && new ClientTokens(security.tokens),
       isStopping: false,
@@ -93,7 +104,16 @@ export class ProxyListener {
       this.#mesh === undefined
         ? PORT.protocols
         : [RENEWAL_PROTOCOL, MUX_PROTOCOL, ...PORT.protocols];
-    const port = { ...PORT, protocols, certificates: this.#certificates, ...options };
+    const { admission } = this.#context;
+    const crowds = { socketCount: SOCKET_COUNT, admission };
+    const port = {
+      ...PORT,
+      protocols,
+      certificates: this.#certificates,
+      admission,
+      crowds,
+      ...options,
+    };
     const listener = await listen(address, port, (socket) => this.#accept(socket));
     return this.#opened(listener);
   }

@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { Caller, ExchangeHandler } from "../../ports/exchange.ts";
+import type { Admission } from "../listener/admission.ts";
 import type { ClientTokens } from "./client-tokens.ts";
 import type { EndpointPools } from "./endpoint-pools.ts";
 
@@ -7,6 +8,7 @@ import type { EndpointPools } from "./endpoint-pools.ts";
 export interface RelayContext {
   readonly handler: ExchangeHandler;
   readonly pools: EndpointPools;
+  readonly admission: Admission;
   /** What clients use to connect to this listener, for X-Forwarded-Proto. */
   readonly scheme: "http" | "https";
   /** Tokens that clients must present; `undefined` accepts all clients. */

@@ -1,30 +1,34 @@
 import type { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
 import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
-import { REQUESTS, STREAMS } from "../listener/admission.ts";
 
 /** A shorter wait is no reason to shed a request. A client that has only closed its sending side still expects a response. */
 const BURST_MS = 100;
 
-/** Passes an HTTP/1.1 request to its handler when the process has time for it. */
-export function startRequest(handler: ExchangeHandler, exchange: Exchange): void {
-  if (REQUESTS.tryStart()) handler.handle(exchange);
-  else enqueue(REQUESTS, handler, exchange);
-}
-
-/** Does the same for HTTP/2. */
-export function startStream(handler: ExchangeHandler, exchange: Exchange): void {
-  if (STREAMS.tryStart()) handler.handle(exchange);
-  else enqueue(STREAMS, handler, exchange);
+/** Passes a request to its handler when the queue admits the request. */
+export function startRequest(
+  queue: AdmissionQueue,
+  handler: ExchangeHandler,
+  exchange: Exchange,
+): void {
+  if (queue.tryStart()) handler.handle(exchange);
+  else enqueue(queue, handler, exchange);
 }
 
 /** Waiting would not slow a client that multiplexes, so a stream does not join a queue that is full or too long for its deadline. */
-export function isShedOnArrival({ timeoutMs }: { readonly timeoutMs: number }): boolean {
-  return !STREAMS.hasRoomWithin(Math.max(BURST_MS, timeoutMs / 4));
+export function isShedOnArrival(
+  streams: AdmissionQueue,
+  { timeoutMs }: { readonly timeoutMs: number },
+): boolean {
+  return !streams.hasRoomWithin(Math.max(BURST_MS, timeoutMs / 4));
 }
 
 /** Rejects a stream that was not queued. */
-export function shedStream(handler: ExchangeHandler, exchange: Exchange): void {
-  STREAMS.countRejection();
+export function shedStream(
+  streams: AdmissionQueue,
+  handler: ExchangeHandler,
+  exchange: Exchange,
+): void {
+  streams.countRejection();
   shed(handler, exchange);
 }
 

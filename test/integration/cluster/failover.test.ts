@@ -10,6 +10,7 @@ import { grpcWatchSource } from "../../../src/io/grpc/client/watch-client.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import type { InstanceListing } from "../../../src/ports/control-plane-api.ts";
@@ -166,7 +167,10 @@ test("a replica that joins gets the streams that are sent elsewhere, though it i
   const plane = aControlPlane(clock, { peers: () => peers });
   const services = weirServices({ ...plane.access, health: new HealthRegistry() });
   const security = openListenerSecurity({ tls: {} }, systemClock, quietLog);
-  const first = await startGrpcServer("127.0.0.1:0", services, security);
+  const first = await startGrpcServer("127.0.0.1:0", services, {
+    admission: new Admission(),
+    security,
+  });
   onTestFinished(async () => {
     security.stop();
     await first.stop();

@@ -6,7 +6,7 @@ import { AdmissionQueue } from "../../../src/core/resilience/admission-queue.ts"
 import { ConcurrencyLimit } from "../../../src/core/resilience/concurrency-limit.ts";
 import { PoolWaiters } from "../../../src/core/resilience/pool-waiters.ts";
 import { RequestPath } from "../../../src/data-plane/request/request-path.ts";
-import { STREAMS } from "../../../src/io/listener/admission.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import type { EndpointConnection } from "../../../src/io/proxy/endpoint/endpoint-connection.ts";
 import { WriteBatch } from "../../../src/io/proxy/endpoint/write-batch.ts";
 import { Http1Pool } from "../../../src/io/proxy/http1/connection-pool.ts";
@@ -32,13 +32,13 @@ async function proxyTo(port: number, connectTimeoutMs = 20_000) {
 test("requests are shed without parsing their headers, and later ones are forwarded whole", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   const handle = vi.spyOn(RequestPath.prototype, "handle");
-  const { client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
+  const { proxy, client } = await proxyTo((await startHttp2Server(echoHttp2)).port);
   const ask = (id: number) =>
     client.ask({ method: "POST", path: `/items/${id}`, headers: { "x-id": String(id) } });
   // The client gives up its header table when it has seen the proxy's settings.
   await ask(0);
   await ask(0);
-  const hasRoom = vi.spyOn(STREAMS, "hasRoomWithin").mockReturnValue(false);
+  const hasRoom = vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
   const read = vi.spyOn(RequestBlock, "read");
   const shed = await Promise.all(Array.from({ length: 50 }, (_, id) => ask(id)));
   expect(
@@ -67,7 +67,7 @@ test("a shed request is not attributed to the host or the wrong token of an earl
   };
   await ask("right");
   await ask("right");
-  vi.spyOn(STREAMS, "hasRoomWithin").mockReturnValue(false);
+  vi.spyOn(proxy.admission.streams, "hasRoomWithin").mockReturnValue(false);
   expect([await ask("wrong"), await ask("right"), await ask("right", "example.com")]).toEqual([
     407, 503, 404,
   ]);
@@ -172,7 +172,7 @@ test("a stream of a shared connection is confirmed at once, and served when it i
   const enqueue = vi.spyOn(AdmissionQueue.prototype, "enqueue").mockReturnValue();
   const options = { isVerified: true, accept: vi.fn(), drain: vi.fn() };
   const { port } = await tcpService(
-    (socket) => void new MuxServer({} as RelayContext, socket, options),
+    (socket) => void new MuxServer({ admission: new Admission() } as RelayContext, socket, options),
   );
   const client = connect(port, "127.0.0.1").on("error", () => {});
   onTestFinished(() => void client.destroy());

@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { splitHostPort } from "../../../src/core/model/host-port.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { CAN_SHARE_PORTS } from "../../../src/io/listener/bound-port.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
 
@@ -12,7 +13,11 @@ test.runIf(CAN_SHARE_PORTS)(
   "a port with several sockets accepts a burst in few turns, and closes them all",
   async () => {
     let accepted = 0;
-    const port = { name: "requests", flag: "--listen", socketCount: 8 };
+    const port = {
+      name: "requests",
+      flag: "--listen",
+      crowds: { socketCount: 8, admission: new Admission() },
+    };
     const listener = await listen("127.0.0.1:0", port, () => accepted++);
     onTestFinished(() => listener.stop());
     const address = splitHostPort(listener.address);
@@ -37,7 +42,11 @@ test.runIf(CAN_SHARE_PORTS)(
   "a successor in the same process gets the connections that wait in the kernel",
   async () => {
     const accepted = { former: 0, next: 0 };
-    const port = { name: "requests", flag: "--listen", socketCount: 8 };
+    const port = {
+      name: "requests",
+      flag: "--listen",
+      crowds: { socketCount: 8, admission: new Admission() },
+    };
     const former = await listen("127.0.0.1:0", port, () => accepted.former++);
     const next = await listen(former.address, { ...port, takeOver: true }, () => accepted.next++);
     onTestFinished(() => next.stop());

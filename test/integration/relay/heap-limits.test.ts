@@ -8,7 +8,7 @@ const SOURCE = new URL("../../../src/io/", import.meta.url);
 const PROGRAM = `
   import { setImmediate } from "node:timers/promises";
   import { getHeapSpaceStatistics } from "node:v8";
-  import { REQUESTS, STREAMS } from "${SOURCE}listener/admission.ts";
+  import { Admission } from "${SOURCE}listener/admission.ts";
   import { limitHeapGrowth } from "${SOURCE}release-memory.ts";
   const queue = [];
   async function churn() {
@@ -18,10 +18,11 @@ const PROGRAM = `
     }
     return getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
   }
-  limitHeapGrowth();
-  REQUESTS.countRejection();
+  const admission = new Admission();
+  limitHeapGrowth(admission);
+  admission.requests.countRejection();
   const usual = await churn();
-  STREAMS.countRejection();
+  admission.streams.countRejection();
   console.log(JSON.stringify([usual, await churn()]));
 `;
 

@@ -5,14 +5,15 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { splitHostPort } from "../../../src/core/model/host-port.ts";
 import { SuspendedConnections } from "../../../src/io/grpc/server/suspended-connections.ts";
-import { EVENT_LOOP } from "../../../src/io/listener/admission.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
 import { endpointAt, sendRaw, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
 
 test("an overloaded port serves the connections in its accept queue before it closes", async () => {
-  const options = { name: "requests", flag: "--listen", usesAdmission: true };
+  const admission = new Admission();
+  const options = { name: "requests", flag: "--listen", admission };
   const first = Promise.withResolvers<void>();
   const listener = await listen("127.0.0.1:0", options, (socket) => {
     socket.resume().end("served");
@@ -22,7 +23,7 @@ test("an overloaded port serves the connections in its accept queue before it cl
     text(connect(splitHostPort(listener.bound))).catch(String),
   );
   await first.promise;
-  EVENT_LOOP.overloaded?.();
+  admission.loop.overloaded();
   await listener.stop(20_000);
   expect(new Set(await Promise.all(replies))).toEqual(new Set(["served"]));
 });

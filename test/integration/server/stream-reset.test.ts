@@ -7,6 +7,7 @@ import {
 } from "../../../src/gen/grpc/reflection/v1/reflection.ts";
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { http2StreamOf } from "../../../src/io/grpc/server/unread-answers.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { TokenList } from "../../../src/io/tls/token-list.ts";
 import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 
@@ -22,7 +23,10 @@ test.each([
   const serverReflectionInfo = (call: object) =>
     http2StreamOf(call)?.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
   const service = { definition: ServerReflectionService, handlers: { serverReflectionInfo } };
-  const server = await startGrpcServer("127.0.0.1:0", [service], on.security);
+  const server = await startGrpcServer("127.0.0.1:0", [service], {
+    admission: new Admission(),
+    security: on.security,
+  });
   onTestFinished(() => server.stop());
   const metadata = new Metadata();
   metadata.set("authorization", `Bearer ${TOKEN}`);

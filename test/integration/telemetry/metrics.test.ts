@@ -17,6 +17,7 @@ import { type RegisterRequest, RegistryServiceClient } from "../../../src/gen/we
 import { FinishedCalls } from "../../../src/io/grpc/server/finished-calls.ts";
 import { unary } from "../../../src/io/grpc/server/handler.ts";
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
 import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -132,8 +133,7 @@ test("an answer that its caller waits for no more is counted as cancelled", asyn
   const slow = await startGrpcServer(
     "127.0.0.1:0",
     [{ definition: { check: HealthService.check }, handlers }],
-    {},
-    finished,
+    { admission: new Admission(), finished: finished },
   );
   onTestFinished(() => slow.stop());
   const call = connectForTest(HealthClient, slow.address).check({ service: "" }, () => undefined);

@@ -6,10 +6,11 @@ import {
 } from "@grpc/grpc-js";
 import { onTestFinished } from "vitest";
 import { type GrpcService, startGrpcServer } from "../../../src/io/grpc/server/server.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 
 /** Runs a real server on a free port until the test ends. @returns its address. */
 export async function serveForTest(services: readonly GrpcService[]): Promise<string> {
-  const server = await startGrpcServer("127.0.0.1:0", services);
+  const server = await startGrpcServer("127.0.0.1:0", services, { admission: new Admission() });
   onTestFinished(() => server.stop());
   return server.address;
 }

@@ -9,6 +9,7 @@ import { resourceKey } from "../../../src/core/resources/resource.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
@@ -38,7 +39,7 @@ export async function aJoinedMesh() {
   const plane = aControlPlane(new FakeClock(), { clock: systemClock, encoder: updateEncoder });
   const others = [resourceService(plane.access.resources), ...plane.features.open.gateways.grpc()];
   const services = weirServices({ ...plane.access, health: new HealthRegistry(), others });
-  const server = await startGrpcServer("127.0.0.1:0", services);
+  const server = await startGrpcServer("127.0.0.1:0", services, { admission: new Admission() });
   const stop = once(async () => {
     await plane.stop();
     await server.stop();

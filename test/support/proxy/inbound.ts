@@ -3,6 +3,7 @@ import type { Protocol } from "../../../src/core/model/instance.ts";
 import { serviceKey } from "../../../src/core/model/names.ts";
 import { InboundPath } from "../../../src/data-plane/request/inbound-path.ts";
 import { AccessLog } from "../../../src/data-plane/telemetry/access-log.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
 import { openInbound } from "../../../src/io/proxy/inbound-listener.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
@@ -27,7 +28,11 @@ export async function inboundTo(
   const pools = new EndpointPools();
   const service = serviceKey("default", "orders");
   const listener = { listen: "127.0.0.1:0", service, handler, isTcp: false, isStrict: () => false };
-  const { address, stop } = await openInbound(listener, { pools, identity });
+  const { address, stop } = await openInbound(listener, {
+    pools,
+    admission: new Admission(),
+    identity,
+  });
   onTestFinished(async () => {
     await stop(0);
     pools.destroy();

@@ -20,6 +20,7 @@ import {
   type ServiceSettings,
   UpstreamService,
 } from "../../../src/data-plane/upstream/upstream-service.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import { tcpProber } from "../../../src/io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../src/io/proxy/endpoint-pools.ts";
 import { ProxyListener, type ProxyListenerOptions } from "../../../src/io/proxy/proxy-listener.ts";
@@ -35,6 +36,7 @@ export interface TestProxy {
   readonly url: string;
   readonly listener: ProxyListener;
   readonly pools: EndpointPools;
+  readonly admission: Admission;
   readonly path: RequestPath;
   readonly service: UpstreamService;
   readonly accessLines: object[];
@@ -92,7 +94,8 @@ export async function startProxy(
     sessions: new Sessions(sessionSigner(undefined)),
     ...(options.maxInFlight === undefined ? {} : { maxInFlight: options.maxInFlight }),
   });
-  const listener = new ProxyListener({ handler: path, pools, ...options.listener });
+  const admission = new Admission();
+  const listener = new ProxyListener({ handler: path, pools, admission, ...options.listener });
   const address = await listener.listen(options.listen ?? "127.0.0.1:0", {
     takeOver: options.takeOver ?? false,
   });
@@ -102,6 +105,7 @@ export async function startProxy(
     url: `http://${address}`,
     listener,
     pools,
+    admission,
     path,
     service,
     accessLines,

@@ -5,6 +5,7 @@ import { FinishedCalls } from "../../../src/io/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../../src/io/grpc/server/health.ts";
 import { type RunningGrpcServer, startGrpcServer } from "../../../src/io/grpc/server/server.ts";
 import { weirServices } from "../../../src/io/grpc/services/weir-services.ts";
+import { Admission } from "../../../src/io/listener/admission.ts";
 import {
   type ListenerSecuritySettings,
   type OpenListenerSecurity,
@@ -44,7 +45,11 @@ export async function aSecureServer(
     others: xdsServices(plane.access.xds),
   });
   const finished = new FinishedCalls();
-  const server = await startGrpcServer("127.0.0.1:0", services, security, finished);
+  const server = await startGrpcServer("127.0.0.1:0", services, {
+    admission: new Admission(),
+    security,
+    finished,
+  });
   onTestFinished(async () => {
     security.stop();
     await server.stop();

@@ -57,7 +57,7 @@ export async function openApplication(
   options: ApplicationOptions,
   cleanup: CleanupStack,
 ): Promise<Application> {
-  const { log, security, cache } = runtime;
+  const { log, security, admission, cache } = runtime;
   const { hasCommand = false, choosePorts = configuredPorts, traits } = options;
   let current = first;
   let upstreams: Upstreams | undefined;
@@ -89,7 +89,7 @@ export async function openApplication(
     const { listen, mayMoveListen: mayMove, mayMoveAdmin } = choosePorts(config);
     const requests = outboundListeners(
       { listen, mayMove, tcp: config.tcp, upstreams: placed },
-      { handler: proxy.plane.path, pools, log, security, servicePorts },
+      { handler: proxy.plane.path, pools, admission, log, security, servicePorts },
     );
     const { routes, instances } = config;
     const plan = { config, routes, routeHosts: routeHostsOf(config), upstreams: placed, instances };

@@ -4,13 +4,11 @@ import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { TrustedProxies } from "../../../data-plane/request/client-address.ts";
 import { edgeOf } from "../../../data-plane/request/edge-path.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
-import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { systemClock as clock } from "../../../io/system-clock.ts";
 import { type CleanupStack, startWithCleanup } from "../../../lifecycle/cleanup-stack.ts";
 import type { AdminRoutes } from "../../../ports/admin-http.ts";
 import type { GatewaySettings } from "../../../ports/gateway.ts";
 import type { ListenerSpec } from "../../../ports/listener.ts";
-import type { Log } from "../../../ports/log.ts";
 import { finishStart } from "../runtime/io/process-limits.ts";
 import { openProxy, openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
@@ -18,7 +16,7 @@ import type { Change } from "../runtime/ports/change.ts";
 import { isDefault } from "../runtime/settings.ts";
 import { keepCertificates } from "./certificates/main.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
-import { PublicListeners } from "./io/public-listeners.ts";
+import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
 import { planGatewayReload } from "./reload-plan.ts";
 
 /** A gateway that has started. */
@@ -70,7 +68,7 @@ async function startGateway(
   };
   const opened = await openProxy(current, runtime, options, cleanup);
   const { proxy, pools, workers } = opened;
-  const listeners = publicListenersOf(current, proxy, pools, log);
+  const listeners = publicListenersOf(current, proxy, { pools, admission: runtime.admission, log });
   cleanup.defer(() => listeners.certificates.stop());
   const kept = await cleanup.open(
     () =>
@@ -114,7 +112,7 @@ async function startGateway(
     () => changes.apply((change) => prepare(current, change), start),
     () => changes.close(),
   );
-  finishStart(log);
+  finishStart(runtime);
   return {
     get publicUrls() {
       const addresses = [...proxy.listeners.addresses.values()];
@@ -140,14 +138,13 @@ async function startGateway(
 export function publicListenersOf(
   { proxyProtocol, workers }: GatewayConfig,
   proxy: MeshProxy,
-  pools: EndpointPools,
-  log: Log,
+  deps: Pick<PublicListenersOptions, "pools" | "admission" | "log">,
 ): PublicListeners {
   const balancers = new TrustedProxies(proxyProtocol);
   const isBalancer = (address: string): boolean => address !== "" && balancers.trusts(address);
   const edge = { ...edgeOf(proxy.plane.path), isBalancer };
   const addressOf = (key: string): string | undefined => proxy.listeners.preparedAddress(key);
-  return new PublicListeners({ edge, pools, clock, log, workers, addressOf });
+  return new PublicListeners({ ...deps, edge, clock, workers, addressOf });
 }
 
 /** The port for a load balancer's health checks, which must not reveal the other admin pages. */

@@ -123,7 +123,7 @@ async function startMachine(
   );
   cleanup.defer(() => programs.stop());
   await programs.start(signal);
-  finishStart(log);
+  finishStart(runtime);
   return {
     get adminAddress() {
       return admin.addresses.get("admin") ?? "";

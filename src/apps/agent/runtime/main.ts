@@ -6,6 +6,7 @@ import { withInboundAddress } from "../../../data-plane/inbound-address.ts";
 import { clientDependencies } from "../../../io/client-dependencies.ts";
 import { lastKnownGoodIn } from "../../../io/file/last-known-good.ts";
 import { type JoinedIdentity, joinedIdentity } from "../../../io/joined-identity.ts";
+import { Admission } from "../../../io/listener/admission.ts";
 import { type OpenListenerSecurity, openListenerSecurity } from "../../../io/listener-security.ts";
 import { systemNetwork } from "../../../io/local-network.ts";
 import { programLog } from "../../../io/program-log.ts";
@@ -46,6 +47,7 @@ export interface Runtime {
   readonly softwareVersion: string;
   readonly log: Log;
   readonly security: OpenListenerSecurity;
+  readonly admission: Admission;
   readonly changes: ChangeQueue;
   readonly cache: CacheDirectory;
   /** `undefined` if the process has not joined a secured cluster. */
@@ -72,7 +74,8 @@ export async function openRuntime(
     () => claimStateDirectory(config.stateDir, config, name, log),
     (claimed) => claimed.release(),
   );
-  return { softwareVersion, log, security, changes: new ChangeQueue(), cache, joined };
+  const admission = new Admission();
+  return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
 }
 
 /** Uses the replicas that are stored with an identity, unless the settings name a control plane. */
@@ -132,7 +135,7 @@ export async function openProxy(
   options: ProxyOptions,
   cleanup: CleanupStack,
 ): Promise<OpenProxy> {
-  const { softwareVersion, log, security } = runtime;
+  const { softwareVersion, log, security, admission } = runtime;
   const { traits, member, identity = member, caller } = options;
   const { controlPlane, controlPlaneTls, controlPlaneTokenFile: tokenFile, insecure } = config;
   const token = process.env["WEIR_TOKEN"] || undefined;
@@ -148,7 +151,7 @@ export async function openProxy(
   const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
   const { pools, ...sending } = await requestDependencies(
     config,
-    { softwareVersion, log, identity },
+    { softwareVersion, log, admission, identity },
     cleanup,
   );
   const surroundings = {

@@ -13,7 +13,7 @@ import { repeat } from "../../../timing/repeat.ts";
 import { openApplication } from "../application/main.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
 import { PROBERS } from "../runtime/io/request-dependencies.ts";
-import { openRuntime, withKnownReplicas } from "../runtime/main.ts";
+import { type Runtime, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import { openWorkloads } from "../workload/main.ts";
 import { isDebugCopy, type SidecarConfig } from "./config.ts";
@@ -32,10 +32,9 @@ const IN_POD_SPEC = ["listen", "admin", "upstream"];
 /** Starts the agent of a pod. @throws MeshError */
 export async function startPodAgent(
   given: SidecarConfig,
-  softwareVersion: string,
+  runtime: Runtime,
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
-  const runtime = await openRuntime(given, softwareVersion, { address: given.listen }, cleanup);
   const { log, joined } = runtime;
   const config = withKnownReplicas(given, joined);
   const identity = joined?.identity;

@@ -3,7 +3,7 @@ import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import { settingsForCommand } from "../application/config.ts";
 import { type ApplicationOptions, openApplication } from "../application/main.ts";
 import { type RunningAgent, startApplication } from "../application/running-agent.ts";
-import { openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
+import { type Runtime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
 import { isDefault } from "../runtime/settings.ts";
 import { openWorkloads } from "../workload/main.ts";
 import type { StandaloneConfig } from "./config.ts";
@@ -23,7 +23,7 @@ const IN_COMMAND_ENVIRONMENT = ["listen", "upstream"];
 /** Starts an agent next to its applications. @throws MeshError */
 export async function startStandalone(
   given: StandaloneConfig,
-  softwareVersion: string,
+  runtime: Runtime,
   {
     command: [program] = [],
     movesDefaultPorts = false,
@@ -32,8 +32,6 @@ export async function startStandalone(
   cleanup: CleanupStack,
 ): Promise<RunningAgent> {
   const hasCommand = program !== undefined;
-  const name = { address: given.listen, program };
-  const runtime = await openRuntime(given, softwareVersion, name, cleanup);
   const { log, joined, cache } = runtime;
   const config = withKnownReplicas(given, joined);
   const identity = joined?.identity ?? givenIdentity;

@@ -7,6 +7,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import { STOP_SIGNALS } from "../../../core/model/signals.ts";
 import { keepNextTickFast } from "../../../io/fast-next-tick.ts";
 import { makePerformanceGlobalFast } from "../../../io/fast-performance-global.ts";
+import { Admission } from "../../../io/listener/admission.ts";
 import { openListenerSecurity } from "../../../io/listener-security.ts";
 import { programLog } from "../../../io/program-log.ts";
 import type { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
@@ -62,7 +63,12 @@ interface WorkerRole {
 async function roleOf(
   { config }: ProxyPlan,
   proxy: MeshProxy,
-  deps: { readonly pools: EndpointPools; readonly log: Log; readonly security: ListenerSecurity },
+  deps: {
+    readonly pools: EndpointPools;
+    readonly admission: Admission;
+    readonly log: Log;
+    readonly security: ListenerSecurity;
+  },
 ): Promise<WorkerRole> {
   if (!isGateway(config)) {
     const { keepTcpPortsOpen } = config as ApplicationConfig;
@@ -79,7 +85,7 @@ async function roleOf(
     import("../gateway/main.ts"),
     import("../gateway/config.ts"),
   ]);
-  const listeners = publicListenersOf(config, proxy, deps.pools, deps.log);
+  const listeners = publicListenersOf(config, proxy, deps);
   return {
     // The primary has already rejected or reported certificates that cannot be used.
     listeners: (plan, change) =>
@@ -104,9 +110,10 @@ async function start({
   const log = programLog({ env: process.env, name: "agent", format: config.logFormat });
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new GivenIdentity(credentials);
+  const admission = new Admission();
   const { pools, ...sending } = await requestDependencies(
     config,
-    { softwareVersion, log, identity },
+    { softwareVersion, log, admission, identity },
     cleanup,
   );
   const tap = new ForwardedTap(clock, (records) => send({ type: "tapped", records }));
@@ -129,7 +136,7 @@ async function start({
   cleanup.defer(() => proxy.plane.stop());
   cleanup.defer(() => proxy.closeListeners());
   cleanup.defer(() => changes.close());
-  const role = await roleOf(first.plan, proxy, { pools, log, security });
+  const role = await roleOf(first.plan, proxy, { pools, admission, log, security });
   if (issued) role.useIssued?.(issued);
 
   const prepare = async (settings: WorkerSettings, change: Change): Promise<void> => {
@@ -150,7 +157,7 @@ async function start({
 
   let applied = apply(first);
   await applied;
-  finishStart(log);
+  finishStart({ log, admission });
   send({ type: "listening" });
   const answers: { [Asked in Question]: () => Answers[Asked] | Promise<Answers[Asked]> } = {
     metrics: () => proxy.metrics(),

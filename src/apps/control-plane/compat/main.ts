@@ -12,6 +12,7 @@ import { grpcProber } from "../../../io/grpc/client/grpc-prober.ts";
 import { startGrpcServer } from "../../../io/grpc/server/server.ts";
 import { failed } from "../../../io/http/http-caller.ts";
 import { startRegistryHttp } from "../../../io/http/registry/registry-listener.ts";
+import type { Admission } from "../../../io/listener/admission.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";
@@ -38,6 +39,7 @@ interface CompatListener {
 interface CompatDependencies
   extends Pick<ConsulListenerOptions, "records" | "peers" | "replicas" | "contact"> {
   readonly registry: RegistryService;
+  readonly admission: Admission;
   readonly security: ListenerSecurity;
   readonly log: Log;
   readonly softwareVersion: string;
@@ -77,9 +79,13 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
       port,
     );
   },
-  nacos(listen, { registry, contact, security: { certificates } }) {
+  nacos(listen, { registry, contact, admission, security: { certificates } }) {
     const services = nacosServices(nacosApi(registry, systemClock, contact));
-    return startGrpcServer(listen, services, { certificates }, undefined, "--nacos");
+    return startGrpcServer(listen, services, {
+      admission,
+      security: { certificates },
+      flag: "--nacos",
+    });
   },
   nacosHttp(listen, { registry, security, contact }, { registryHosts: hostNames }) {
     const port = { name: "Nacos' HTTP API", flag: "--nacos-http", security, hostNames };

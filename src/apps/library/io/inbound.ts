@@ -1,3 +1,4 @@
+import type { Admission } from "../../../io/listener/admission.ts";
 import { EndpointPools } from "../../../io/proxy/endpoint-pools.ts";
 import { openInbound } from "../../../io/proxy/inbound-listener.ts";
 import type { InboundListenerSpec, OpenListeners } from "../../../ports/inbound-listener-spec.ts";
@@ -11,6 +12,7 @@ const IDLE_GRACE_MS = 100;
 export async function openListeners(
   listeners: readonly InboundListenerSpec[],
   identity: MeshIdentity | undefined,
+  admission: Admission,
 ): Promise<OpenListeners> {
   const pools = new EndpointPools();
   const open: OpenListener[] = [];
@@ -19,7 +21,8 @@ export async function openListeners(
     pools.destroy();
   };
   try {
-    for (const spec of listeners) open.push(await openInbound(spec, { pools, identity }));
+    for (const spec of listeners)
+      open.push(await openInbound(spec, { pools, admission, identity }));
   } catch (error) {
     await stop(0);
     throw error;

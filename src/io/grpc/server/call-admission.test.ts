@@ -1,17 +1,20 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
-import { afterEach, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RegistryServiceService } from "../../../gen/weir/v1/registry.ts";
-import { CALLS } from "../../listener/admission.ts";
+import { Admission } from "../../listener/admission.ts";
 import { fromServiceError } from "../status.ts";
-import { withAdmission } from "./call-admission.ts";
-
-afterEach(() => turn());
+import { callAdmission } from "./call-admission.ts";
 
 function aBusyServer() {
   const handlers = { register: vi.fn(), renew: vi.fn(), attach: vi.fn() };
-  while (CALLS.tryStart());
-  return { handlers, service: withAdmission(RegistryServiceService, handlers) as typeof handlers };
+  const { calls } = new Admission();
+  while (calls.tryStart());
+  return {
+    calls,
+    handlers,
+    service: callAdmission(calls)(RegistryServiceService, handlers) as typeof handlers,
+  };
 }
 
 test("renewals and streams overtake a waiting call", async () => {
@@ -34,10 +37,10 @@ test("a call that is cancelled while it waits is counted, but not processed", as
 });
 
 test("a rejected call names the overload", () => {
-  const { handlers, service } = aBusyServer();
+  const { calls, handlers, service } = aBusyServer();
   const [respond, finished] = [vi.fn(), vi.fn()];
   service.register({ cancelled: false }, respond, finished);
-  CALLS.rejectAll();
+  calls.rejectAll();
   expect(handlers.register).not.toHaveBeenCalled();
   expect(finished.mock.calls).toEqual([[status.UNAVAILABLE]]);
   expect(fromServiceError(respond.mock.calls[0]?.[0]).code).toBe("OVERLOADED");

@@ -1,6 +1,6 @@
 import { status as Code, type ServiceDefinition } from "@grpc/grpc-js";
 import { MeshError } from "../../../core/model/mesh-error.ts";
-import { CALLS } from "../../listener/admission.ts";
+import type { AdmissionQueue } from "../../../core/resilience/admission-queue.ts";
 import { toServiceError } from "../status.ts";
 import type { CountEnd } from "./finished-calls.ts";
 import { SuspendedConnections } from "./suspended-connections.ts";
@@ -15,40 +15,46 @@ const OVERLOADED = new MeshError(
   { retryAfterMs: 1_000 },
 );
 
-const SUSPENDED = new SuspendedConnections(CALLS);
-
 type Handle = (
   call: { readonly cancelled: boolean },
   respond: (failure: unknown) => void,
   finished: CountEnd,
 ) => void;
 
-/** Makes unary calls wait until the process has time for them. Streams and urgent calls never wait. */
-export function withAdmission(definition: ServiceDefinition, handlers: object): object {
-  const entries = Object.entries(handlers as Record<string, Handle>).map(([name, handle]) => {
-    const method = definition[name];
-    const isUnary = method !== undefined && !method.requestStream && !method.responseStream;
-    return [name, isUnary && !URGENT.test(method.path) ? admitted(handle) : handle];
-  });
-  return Object.fromEntries(entries);
+/** Makes the unary calls of one server wait until the queue admits them. Streams and urgent calls never wait. */
+export function callAdmission(
+  queue: AdmissionQueue,
+): (definition: ServiceDefinition, handlers: object) => object {
+  const suspended = new SuspendedConnections(queue);
+  return (definition, handlers) => {
+    const entries = Object.entries(handlers as Record<string, Handle>).map(([name, handle]) => {
+      const method = definition[name];
+      const isUnary = method !== undefined && !method.requestStream && !method.responseStream;
+      return [
+        name,
+        isUnary && !URGENT.test(method.path) ? admitted(handle, queue, suspended) : handle,
+      ];
+    });
+    return Object.fromEntries(entries);
+  };
 }
 
-function admitted(handle: Handle): Handle {
+function admitted(handle: Handle, queue: AdmissionQueue, suspended: SuspendedConnections): Handle {
   const failure = toServiceError(OVERLOADED);
   return (call, respond, finished) => {
-    if (CALLS.tryStart()) return handle(call, respond, finished);
+    if (queue.tryStart()) return handle(call, respond, finished);
     const session = http2StreamOf(call)?.session;
-    if (session) SUSPENDED.count(session, 1);
-    CALLS.enqueue({
+    if (session) suspended.count(session, 1);
+    queue.enqueue({
       start() {
-        if (session) SUSPENDED.count(session, -1);
+        if (session) suspended.count(session, -1);
         const { cancelled } = call;
         if (cancelled) finished(Code.CANCELLED);
         else handle(call, respond, finished);
         return !cancelled;
       },
       reject() {
-        if (session) SUSPENDED.count(session, -1);
+        if (session) suspended.count(session, -1);
         finished(call.cancelled ? Code.CANCELLED : failure.code);
         if (!call.cancelled) respond(failure);
       },

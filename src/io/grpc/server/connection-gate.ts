@@ -4,7 +4,7 @@ import {
   type AdmissionPolicy,
   AdmissionQueue,
 } from "../../../core/resilience/admission-queue.ts";
-import { admitConnection, CALLS, duringFlood } from "../../listener/admission.ts";
+import { admitConnection } from "../../listener/admission.ts";
 import { BrokenConnections } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
@@ -24,7 +24,7 @@ export const PATIENCE_MS = 4_000;
 export const MAX_WAITING = 8_192;
 
 export interface ConnectionGateOptions
-  extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded"> {
+  extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
   /** Hands an admitted connection to the server. */
   readonly open: (socket: Socket) => void;
   /** Few connections are admitted while these are full. */
@@ -61,7 +61,7 @@ export class ConnectionGate {
       nowMs: options.nowMs,
       overloaded: options.overloaded,
       nextTurn: (turn) => this.#schedule(turn),
-      yieldsTo: () => duringFlood(CALLS),
+      yieldsTo: options.yieldsTo,
       hasRoom: () => this.#broken.isEmpty && (this.#spareCount > 0 || !options.handshakes.isFull),
     });
   }
@@ -72,7 +72,7 @@ export class ConnectionGate {
 
   admit(socket: Socket): void {
     if (this.#isClosed) socket.destroy();
-    else admitConnection(socket, () => this.#open(socket), this.#queue);
+    else admitConnection(this.#queue, socket, () => this.#open(socket));
   }
 
   /** Closes waiting connections and refuses new ones. */

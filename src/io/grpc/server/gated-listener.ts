@@ -1,7 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
 import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
-import { EVENT_LOOP } from "../../listener/admission.ts";
+import type { Admission } from "../../listener/admission.ts";
 import { type Listener, type ListenOptions, listen, listenError } from "../../listener/listen.ts";
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
@@ -19,6 +19,7 @@ const PAUSE_MS = 10;
 export async function listenGated(
   address: string,
   options: ListenOptions,
+  admission: Admission,
   connections: Pick<ConnectionGateOptions, "open" | "handshakes">,
 ): Promise<Pick<Listener, "address" | "stop">> {
   let { host, port } = splitHostPort(address);
@@ -27,7 +28,8 @@ export async function listenGated(
   });
   const gate = new ConnectionGate({
     ...connections,
-    ...EVENT_LOOP,
+    ...admission.loop,
+    yieldsTo: () => admission.duringFlood(admission.calls),
     later: (task) => void setTimeout(task, PAUSE_MS),
   });
   const admit = (socket: Socket): void => {
@@ -38,7 +40,7 @@ export async function listenGated(
   let failure: unknown;
   for (const ip of new Set(found.map((one) => one.address))) {
     try {
-      const several = { ...options, socketCount: SOCKET_COUNT };
+      const several = { ...options, crowds: { socketCount: SOCKET_COUNT, admission } };
       const listener = await listen(joinHostPort(ip, port), several, admit);
       listeners.push(listener);
       ({ port } = splitHostPort(listener.bound));

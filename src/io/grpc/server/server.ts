@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
 import { Server, type ServiceDefinition } from "@grpc/grpc-js";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
+import type { Admission } from "../../listener/admission.ts";
 import { newServer } from "../../listener/listen.ts";
 import { portSecurity } from "../../listener/port-security.ts";
 import { authenticators } from "./authenticate.ts";
-import { withAdmission } from "./call-admission.ts";
+import { callAdmission } from "./call-admission.ts";
 import { withFieldLimit } from "./field-limit.ts";
 import { FinishedCalls } from "./finished-calls.ts";
 import { listenGated } from "./gated-listener.ts";
@@ -47,22 +48,31 @@ const SERVER_OPTIONS = {
   "grpc.enable_channelz": 0,
 };
 
-/**
- * @param security certificates and tokens; without them the port speaks plaintext and is open to all.
- * @param finished counts calls by method and status.
- * @param flag sets the address.
- * @throws MeshError LISTEN_FAILED that names a fix.
- */
+export interface GrpcServerOptions {
+  readonly admission: Admission;
+  /** Certificates and tokens. Without them, the port uses plaintext and is open to all clients. */
+  readonly security?: ListenerSecurity | undefined;
+  /** Counts calls by method and status. */
+  readonly finished?: FinishedCalls;
+  /** The flag that sets the address. Default: `--listen`. */
+  readonly flag?: string;
+}
+
+/** @throws MeshError LISTEN_FAILED that names a fix. */
 export async function startGrpcServer(
   address: string,
   services: readonly GrpcService[],
-  security: ListenerSecurity = {},
-  finished: FinishedCalls = new FinishedCalls(),
-  flag = "--listen",
+  {
+    admission,
+    security = {},
+    finished = new FinishedCalls(),
+    flag = "--listen",
+  }: GrpcServerOptions,
 ): Promise<RunningGrpcServer> {
   const interceptors = [smallCalls(finished), ...authenticators(security, finished)];
   const server = new Server({ ...SERVER_OPTIONS, interceptors });
   const handshakes = new PendingHandshakes(() => performance.now());
+  const withAdmission = callAdmission(admission.calls);
   for (const { definition, handlers } of services) {
     server.addService(
       withFieldLimit(definition),
@@ -78,7 +88,7 @@ export async function startGrpcServer(
   const secured =
     security.mesh && newServer({ ...port, ...portSecurity(security), protocols: ["h2"] }, inject);
   const open = secured ? (socket: Socket) => void secured.emit("connection", socket) : inject;
-  const listener = await listenGated(address, port, { open, handshakes }).catch(
+  const listener = await listenGated(address, port, admission, { open, handshakes }).catch(
     (error: unknown) => {
       injector.destroy();
       throw error;

@@ -283,7 +283,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#exchange = exchange;
     // Sends the head together with the part of the body that came with it.
     const next = exchange.take(bytes, headEnd);
-    startRequest(handler, exchange);
+    startRequest(this.#context.admission.requests, handler, exchange);
     return next;
   }
 

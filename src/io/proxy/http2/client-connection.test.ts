@@ -3,7 +3,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { type Frame, frameBytes } from "../../../../test/support/proxy/http2-frames.ts";
 import type { Exchange } from "../../../ports/exchange.ts";
-import { STREAMS } from "../../listener/admission.ts";
+import { Admission } from "../../listener/admission.ts";
 import { EndpointPools } from "../endpoint-pools.ts";
 import { literalField } from "./block-builder.ts";
 import { Http2ClientConnection } from "./client-connection.ts";
@@ -45,6 +45,7 @@ function connect() {
       protocolOf: async () => undefined,
     },
     pools,
+    admission: new Admission(),
     scheme: "http" as const,
     tokens: undefined,
     isStopping: false,
@@ -138,6 +139,6 @@ test("a client that cancels thousands of calls at once keeps its other streams",
   expect(client.writable).toBe(true);
   // It was told to use another connection for new ones.
   client.say([request(9_001)]);
-  while (STREAMS.stats.waiting > 0) await turn();
+  while (connection.admission.streams.stats.waiting > 0) await turn();
   expect(exchanges).toHaveLength(3_001);
 });

@@ -1,10 +1,11 @@
 import type { Socket } from "node:net";
 import type { Caller } from "../../../ports/exchange.ts";
 import { datedIfPublic } from "../../http1/refusal.ts";
+import type { Admission } from "../../listener/admission.ts";
 import { KEEP_ALIVE_DELAY_MS } from "../endpoint/endpoint-socket.ts";
 import { admit, badRequest } from "../http1/admission.ts";
 import type { ClientRelay, RelayContext } from "../relay-context.ts";
-import { isShedOnArrival, shedStream, startStream } from "../start-request.ts";
+import { isShedOnArrival, shedStream, startRequest } from "../start-request.ts";
 import { MAX_HEADER_BYTES } from "./block-builder.ts";
 import { isMismatch } from "./body-length.ts";
 import { COST_OF_RESET, FLOOD, FloodGuard } from "./flood-guard.ts";
@@ -69,6 +70,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly isPublic: boolean;
   readonly budget = new WindowBudget(MAX_CLIENT_BUDGET, agentBudget);
   readonly keepalive = new ClientKeepalive();
+  readonly admission: Admission;
   readonly #context: RelayContext;
   readonly #socket: Socket;
   readonly #blocks: RepeatedBlocks;
@@ -90,6 +92,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     super(socket);
     this.caller = caller;
     this.#context = context;
+    this.admission = context.admission;
     this.#socket = socket;
     this.address = socket.remoteAddress ?? "";
     const origin = new RequestOrigin(this.address, context.scheme, caller?.id);
@@ -97,7 +100,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.isPublic = context.trusts !== undefined;
     origin.isPublic = this.isPublic;
     this.#blocks = new RepeatedBlocks(this.reader, origin);
-    this.#outlines = new ShedOutlines(this.reader, origin);
+    this.#outlines = new ShedOutlines(this.reader, origin, context.admission.streams);
     // Detects dead clients: calls without a deadline may be silent for hours, and drains wait for them.
     socket.setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
     socket.on("data", (more: Buffer) => this.#received(more));
@@ -156,7 +159,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     }
     const request = this.#blocks.read(bytes, from, to);
     if (request === undefined) throw unreadable(this.reader);
-    const isShed = isShedOnArrival(request);
+    const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
     // The outline of a request with a wrong token would make valid requests fail with that error.
     if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
@@ -200,8 +203,8 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
         this.isPublic && request.contentLength <= DEFAULT_WINDOW && !request.hasExpectation;
       stream.openWindow();
     }
-    if (isShed) shedStream(handler, exchange);
-    else startStream(handler, exchange);
+    if (isShed) shedStream(this.admission.streams, handler, exchange);
+    else startRequest(this.admission.streams, handler, exchange);
   }
 
   /** @param block `undefined` if it is invalid. */

@@ -17,7 +17,6 @@ import type {
   SeenFailure,
 } from "../../../ports/exchange.ts";
 import { datedIfPublic, type Refusal } from "../../http1/refusal.ts";
-import { isOverloaded } from "../../listener/admission.ts";
 import { type EndpointPools, speaksHttp2 } from "../endpoint-pools.ts";
 import { reportFormat } from "../report-format.ts";
 import { copyOfStream, TranslatedAttempt } from "../translation/translated-attempt.ts";
@@ -109,7 +108,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   /** An overloaded process also delays calls that were never queued, because it reads their responses late. */
   get isDelayed(): boolean {
-    return this.#wasQueuedLong || (this.#arrivedAtMs !== 0 && isOverloaded());
+    return this.#wasQueuedLong || (this.#arrivedAtMs !== 0 && this.client.admission.isOverloaded);
   }
 
   set isDelayed(wasQueuedLong: boolean) {

@@ -1,3 +1,4 @@
+import type { AdmissionQueue } from "../../../core/resilience/admission-queue.ts";
 import { isShedOnArrival } from "../start-request.ts";
 import { startsWithBytes } from "./copy-bytes.ts";
 import { HeaderReader } from "./header-reader.ts";
@@ -31,19 +32,21 @@ interface Pattern {
 export class ShedOutlines {
   readonly #reader: HeaderReader;
   readonly #origin: RequestOrigin;
+  readonly #streams: AdmissionQueue;
   readonly #known: Pattern[] = [];
 
   /** @param reader of the connection. A block can be skipped only while no later block can refer to it. */
-  constructor(reader: HeaderReader, origin: RequestOrigin) {
+  constructor(reader: HeaderReader, origin: RequestOrigin, streams: AdmissionQueue) {
     this.#reader = reader;
     this.#origin = origin;
+    this.#streams = streams;
   }
 
   /** Returns the outline of a request that must be shed, or `undefined` if the block needs parsing. */
   find(bytes: Buffer, from: number, to: number): RequestBlock | undefined {
     if (this.#known.length === 0 || this.#reader.hasTable) return undefined;
     for (const { all, beforePath, afterPath, outline } of this.#known) {
-      if (!isShedOnArrival(outline)) continue;
+      if (!isShedOnArrival(this.#streams, outline)) continue;
       if (startsWithBytes(bytes, from, to, all)) return outline;
       if (outline.isGrpc || !startsWithBytes(bytes, from, to, beforePath)) continue;
       const path = pathAt(bytes, from + beforePath.length, to);

@@ -1,5 +1,6 @@
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 import type { AddedHeader, Caller } from "../../../ports/exchange.ts";
+import type { Admission } from "../../listener/admission.ts";
 import type { UploadPace } from "../upload-pace.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import type { ClientKeepalive } from "./liveness.ts";
@@ -13,6 +14,7 @@ export interface StreamClient {
   readonly caller?: Caller | undefined;
   /** Whether the client has connected to a public port of a gateway. */
   readonly isPublic: boolean;
+  readonly admission: Admission;
   readonly budget: WindowBudget;
   readonly keepalive: ClientKeepalive;
 }

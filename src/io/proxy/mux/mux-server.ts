@@ -64,7 +64,7 @@ export class MuxServer extends MuxConnection implements ClientRelay {
     this.streams.set(id, stream);
     // As the kernel does for TCP, confirm the stream before it waits, so that the caller does not take a queue for a dead machine.
     this.signal(OPEN, id);
-    admitConnection(asSocket(stream), () => {
+    admitConnection(this.#context.admission.connections, asSocket(stream), () => {
       this.#options.accept(asSocket(stream));
       if (this.#isDraining) this.#options.drain(asSocket(stream));
     });

@@ -2,6 +2,7 @@ import { joinHostPort } from "../../../../core/model/host-port.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import { destinationOf } from "../../../../core/routing/upstream.ts";
 import type { PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
+import type { Admission } from "../../../../io/listener/admission.ts";
 import { ProxyListener } from "../../../../io/proxy/proxy-listener.ts";
 import {
   TcpListener,
@@ -26,6 +27,7 @@ export interface OutboundPorts {
 }
 
 interface OutboundDependencies extends TcpListenerOptions {
+  readonly admission: Admission;
   readonly security: ListenerSecurity;
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }
@@ -33,7 +35,7 @@ interface OutboundDependencies extends TcpListenerOptions {
 /** `security` applies only to `listen`, because the clients of the other ports speak the protocol of their service. */
 export function outboundListeners(
   { listen, mayMove, tcp, upstreams }: OutboundPorts,
-  { security, servicePorts, ...options }: OutboundDependencies,
+  { admission, security, servicePorts, ...options }: OutboundDependencies,
 ): ListenerSpec[] {
   const { handler, pools, log } = options;
   const main: ListenerSpec = {
@@ -41,7 +43,7 @@ export function outboundListeners(
     address: listen,
     mayMove,
     async open(address, bind) {
-      const listener = new ProxyListener({ handler, pools, security });
+      const listener = new ProxyListener({ handler, pools, admission, security });
       return opened(listener, await listener.listen(address, bind));
     },
   };
@@ -50,7 +52,7 @@ export function outboundListeners(
     const service = serviceKey(upstream.namespace, upstream.service);
     const { targetPort, instance, isTcp = false } = upstream;
     const open: ListenerSpec["open"] = async (address, bind) => {
-      const listener = new ProxyListener({ handler, pools });
+      const listener = new ProxyListener({ handler, pools, admission });
       const bound = await listener.listenFor({ listen: address, host }, bind, log);
       const setAccepting = listener.setAccepting.bind(listener);
       return opened(

@@ -6,6 +6,7 @@ import { scratchFolder } from "../../../../../test/support/harness/scratch-folde
 import { TestCa } from "../../../../../test/support/security/certificates.ts";
 import { splitHostPort } from "../../../../core/model/host-port.ts";
 import { AdmissionQueue } from "../../../../core/resilience/admission-queue.ts";
+import { Admission } from "../../../../io/listener/admission.ts";
 import { listen } from "../../../../io/listener/listen.ts";
 import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
 import { publicAcceptor } from "./acceptor.ts";
@@ -17,6 +18,7 @@ async function aPublicPort() {
     key: readFileSync(files.key, "utf8"),
   } as NamedCertificate;
   const acceptor = publicAcceptor({
+    admission: new Admission(),
     isBalancer: () => false,
     refused: vi.fn(),
     certificatesFor: () => [pair],

@@ -1,7 +1,7 @@
 import type { Server, Socket } from "node:net";
 import { createServer } from "node:tls";
 import { withoutIpv4Mapping } from "../../../../core/model/ip-address.ts";
-import { admitHandshake } from "../../../../io/listener/admission.ts";
+import type { Admission } from "../../../../io/listener/admission.ts";
 import type { Acceptor } from "../../../../io/listener/listen.ts";
 import { HANDSHAKE_TIMEOUT_MS, SERVER_GROUPS } from "../../../../io/listener/tls-options.ts";
 import { awaitProxyHeader } from "../../../../io/proxy/tcp/await-proxy-header.ts";
@@ -10,6 +10,7 @@ import { awaitServerName } from "../../../../io/tls/client-hello.ts";
 import type { NamedCertificate } from "../../../../io/tls/named-certificates.ts";
 
 export interface AcceptorOptions {
+  readonly admission: Admission;
   /** Whether a peer begins its connections with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
@@ -19,6 +20,7 @@ export interface AcceptorOptions {
 
 /** What precedes HTTP on a public port: a balancer's PROXY header, and TLS. */
 export function publicAcceptor({
+  admission,
   isBalancer,
   refused,
   certificatesFor,
@@ -33,7 +35,7 @@ export function publicAcceptor({
       if (value !== socket.remoteAddress) Object.defineProperty(socket, "remoteAddress", { value });
       accept(socket);
     };
-    const enter = certificatesFor ? handshakes(certificatesFor, accepted) : accepted;
+    const enter = certificatesFor ? handshakes(admission, certificatesFor, accepted) : accepted;
     const proxied = (socket: Socket, header: ProxyHeader): void => {
       const [connection, client] = [
         connectionOf(socket),
@@ -67,6 +69,7 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
  * also offers the default certificate if that has another type of key.
  */
 function handshakes(
+  admission: Admission,
   certificatesFor: NonNullable<AcceptorOptions["certificatesFor"]>,
   accept: (socket: Socket) => void,
 ): (socket: Socket) => void {
@@ -82,7 +85,9 @@ function handshakes(
   };
   return (socket) =>
     awaitServerName(socket, HANDSHAKE_TIMEOUT_MS, (name) =>
-      admitHandshake(socket, () => serverFor(certificatesFor(name)).emit("connection", socket)),
+      admission.admitHandshake(socket, () =>
+        serverFor(certificatesFor(name)).emit("connection", socket),
+      ),
     );
 }
 

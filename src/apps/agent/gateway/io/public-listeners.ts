@@ -1,5 +1,6 @@
 import { portOf } from "../../../../core/model/host-port.ts";
 import { ACME_PREFIX } from "../../../../core/routing/request-target.ts";
+import type { Admission } from "../../../../io/listener/admission.ts";
 import type { ListenOptions } from "../../../../io/listener/listen.ts";
 import type { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
 import { ProxyListener } from "../../../../io/proxy/proxy-listener.ts";
@@ -20,6 +21,7 @@ const HTTPS_PORT = 443;
 export interface PublicListenersOptions {
   readonly edge: Edge;
   readonly pools: EndpointPools;
+  readonly admission: Admission;
   readonly clock: Clock;
   readonly log: Log;
   /** The number of processes that share each port's connection limit. */
@@ -84,11 +86,12 @@ export class PublicListeners {
     { acme, headTimeoutMs, idleTimeoutMs, maxConnections }: GatewaySettings,
     httpsPort: number,
   ): { listener: ProxyListener; options: Partial<ListenOptions> } {
-    const { edge, pools, log, workers } = this.#options;
+    const { edge, pools, admission, log, workers } = this.#options;
     const handler = edge.handler(route, redirects ? httpsPort : undefined);
     const listener = new ProxyListener({
       handler: acme ? withChallenges(handler, this.certificates) : handler,
       pools,
+      admission,
       headTimeoutMs,
       edge: { trusts: edge.trusts, idleTimeoutMs, scheme },
     });
@@ -98,6 +101,7 @@ export class PublicListeners {
       return this.certificates.chosen(index >= 0 ? index : this.#addresses.indexOf(listen), name);
     };
     const acceptor = publicAcceptor({
+      admission,
       isBalancer: edge.isBalancer ?? (() => false),
       refused: refusalLog(log, listen, route.service),
       certificatesFor: scheme === "https" ? certificatesFor : undefined,

@@ -1,5 +1,5 @@
 import { grpcProber } from "../../../../io/grpc/client/grpc-prober.ts";
-import { admissionStats, isOverloaded } from "../../../../io/listener/admission.ts";
+import type { Admission } from "../../../../io/listener/admission.ts";
 import { systemNetwork } from "../../../../io/local-network.ts";
 import { countOpenFiles, openFilesLimit } from "../../../../io/open-files.ts";
 import { whyNotHttp } from "../../../../io/probe/http-detector.ts";
@@ -28,11 +28,12 @@ export async function requestDependencies(
   deps: {
     readonly softwareVersion: string;
     readonly log: Log;
+    readonly admission: Admission;
     readonly identity: MeshIdentity | undefined;
   },
   cleanup: CleanupStack,
 ) {
-  const { softwareVersion, log, identity } = deps;
+  const { softwareVersion, log, admission, identity } = deps;
   const pools = await cleanup.open(
     () => new EndpointPools(identity),
     (open) => open.destroy(),
@@ -44,11 +45,11 @@ export async function requestDependencies(
     signer: sessionSigner(settings.sessionKeyFile),
     openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
-      openInbound(spec, { ...bind, pools, identity }),
+      openInbound(spec, { ...bind, pools, admission, identity }),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),
-    processStats,
+    processStats: () => processStats(admission),
     whyNotHttp,
   };
 }
@@ -67,14 +68,14 @@ function filterDependencies(pools: EndpointPools, stateDir: string): FilterDepen
   };
 }
 
-function processStats() {
+function processStats(admission: Admission) {
   const { user, system } = process.cpuUsage();
   return {
     residentBytes: process.memoryUsage.rss(),
     cpuSeconds: (user + system) / 1e6,
     uptimeSeconds: process.uptime(),
-    admission: admissionStats(),
-    isOverloaded: isOverloaded(),
+    admission: admission.stats,
+    isOverloaded: admission.isOverloaded,
     openFiles: countOpenFiles(),
     openFilesLimit: openFilesLimit(),
   };
