@@ -10,7 +10,16 @@ export function pinoLog(
   return pino({ level, name, redact: ["token", "*.token", "headers.authorization"] }, target);
 }
 
-/** Writes synchronously, so that a crash loses no line. */
+/**
+ * Writes synchronously, so that a crash loses no line. A line that cannot be written is dropped, because a full disk or a closed
+ * terminal must not end a program that carries traffic.
+ */
 export function standardError(): DestinationStream {
-  return pino.destination({ fd: 2, sync: true });
+  // After an error, pino's stream would keep all later lines in memory, so a new stream replaces it.
+  const open = (): DestinationStream =>
+    pino.destination({ fd: 2, sync: true }).on("error", () => {
+      stream = open();
+    });
+  let stream = open();
+  return { write: (line) => stream.write(line) };
 }
