@@ -113,25 +113,27 @@ test("a second agent takes free ports and says so, unless somebody chose its por
   expect(chosen.stderr).toContain("another process holds it");
 });
 
-/** Starts its arguments at a terminal of their own, closes that once they say `serving`, and ends with their exit code. */
+/**
+ * Starts its arguments at a terminal, closes the terminal once the program listens, and exits with their exit code. The marker must
+ * not occur in the agent's log: Node exits with 1 if it loses its terminal while it starts, and the agent would pass that code on.
+ */
 const WINDOW = `
 import os, pty, sys
 pid, terminal = pty.fork()
 if pid == 0: os.execv(sys.argv[1], sys.argv[1:])
 said = b""
-while b"serving" not in said: said += os.read(terminal, 4096)
+while b"PROGRAM-LISTENS" not in said: said += os.read(terminal, 4096)
 os.close(terminal)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
 
-test.skipIf(!hasPython)(
-  "who closes the window ends the agent, and its program with it",
-  async () => {
+test.skipIf(!hasPython).each(["text", "json", "ecs"])(
+  "closing the terminal ends an agent with a %s log, and its program",
+  async (format) => {
     const port = await freePort();
-    const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("serving"))`;
-    const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
-    const weir = [process.execPath, MAIN, "agent", ...ports, "--", process.execPath, "-e", server];
+    const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("PROGRAM-LISTENS"))`;
+    const flags = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--log-format", format];
+    const weir = [process.execPath, MAIN, "agent", ...flags, "--", process.execPath, "-e", server];
     const window = new RunningProcess("python3", ["-c", WINDOW, ...weir], { cwd: scratchFolder() });
-    onTestFinished(() => void window.end("SIGKILL"));
     expect([await window.exited, window.stderr]).toEqual([143, ""]);
     expect(await isListening(port)).toBe(false);
   },
