@@ -10,8 +10,7 @@ const testTimeout = 180_000;
 const patient = {
   testTimeout,
   hookTimeout: testTimeout,
-  // The default is one second, for which a busy machine may not run a process.
-  expect: { poll: { timeout: 20_000 } },
+  setupFiles: ["test/support/harness/around-tests.ts"],
 };
 
 /** Files share their worker's modules: loading them anew for each file took half of the time. */
@@ -53,7 +52,7 @@ export default defineConfig({
       { resolve, test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
       { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
       { resolve, test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
-      { resolve, test: { name: "full", ...PROJECTS.full, ...patient, ...waiting, ...long } },
+      { resolve, test: { name: "full", ...PROJECTS.full, ...shared, ...waiting, ...long } },
     ],
     coverage: {
       provider: "v8",

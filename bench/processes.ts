@@ -96,9 +96,11 @@ export async function startProgram(
   child.stderr.on("data", keep);
   child.once("error", (error) => keep(Buffer.from(error.message)));
   child.once("exit", () => running.delete(child));
-  await waitUntil(`${name} is up`, START_TIMEOUT_MS, isUp).catch((cause: unknown) => {
-    throw new Error(`${name} did not start:\n${output}`, { cause });
-  });
+  await waitUntil(`${name} is up`, isUp, { timeoutMs: START_TIMEOUT_MS }).catch(
+    (cause: unknown) => {
+      throw new Error(`${name} did not start:\n${output}`, { cause });
+    },
+  );
   return { address, pid: child.pid ?? 0, output: () => output, stop: () => end(child) };
 }
 
@@ -141,10 +143,14 @@ export function residentBytes(pid: number): number {
 export async function heldBytes(server: Server): Promise<number> {
   const before = server.output().split("memory ").length;
   collectGarbage(server.pid);
-  await waitUntil("the server's memory is known", START_TIMEOUT_MS, () => {
-    const lines = server.output().split("memory ");
-    return lines.length > before && lines.at(-1)?.includes("\n");
-  });
+  await waitUntil(
+    "the server's memory is known",
+    () => {
+      const lines = server.output().split("memory ");
+      return lines.length > before && lines.at(-1)?.includes("\n");
+    },
+    { timeoutMs: START_TIMEOUT_MS },
+  );
   return Number.parseInt(server.output().split("memory ").at(-1) ?? "", 10);
 }
 

@@ -10,8 +10,6 @@ import type { Launch, RunningProxy } from "../proxy/subject.ts";
 
 type Work = () => Promise<void>;
 
-const REPORT_TIMEOUT_MS = 30_000;
-
 /** Code that runs rarely is still being optimised long after the warm-up. */
 const WITHOUT_COMPILER = [
   "--toggle-collect=v8::internal::Compiler::CompileOptimized(*",
@@ -78,7 +76,7 @@ export async function systemCalls(pid: number, work: Work): Promise<number> {
   });
   try {
     // The first line says that strace has attached, or why it could not.
-    await waitUntil("strace has started", REPORT_TIMEOUT_MS, () => output.includes("\n"));
+    await waitUntil("strace has started", () => output.includes("\n"));
     await work();
   } finally {
     strace.kill("SIGINT");
@@ -93,7 +91,7 @@ export async function allocatedBytes(proxy: RunningProxy, work: Work): Promise<n
     const line = new RegExp(`allocation ${number}: (\\d+) bytes`);
     const output = (): string => proxy.output?.() ?? "";
     process.kill(proxy.pid, "SIGUSR2");
-    await waitUntil("allocations are reported", REPORT_TIMEOUT_MS, () => line.test(output()));
+    await waitUntil("allocations are reported", () => line.test(output()));
     return numberIn(output(), line);
   };
   await report(1);

@@ -54,11 +54,13 @@ export function scenario({ rounds }: Options, say: Say): Promise<Run> {
     stage.onClose(() => Promise.all([bare.close(), agent.close()]));
     await bare.ask({ type: "bare", access, path: `${SLICES}?watch=1&resourceVersion=${version}` });
     await agent.ask({ type: "agent", address: CONTROL_PLANE, service: SERVICE });
-    await waitUntil("the server", TIMEOUT_MS, () => fetch("http://127.0.0.1:7401/readyz"));
+    await waitUntil("the server", () => fetch("http://127.0.0.1:7401/readyz"), {
+      timeoutMs: TIMEOUT_MS,
+    });
     const startedMs = performance.now();
     const { pid } = stage.weir("controller", ["kubernetes", "--kubeconfig", kubeconfig]);
     const hasAll = async () => (await agent.ask({ type: "count" })) === SLICE_COUNT * SLICE_SIZE;
-    await waitUntil("the agent has all endpoints", TIMEOUT_MS, hasAll);
+    await waitUntil("the agent has all endpoints", hasAll, { timeoutMs: TIMEOUT_MS });
     const importMs = performance.now() - startedMs;
 
     const took = { bare: [] as number[], agent: [] as number[] };
@@ -114,7 +116,7 @@ export function scenario({ rounds }: Options, say: Say): Promise<Run> {
 /** Writes what Kubernetes' own controllers would. @returns the version after that. */
 async function populate(api: Api): Promise<string> {
   const account = { metadata: { name: "default" } };
-  await waitUntil("the namespace", TIMEOUT_MS, () => api.call("GET", CORE));
+  await waitUntil("the namespace", () => api.call("GET", CORE), { timeoutMs: TIMEOUT_MS });
   await api.call("POST", `${CORE}/serviceaccounts`, account);
   await api.call("POST", `${CORE}/services`, {
     metadata: { name: SERVICE, labels: { "weir.mesh/import": "true" } },

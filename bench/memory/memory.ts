@@ -41,7 +41,7 @@ export async function memory({ rounds, say }: MemoryOptions): Promise<BenchResul
     for (let number = 1; number <= Math.min(rounds, MAX_ROUNDS); number++) {
       const program = join(folder, "dist/apps/cli/main.js");
       const agent = await startAgent(program, server.address, { subscribe: ["*"] });
-      await waitUntil("the agent knows all services", 20_000, async () => {
+      await waitUntil("the agent knows all services", async () => {
         const { services } = await endpointsOf(agent.admin);
         return services.length === SERVICES;
       });
@@ -97,7 +97,7 @@ async function endpointsOf(admin: string): Promise<{ readonly services: readonly
 /** Resolves when a process has been almost idle for a while. */
 async function idle(pid: number): Promise<void> {
   let before = cpuMs(pid);
-  await waitUntil("the agent is idle", 30_000, async () => {
+  await waitUntil("the agent is idle", async () => {
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     const spent = cpuMs(pid) - before;
     before += spent;

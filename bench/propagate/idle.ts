@@ -18,8 +18,6 @@ const QUICK_WINDOW_MS = 5_000;
 /** Wait after the last change, for late messages and garbage collection. */
 const CALM_MS = 5_000;
 
-const SPREAD_TIMEOUT_MS = 60_000;
-
 interface Idle {
   readonly published: number;
   readonly delivered: number;
@@ -49,7 +47,7 @@ export async function measureIdle({
     const addresses = cluster.replicas.map(({ address }) => address);
     const sessionsPerReplica = SESSIONS_PER_REPLICA;
     await fleet.ask({ addresses, sessionsPerReplica, instances: INSTANCES });
-    await waitUntil("all replicas know all instances", SPREAD_TIMEOUT_MS, async () => {
+    await waitUntil("all replicas know all instances", async () => {
       const counts = await Promise.all(cluster.replicas.map(instanceCount));
       return counts.every((count) => count === INSTANCES);
     });

@@ -75,7 +75,6 @@ export async function startFleet(size: number) {
       process.kill(server.pid, "SIGUSR2");
       await waitUntil(
         "the server prints its lag",
-        30_000,
         () => server.output() !== looks && /lag .*\n$/.test(server.output()),
       );
       const [lagMs = 0, busyMs = 0] = server.output().trim().split(" ").slice(-2).map(Number);

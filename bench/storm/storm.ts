@@ -37,7 +37,6 @@ const LEAD_MS = 2_000;
 const BACK_TIMEOUT_MS_A_WATCHER = 12;
 /** Time for the last change to reach all watchers. A list that differs longer is wrong. */
 const SPREAD_TIMEOUT_MS = 30_000;
-const LAG_TIMEOUT_MS = 10_000;
 
 export interface StormOptions {
   readonly rounds: number;
@@ -273,7 +272,7 @@ interface Lag {
 async function lagOf(replica: Replica): Promise<Lag> {
   const before = replica.output().split("lag ").length;
   collectGarbage(replica.pid);
-  await waitUntil("the server's lag is known", LAG_TIMEOUT_MS, () => {
+  await waitUntil("the server's lag is known", () => {
     const parts = replica.output().split("lag ");
     return parts.length > before && parts.at(-1)?.includes("\n");
   });

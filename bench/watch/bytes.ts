@@ -7,8 +7,6 @@ import { helloBytes, MessageReader, subscribeBytes } from "./messages.ts";
 import { identity, WATCH_PATH } from "./protocol.ts";
 import { connectRegistry, register, registerMany } from "./registry.ts";
 
-const TIMEOUT_MS = 60_000;
-
 /** Everything that arrives within this time after a change counts as part of it. */
 const QUIET_MS = 500;
 
@@ -28,14 +26,14 @@ export async function measureBytes(sizes: readonly number[]): Promise<Map<number
     for (const size of sizes) {
       const service = serviceOf(size);
       const watcher = new BytesWatcher(server.address, service);
-      await waitUntil(`the snapshot of ${service}`, TIMEOUT_MS, () => watcher.hasAnswer);
+      await waitUntil(`the snapshot of ${service}`, () => watcher.hasAnswer);
       const counts: number[] = [];
       for (let change = 1; change <= CHANGES; change++) {
         await delay(QUIET_MS);
         watcher.bytes = 0;
         watcher.hasChange = false;
         await register(registry, service, size >> 1, change);
-        await waitUntil(`the change of ${service}`, TIMEOUT_MS, () => watcher.hasChange);
+        await waitUntil(`the change of ${service}`, () => watcher.hasChange);
         await delay(QUIET_MS);
         counts.push(watcher.bytes);
       }

@@ -65,7 +65,7 @@ async function finish(stage: Stage, name: string, command: readonly string[]): P
   void program.exited.then((code) => {
     exit = code;
   });
-  await waitUntil(`${name} ends`, WITHIN_MS, () => exit !== undefined);
+  await waitUntil(`${name} ends`, () => exit !== undefined, { timeoutMs: WITHIN_MS });
   if (exit !== 0) throw new Error(`${name}: ${await readFile(program.logPath, "utf8")}`);
 }
 
@@ -132,11 +132,16 @@ async function runTemplate(stage: Stage): Promise<void> {
     if (!ok) throw new Error(`${path} was refused`);
   };
   const written = (text: string) =>
-    waitUntil(`consul-template writes "${text}"`, WITHIN_MS, async () => {
-      return (
-        (await readFile(output, "utf8").catch(() => "nothing")) === `consul: 127.0.0.1:8300 ${text}`
-      );
-    });
+    waitUntil(
+      `consul-template writes "${text}"`,
+      async () => {
+        return (
+          (await readFile(output, "utf8").catch(() => "nothing")) ===
+          `consul: 127.0.0.1:8300 ${text}`
+        );
+      },
+      { timeoutMs: WITHIN_MS },
+    );
   await tell("register", '{"Name": "web", "Port": 80, "Address": "10.0.0.1"}');
   await written("web: 10.0.0.1:80 ");
   await tell("register", '{"Name": "web", "ID": "b", "Port": 80, "Address": "10.0.0.2"}');

@@ -13,9 +13,6 @@ import { asService, type ClientRegistry } from "./service-client.ts";
 
 const run = promisify(execFile);
 
-/** Only ends a wait for what never comes. */
-const WITHIN_MS = 60_000;
-
 /** The servers that a team leaves, with `weir migrate` between them and a mesh. */
 export const MIGRATIONS: readonly Client[] = [
   { name: "migrate: Consul 1.7.3", isSmall: false, run: runConsul },
@@ -37,14 +34,14 @@ async function runConsul(stage: Stage): Promise<void> {
   const agent = ["agent", "-dev", "-bind", "127.0.0.1", "-http-port", String(old), ...others];
   stage.foreign("consul", [program, ...agent]);
   const [there, here] = [consulAt(old), consulAt(own)];
-  await waitUntil("Consul has a leader", WITHIN_MS, async () => {
+  await waitUntil("Consul has a leader", async () => {
     return (await there.get("status/leader")) !== "";
   });
   const flags = ["--consul", `127.0.0.1:${own}`];
   const { address } = await startControlPlane(stage, { settleAfter: "0s", flags });
 
   const both = (name: string, wanted: string) =>
-    waitUntil(`both list "${wanted}" of ${name}`, WITHIN_MS, async () => {
+    waitUntil(`both list "${wanted}" of ${name}`, async () => {
       return (await there.find(name)) === wanted && (await here.find(name)) === wanted;
     });
   const users = { Name: "Shop_Users", ID: "u1", Address: "127.0.0.1", Port: 7001, Tags: ["v1"] };

@@ -13,9 +13,6 @@ const SOURCES = fileURLToPath(new URL("mirror", import.meta.url));
 /** Outside of the repository; kept for the next run. */
 const BUILDS = join(tmpdir(), `weir-mirror-${userInfo().uid}`);
 
-/** Only ends a wait for what never comes. */
-const WITHIN_MS = 30_000;
-
 /** Programs that know etcd or ZooKeeper only, beside a mesh. */
 export const MIRROR_CLIENTS: readonly Client[] = [
   { name: "mirror: grpc-go 1.86 with etcd/client 3.7", isSmall: false, run: runGrpcGo },
@@ -60,8 +57,7 @@ async function runCurator(stage: Stage): Promise<void> {
   const ours = stage.weir("register", ["register", "orders", "127.0.0.1:7002", "--server", server]);
   const theirs = stage.foreign("theirs", [...java, "Services", to, "/services", "shop", "7001"]);
   const lists = linesOf(theirs);
-  const read = (list: string) =>
-    waitUntil(`Curator reads ${list}`, WITHIN_MS, () => lists().at(-1) === list);
+  const read = (list: string) => waitUntil(`Curator reads ${list}`, () => lists().at(-1) === list);
   await read("127.0.0.1:7001 127.0.0.1:7002");
   await become(stage, server, ["127.0.0.1:7001", "127.0.0.1:7002"]);
   ours.signal("SIGTERM");
@@ -81,7 +77,7 @@ async function aControlPlane(stage: Stage): Promise<string> {
     "--settle-after",
     "0s",
   ]);
-  await waitUntil("the control plane answers", WITHIN_MS, async () => {
+  await waitUntil("the control plane answers", async () => {
     return (await stage.command(["services", "--server", address])).exit === 0;
   });
   return address;
@@ -97,14 +93,14 @@ async function anEtcd(stage: Stage): Promise<string> {
   const told = ["--advertise-client-urls", url, "--initial-advertise-peer-urls", peers];
   const cluster = ["--initial-cluster", `default=${peers}`, "--data-dir", "etcd"];
   stage.foreign("etcd", ["etcd", ...client, ...peer, ...told, ...cluster].flat());
-  await waitUntil("etcd answers", WITHIN_MS, async () => (await fetch(`${url}/health`)).ok);
+  await waitUntil("etcd answers", async () => (await fetch(`${url}/health`)).ok);
   return url;
 }
 
 /** Waits until Weir lists these addresses of `orders`, and no others. */
 async function become(stage: Stage, server: string, addresses: readonly string[]): Promise<void> {
   const wanted = addresses.toSorted().join(" ");
-  await waitUntil(`Weir lists "${wanted}"`, WITHIN_MS, async () => {
+  await waitUntil(`Weir lists "${wanted}"`, async () => {
     const { stdout } = await stage.command(["endpoints", "orders", "--server", server]);
     return (stdout.match(/127\.0\.0\.1:\d+(?= +healthy)/g) ?? []).toSorted().join(" ") === wanted;
   });
@@ -120,7 +116,7 @@ function linesOf({ child }: Started): () => string[] {
 
 async function lineOf(started: Started): Promise<string> {
   const lines = linesOf(started);
-  return waitUntil(`${started.name} prints a line`, WITHIN_MS, () => lines()[0]);
+  return waitUntil(`${started.name} prints a line`, () => lines()[0]);
 }
 
 /** How many calls in a row must go where they should. */
@@ -136,7 +132,7 @@ class Calls {
 
   /** Waits until the last calls went to all of these addresses, and to no others. @throws Error when one failed */
   async reach(addresses: readonly string[]): Promise<void> {
-    await waitUntil(`calls reach ${addresses.join(" and ")}`, WITHIN_MS, () => {
+    await waitUntil(`calls reach ${addresses.join(" and ")}`, () => {
       const reached = new Set(this.#lines().slice(-IN_A_ROW));
       return reached.size === addresses.length && addresses.every((one) => reached.has(one));
     });

@@ -21,11 +21,7 @@ export async function aServer(stage: Stage, flags: readonly string[]): Promise<C
   stage.weir("server", ["server", ...own, ...flags]);
   const api = connectApi(listen);
   stage.onClose(async () => api.close());
-  await waitUntil(
-    "the server answers",
-    WITHIN_MS,
-    async () => (await api.admin.getStatus({})).isSettled,
-  );
+  await waitUntil("the server answers", async () => (await api.admin.getStatus({})).isSettled);
   return api;
 }
 
@@ -79,7 +75,7 @@ export async function expectSoon(
     found = JSON.stringify(await find());
     return found === JSON.stringify(expected);
   };
-  await waitUntil(what, WITHIN_MS, isFound).catch((cause: unknown) => {
+  await waitUntil(what, isFound, { timeoutMs: WITHIN_MS }).catch((cause: unknown) => {
     throw new Error(`${what} should be ${JSON.stringify(expected)}, and are ${found}`, { cause });
   });
 }

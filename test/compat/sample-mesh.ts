@@ -7,9 +7,6 @@ import { waitUntil } from "../support/harness/wait-until.ts";
 import { NatsServerProcess } from "../support/nats/nats-server.ts";
 import { WeirProcess } from "../support/programs/weir-process.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 60_000;
-
 const REQUEST_EVERY_MS = 100;
 
 /**
@@ -104,7 +101,7 @@ export async function sampleMesh(): Promise<SampleMesh> {
     // It advertises no address, so that the agent stays at the first.
     replica("two", await address(), await address());
     weir(["agent", "--config", "agent.yaml"]);
-    await waitUntil("both replicas are settled and requests pass", LIMIT_MS, async () => {
+    await waitUntil("both replicas are settled and requests pass", async () => {
       const { members } = (await (await fetch(`http://${at.admin}/members`)).json()) as {
         members: { flags: { isSettled: boolean } }[];
       };
@@ -113,7 +110,6 @@ export async function sampleMesh(): Promise<SampleMesh> {
     });
     await waitUntil(
       "the policy is applied",
-      LIMIT_MS,
       async () => (await weir(["policy", "apply", "-f", "orders.yaml"]).exited) === 0,
     );
     return { at, weir, stop };

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { decodeAlarms } from "../../src/apps/control-plane/alarms/shared-alarms.ts";
 import { asPolicy } from "../../src/apps/control-plane/policies/policies.ts";
 import {
@@ -53,7 +53,6 @@ function server(stateDir: string, ...flags: string[]) {
     stateDir,
     ...flags,
   ]);
-  onTestFinished(async () => void (await process.end("SIGKILL")));
   return process;
 }
 
@@ -144,14 +143,10 @@ describe("what an earlier commit stored opens whole:", () => {
     "the services of Consul's clients in %s",
     async (...files) => {
       const { consul } = await serving(...files);
-      const checks = await waitUntil(
-        "its check and its maintenance are restored",
-        20_000,
-        async () => {
-          const found = Object.values((await get(consul, "/v1/agent/checks")) as object);
-          return found.length === 2 && found;
-        },
-      );
+      const checks = await waitUntil("its check and its maintenance are restored", async () => {
+        const found = Object.values((await get(consul, "/v1/agent/checks")) as object);
+        return found.length === 2 && found;
+      });
       expect(await get(consul, "/v1/agent/services")).toMatchObject({
         "billing-1": contents.CONSUL_SERVICE,
       });

@@ -15,9 +15,6 @@ import { LEADER, POLICY_CHANGES } from "./fixtures/contents.ts";
 import { dumpBucket, loadBucket, publish } from "./jetstream.ts";
 import { fixture } from "./state-folder.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 const POLICIES = "weir-weir-policies";
 const LEADERS = "weir-weir-leader";
 const REFUSAL =
@@ -39,7 +36,7 @@ async function policies() {
   const nats = await natsWith("70f3af6", POLICIES);
   const path = join(scratchFolder(), "policies-last-good");
   const store = policyKv({ server: nats.server, path }, { bucket: POLICIES });
-  await waitUntil("the store has read the bucket", LIMIT_MS, () => store.state.isWritable);
+  await waitUntil("the store has read the bucket", () => store.state.isWritable);
   const write = (service: string, changeId: string) =>
     store.write(policyChange(serviceKey("shop", service), "random", { changeId }));
   return { ...nats, store, write };
@@ -51,7 +48,7 @@ async function leader() {
   const deps = { clock: systemClock, random: Math.random };
   const cell = natsLeaseCell({ ...dial, ...deps, bucket: LEADERS, job: "policies", replicas: 1 });
   onTestFinished(() => cell.close());
-  await waitUntil("the cell answers", LIMIT_MS, () => cell.read());
+  await waitUntil("the cell answers", () => cell.read());
   return { ...nats, cell };
 }
 
@@ -74,9 +71,7 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     const later = { ...(await kv.get("shop.orders"))?.json<object>(), version: 99, policy: null };
     await kv.put("shop.orders", JSON.stringify(later));
     const before = await dumpBucket(connection, POLICIES);
-    expect(await waitUntil("it is reported", LIMIT_MS, () => store.state.problem || false)).toMatch(
-      REFUSAL,
-    );
+    expect(await waitUntil("it is reported", () => store.state.problem || false)).toMatch(REFUSAL);
     expect(balancingIn(store, orders)).toBe("least_request");
     await expect(write("orders", "refused")).rejects.toThrow(REFUSAL);
     expect(await dumpBucket(connection, POLICIES)).toEqual(before);
@@ -84,7 +79,7 @@ describe.skipIf(findNatsServer() === undefined)("in JetStream", () => {
     await kv.purge("shop.orders");
     await write("orders", "again");
     expect(balancingIn(store, orders)).toBe("random");
-    await waitUntil("the problem ends", LIMIT_MS, () => store.state.problem === "");
+    await waitUntil("the problem ends", () => store.state.problem === "");
   });
 
   test("the leader's cell of f609d6c opens; its version is a header, so 0.1 reads the same value", async () => {

@@ -46,7 +46,7 @@ export async function interop(mesh: Mesh): Promise<SuiteResult> {
   const client = await suiteProgram("google.golang.org/grpc/interop/client");
   const port = await freePort();
   mesh.stage.foreign("interop-server", [server, `--port=${port}`]);
-  await waitUntil("the interop server listens", TIMEOUT_MS, async () => {
+  await waitUntil("the interop server listens", async () => {
     const socket = connect(port, "127.0.0.1");
     await once(socket, "connect");
     socket.destroy();

@@ -24,9 +24,6 @@ const CLIENTS = 12;
 /** What a process does for the first time waits for its code. */
 const WARM_UP_CASES = 20_000;
 
-/** Long enough for answers that are under way. */
-const SETTLE_MS = 10_000;
-
 /** Sends changed frames to an agent, and lets endpoints answer with such, until `isOver`. */
 export async function fuzzHttp2(
   random: Random,
@@ -84,9 +81,9 @@ async function leftOvers(
     return sockets <= 2;
   };
   try {
-    await waitUntil("all requests have ended", SETTLE_MS, isClean);
+    await waitUntil("all requests have ended", isClean);
     closeBad();
-    await waitUntil("all connections are closed", SETTLE_MS, areSocketsClosed);
+    await waitUntil("all connections are closed", areSocketsClosed);
     return [];
   } catch {
     return [`left over: ${left}`];

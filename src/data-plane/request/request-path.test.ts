@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { endpointAt } from "../../../test/support/proxy/proxy.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
@@ -189,8 +190,8 @@ test("a request waits for its service, and gets a 503 when no answer comes", asy
   const never = new ScriptedExchange(["responded"]);
   build({ table: { lookup: () => undefined, waitFor: async () => service } }).handle(known);
   build({ table: { lookup: () => undefined, waitFor: async () => undefined } }).handle(never);
-  await expect.poll(() => known.targets.length).toBe(1);
-  await expect.poll(() => never.rejected).toMatchObject({ status: 503, reason: "NR" });
+  await waitUntil(() => expect(known.targets.length).toBe(1));
+  await waitUntil(() => expect(never.rejected).toMatchObject({ status: 503, reason: "NR" }));
   expect(never.targets).toHaveLength(0);
 });
 
@@ -260,7 +261,7 @@ test("an endpoint that answers none of its requests is checked, and gets no more
   expect(service.stats.ejections).toBe(0);
   clock.advance(1);
   expect(targetsOf(2)).toContain(silent);
-  await expect.poll(() => service.stats.ejections).toBe(1);
+  await waitUntil(() => expect(service.stats.ejections).toBe(1));
   expect(targetsOf(4)).not.toContain(silent);
 });
 

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../test/support/determinism/fake-clock.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { UndeclaredNames, type UndeclaredNamesOptions } from "./undeclared-names.ts";
 
 function namesOf(
@@ -85,5 +86,5 @@ test("without a control plane a pod keeps what it knew, and says what goes aroun
   services.set("shop/cart", true);
   clock.advance(5_000);
   void names.isService("cart");
-  await expect.poll(() => names.isService("cart")).toBe(true);
+  await waitUntil(async () => expect(await names.isService("cart")).toBe(true));
 });

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "./formats.ts";
 import { StateFiles } from "./state-files.ts";
 
@@ -38,8 +39,8 @@ test("a failed write is repeated, and its problem ends when the disk works again
   const files = new StateFiles(folder, quietLog, 10);
   const document = files.document("alarms", ALARMS_FILE);
   await expect(document.save(Buffer.from("told"))).rejects.toThrow(/cannot write/);
-  await expect.poll(() => files.problems).toHaveLength(1);
+  await waitUntil(() => expect(files.problems).toHaveLength(1));
   mkdirSync(folder);
-  await expect.poll(() => files.problems).toEqual([]);
+  await waitUntil(() => expect(files.problems).toEqual([]));
   expect(String(document.load())).toBe("told");
 });

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
 import { Admission, admitConnection } from "./admission.ts";
 
@@ -30,7 +31,7 @@ test("a flood changes the backlog of the listening socket, and its end restores 
   admission.limitBacklog([server], 4_096);
   for (let i = 0; i < 100; i++) server.emit("connection");
   now.mockReturnValue(1_000);
-  await vi.waitFor(() => expect(listen).toHaveBeenCalledTimes(2), 20_000);
+  await waitUntil(() => expect(listen).toHaveBeenCalledTimes(2));
   expect(listen.mock.calls).toEqual([[20], [4_096]]);
   expect(listen.mock.results.map(({ value }) => value)).toEqual([0, 0]);
   expect(overloaded).toHaveBeenCalledOnce();

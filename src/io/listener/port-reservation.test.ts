@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../../test/support/harness/free-port.ts";
 import { IS_LINUX } from "../../../test/support/harness/requirements.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 
 test.runIf(IS_LINUX)(
@@ -17,8 +18,8 @@ test.runIf(IS_LINUX)(
     onTestFinished(releaseSecond);
     expect(await state()).toBe("EADDRINUSE");
     releaseFirst();
-    await expect.poll(state).toBe("EADDRINUSE");
+    await waitUntil(async () => expect(await state()).toBe("EADDRINUSE"));
     releaseSecond();
-    await expect.poll(state).toBe("free");
+    await waitUntil(async () => expect(await state()).toBe("free"));
   },
 );

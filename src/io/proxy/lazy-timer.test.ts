@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { LazyTimer } from "./lazy-timer.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -24,7 +25,7 @@ test("a pause of the process leaves time to read the response that arrived durin
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150);
   await overdue;
   expect(task).not.toHaveBeenCalled();
-  await vi.waitFor(() => expect(task).toHaveBeenCalledOnce(), 20_000);
+  await waitUntil(() => expect(task).toHaveBeenCalledOnce());
 });
 
 test.each([

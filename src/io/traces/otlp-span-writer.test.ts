@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
+import { waitUntil } from "../../../test/support/harness/wait-until.ts";
 import { aServer } from "../../../test/support/mesh/mesh.ts";
 import { closedPort } from "../../../test/support/proxy/proxy.ts";
 import { aCollector } from "../../../test/support/telemetry/collector.ts";
@@ -81,6 +82,8 @@ test("credentials in the URL are sent, and spans that are rejected behind status
   const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
   writer?.write(SPAN);
   await writer?.stop();
-  await expect.poll(() => warnings).toMatchObject([{ problem: "it rejected 1 spans: too old" }]);
+  await waitUntil(() =>
+    expect(warnings).toMatchObject([{ problem: "it rejected 1 spans: too old" }]),
+  );
   expect(logins).toEqual([`Basic ${btoa("user:p@ss")}`]);
 });

@@ -6,7 +6,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Prober, Side } from "./consul-side.ts";
 
 const STATUSES = [200, 204, 299, 304, 400, 404, 429, 500, 503];
-const RESULT_MS = 20_000;
 
 function statusFor({ url = "", method, headers }: IncomingMessage): number {
   const [, kind, rest = ""] = url.split("/");
@@ -59,7 +58,7 @@ export async function checkProbes({ write, read, prepare }: Prober): Promise<voi
 }
 
 function firstResult(side: Side, name: string): Promise<unknown> {
-  return waitUntil(`the check of ${name} has run`, RESULT_MS, async () => {
+  return waitUntil(`the check of ${name} has run`, async () => {
     const { body } = await side.get("agent/checks");
     const { Output, Status, Type } =
       (body as Record<string, Record<string, string>>)[`service:${name}`] ?? {};

@@ -13,7 +13,6 @@ import { type Prober, Side } from "./consul-side.ts";
 
 /** A real agent writes to its catalog a moment after it has responded. */
 const SYNC_MS = 1_500;
-const START_MS = 60_000;
 
 export async function consulDifferential(stage: Stage): Promise<Comparison[]> {
   const program = await condaProgram("consul", "1.7.3");
@@ -98,7 +97,7 @@ async function startWeir(stage: Stage, program: string): Promise<Side> {
 }
 
 async function started(side: Side): Promise<Side> {
-  await waitUntil("a server lists itself", START_MS, async () => {
+  await waitUntil("a server lists itself", async () => {
     const { body } = await side.get("catalog/service/consul");
     return Array.isArray(body) && body.length > 0;
   });

@@ -222,7 +222,7 @@ export class Cluster {
   }
 
   async #until(path: string): Promise<void> {
-    await waitUntil(path, START_TIMEOUT_MS, () => this.api.call("GET", path));
+    await waitUntil(path, () => this.api.call("GET", path), { timeoutMs: START_TIMEOUT_MS });
   }
 
   #write(name: string, content: string | Buffer): string {

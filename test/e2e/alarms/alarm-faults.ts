@@ -6,8 +6,6 @@ import type { AlarmMesh, LoneServer } from "./alarm-mesh.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
-const START_MS = 60_000;
-
 /** Something that goes wrong in a mesh, and the one alert that tells of it. */
 export interface Fault {
   readonly name: string;
@@ -137,7 +135,7 @@ export function loneFaults({ certify, disk, change }: LoneServer): Fault[] {
       rule: "server-degraded",
       async make() {
         disk.fill();
-        await waitUntil("a change cannot be written", START_MS, async () => {
+        await waitUntil("a change cannot be written", async () => {
           await change();
           return true;
         });

@@ -13,8 +13,6 @@ import { type Replica, startReplica } from "../harness/cluster.ts";
 import type { Program, Stage } from "../harness/stage.ts";
 import { FakedTime } from "./faked-time.ts";
 
-const START_MS = 60_000;
-
 const CALL_EVERY_MS = 50;
 
 /** What a user named `weir` may do in NATS. */
@@ -162,7 +160,7 @@ export async function startLoneServer(stage: Stage, alarms: string): Promise<Lon
   args.push("--tls-cert", pair.cert, "--tls-key", pair.key);
   const program = stage.weir("alone", args);
   const at = ["--server", address, "--ca", ca.path];
-  await waitUntil("the lone server answers", START_MS, async () => {
+  await waitUntil("the lone server answers", async () => {
     return (await stage.command(["health", ...at])).exit === 0;
   });
   const change = async (): Promise<void> => {

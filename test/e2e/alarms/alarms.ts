@@ -79,9 +79,13 @@ interface Trial {
 
 /** Waits until nothing fires, and forgets what did while the mesh started. */
 async function quiet({ prometheus, weir }: Told): Promise<void> {
-  await waitUntil("nothing fires", QUIET_MS, () => {
-    return prometheus.now().size + weir.now().size === 0;
-  });
+  await waitUntil(
+    "nothing fires",
+    () => {
+      return prometheus.now().size + weir.now().size === 0;
+    },
+    { timeoutMs: QUIET_MS },
+  );
   prometheus.take();
   weir.take();
 }
@@ -91,9 +95,13 @@ async function tried(stage: Stage, fault: Fault, told: Told): Promise<Trial> {
   const atMs = performance.now();
   await fault.make();
   const until = async (source: ToldAlerts, id: string, isFiring: boolean): Promise<number> => {
-    await waitUntil(`${id} ${isFiring ? "fires" : "ends"}`, LIMIT_MS, () => {
-      return source.now().has(id) === isFiring;
-    }).catch((error: unknown) => stage.note(String(error)));
+    await waitUntil(
+      `${id} ${isFiring ? "fires" : "ends"}`,
+      () => {
+        return source.now().has(id) === isFiring;
+      },
+      { timeoutMs: LIMIT_MS },
+    ).catch((error: unknown) => stage.note(String(error)));
     return source.now().has(id) === isFiring ? performance.now() - atMs : Number.POSITIVE_INFINITY;
   };
   const firedMs = await Promise.all([

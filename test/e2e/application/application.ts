@@ -76,8 +76,10 @@ class Round {
     for (const [place, service] of SERVICE_NAMES.entries()) {
       await this.#startInstance(service, "1a", place);
       await this.#startInstance(service, "1b", place + 1);
-      await waitUntil(`${service} has two instances`, PATIENCE_MS, () =>
-        this.#mesh.weir("endpoints", service, "--wait", "2"),
+      await waitUntil(
+        `${service} has two instances`,
+        () => this.#mesh.weir("endpoints", service, "--wait", "2"),
+        { timeoutMs: PATIENCE_MS },
       );
     }
     this.#note("two instances of each service run");
@@ -139,8 +141,10 @@ class Round {
   async #replace(old: Instance): Promise<void> {
     const { name, host } = old.container;
     const { container } = await this.#startInstance(old.service, `2${name.at(-1)}`, host);
-    await waitUntil(`${container.name} answers`, PATIENCE_MS, () =>
-      this.callers.some(({ answers }) => answers.includes(container.name)),
+    await waitUntil(
+      `${container.name} answers`,
+      () => this.callers.some(({ answers }) => answers.includes(container.name)),
+      { timeoutMs: PATIENCE_MS },
     );
     await this.#stop(old);
     this.#note(`${container.name} has replaced ${name}`);

@@ -71,7 +71,9 @@ export class Caller {
 
   async nextCall(): Promise<void> {
     const before = this.requests;
-    await waitUntil(`${this.container.name} calls`, PATIENCE_MS, () => this.requests > before);
+    await waitUntil(`${this.container.name} calls`, () => this.requests > before, {
+      timeoutMs: PATIENCE_MS,
+    });
   }
 
   /** @returns why its next calls do not count as balanced over these instances */

@@ -82,6 +82,8 @@ async function startServer(stage: Stage, address: string, admin: string): Promis
     ...["--listen", address, "--advertise", address, "--admin", admin],
   ]);
   const weir = (...args: string[]): Promise<string> => run(...args, "--server", address);
-  await waitUntil("the mesh is strict", PATIENCE_MS, () => weir("security", "strict"));
+  await waitUntil("the mesh is strict", () => weir("security", "strict"), {
+    timeoutMs: PATIENCE_MS,
+  });
   return weir;
 }

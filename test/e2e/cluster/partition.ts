@@ -12,9 +12,6 @@ import { Trial } from "./trial.ts";
 
 const MACHINES = 3;
 
-/** Every side's client takes over an id within this, or never. */
-const CONFLICT_TIMEOUT_MS = 10_000;
-
 /** Between two claims on one id: the later one wins, by clocks that are less apart than this. */
 const BETWEEN_CLAIMS_MS = 100;
 
@@ -154,7 +151,7 @@ async function claimOnAllSides(
       registrationId: `${registrationId}.${side + 1}`,
     }));
     for (const claim of claims) fleet.register(side, [claim]);
-    await waitUntil(`all ids are claimed on side ${side + 1}`, CONFLICT_TIMEOUT_MS, () =>
+    await waitUntil(`all ids are claimed on side ${side + 1}`, () =>
       claims.every(({ registrationId }) => truth.phaseOf(registrationId) !== "starting"),
     );
     await delay(BETWEEN_CLAIMS_MS);

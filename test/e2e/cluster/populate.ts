@@ -9,9 +9,6 @@ import { Crowd } from "./crowd.ts";
 import { Fleet } from "./fleet.ts";
 import type { Machine } from "./network.ts";
 
-/** Registering thousands of instances, and showing them to hundreds of watchers, on a busy machine. */
-const POPULATE_TIMEOUT_MS = 60_000;
-
 /** How many watchers see every service; the others see a part. */
 const WIDE_WATCHERS = 4;
 
@@ -63,7 +60,7 @@ export async function populate(
       all.filter((_, i) => i % clients === client),
     );
   }
-  await waitUntil("all instances are registered", POPULATE_TIMEOUT_MS, () =>
+  await waitUntil("all instances are registered", () =>
     services.every((service) => truth.liveOf(service).length === instances),
   );
   stage.note(`${all.length} instances of ${count} services are registered`);
@@ -73,7 +70,7 @@ export async function populate(
     const own = watchers.filter((_, i) => i % sides.length === side);
     crowd.add(own, machine?.within);
   });
-  await waitUntil("all watchers see everything", POPULATE_TIMEOUT_MS, () => {
+  await waitUntil("all watchers see everything", () => {
     return check.mismatches(0).length === 0;
   });
   stage.note(`${population.watchers} watchers see them, at ${JSON.stringify(crowd.spread())}`);

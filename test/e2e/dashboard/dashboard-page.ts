@@ -93,7 +93,9 @@ export class ShownDashboard {
       return found.length === 0 && services.length > 0;
     };
     // The page may be about to show a new answer.
-    await waitUntil("the page shows what the API says", PATIENCE_MS, look).catch(() => undefined);
+    await waitUntil("the page shows what the API says", look, { timeoutMs: PATIENCE_MS }).catch(
+      () => undefined,
+    );
     return found;
   }
 

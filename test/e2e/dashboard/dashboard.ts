@@ -16,14 +16,8 @@ const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url)
 /** Two hundred registrations on a busy machine. */
 const START_MS = 90_000;
 
-/** A short lease, the server's round, and the page's refresh. */
-const EXPIRY_MS = 60_000;
-
 /** The charts of the pictures show two minutes. */
 const PICTURES_AFTER_MS = 125_000;
-
-/** Findings come and go while instances do. */
-const CHECK_MS = 60_000;
 
 const SERVICE = "catalog";
 
@@ -104,10 +98,10 @@ async function changeInstances(
   await page.change("Evict", `${SERVICE}-2`, "The instance was evicted");
   await kill(killed);
   stage.note(`${SERVICE}-1 is drained, ${SERVICE}-2 evicted, and another one killed`);
-  await waitUntil("the killed instance is gone", EXPIRY_MS, async () => {
+  await waitUntil("the killed instance is gone", async () => {
     return !(await page.instances()).some(({ id }) => id === "killed");
   });
-  await waitUntil("the page finds what weir check finds", CHECK_MS, async () => {
+  await waitUntil("the page finds what weir check finds", async () => {
     const listed = await fetch(`http://${plane.adminAddress}/findings`);
     const command = ["check", "--server", plane.address, "-o", "json"];
     const { findings } = JSON.parse((await stage.command(command)).stdout) as Report;

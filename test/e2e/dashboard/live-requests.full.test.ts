@@ -1,6 +1,7 @@
 import { AxeBuilder } from "@axe-core/playwright";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
 import { findChromium } from "../../support/third-party/chromium.ts";
@@ -25,10 +26,10 @@ test.skipIf(executablePath === "")("a service's page leads to its live requests"
   await page.getByRole("link", { name: "Live requests" }).click();
   await page.getByText("Tapping 2 agents. No requests yet.").waitFor();
   await askHttp1(web.listenAddress, "/<b>well</b>?token=secret");
-  await expect.poll(requests).toEqual(["GET /<b>well</b>"]);
+  await waitUntil(async () => expect(await requests()).toEqual(["GET /<b>well</b>"]));
   mesh.statuses.push(500);
   await askHttp1(batch.listenAddress, "/bad");
-  await expect.poll(requests).toEqual(["GET /bad", "GET /<b>well</b>"]);
+  await waitUntil(async () => expect(await requests()).toEqual(["GET /bad", "GET /<b>well</b>"]));
   expect(await page.locator("tbody tr").first().innerText()).toMatch(
     /500 failed.*o-1\s+batch \(out\)/s,
   );
@@ -42,7 +43,7 @@ test.skipIf(executablePath === "")("a service's page leads to its live requests"
   mesh.statuses.push(500, 500);
   await askHttp1(batch.listenAddress, "/other");
   await askHttp1(web.listenAddress, "/wanted");
-  await expect.poll(requests).toEqual(["GET /wanted"]);
+  await waitUntil(async () => expect(await requests()).toEqual(["GET /wanted"]));
 
   await mesh.stop();
   await page.getByText("Cannot show live requests").waitFor();

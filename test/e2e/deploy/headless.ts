@@ -65,7 +65,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
     const headlessReport = await load.report();
     await plane.restart();
     stage.note("the control plane is back");
-    await waitUntil("the agents are back", END_TIMEOUT_MS, async () => {
+    await waitUntil("the agents are back", async () => {
       return (await status(plane)).watchCount >= AGENTS.length;
     });
     // From then on absence counts: what the server did not learn again would go now.

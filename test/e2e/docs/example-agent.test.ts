@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 test("the example agent delays a drain, resumes, and keeps its endpoints when a replica lost them", async () => {
@@ -14,7 +15,6 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
       ["server", "--listen", address, "--admin=127.0.0.1:0", ...flags],
       { cwd },
     );
-    onTestFinished(async () => void (await server.end("SIGKILL")));
     await server.line(new RegExp(address));
     return server;
   };
@@ -49,7 +49,6 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
     ["examples/agent/agent.mjs", "orders", `${port}`, address],
     {},
   );
-  onTestFinished(async () => void (await agent.end("SIGKILL")));
   await agent.line(/SNAPSHOT a\n/);
   expect(await weir("drain", "orders", "a", "--deadline=0s")).toContain("no other instance");
   await agent.line(/DELTA a\n/);
@@ -58,9 +57,11 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
   const response = await slow.promise;
   await register("b");
   await agent.line(/DELTA a,b\n/);
-  await expect
-    .poll(() => weir("drain", "orders", "a", "--deadline=200ms"))
-    .toContain("1 requests in flight");
+  await waitUntil(async () =>
+    expect(await weir("drain", "orders", "a", "--deadline=200ms")).toContain(
+      "1 requests in flight",
+    ),
+  );
   expect(await Promise.all([get(), get(), get(), get()])).toEqual(["b", "b", "b", "b"]);
   response.end("done");
   expect(await pending).toBe("done");

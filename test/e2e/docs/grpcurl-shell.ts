@@ -79,8 +79,8 @@ export class GrpcurlShell {
       const printed = () => source.stdout + source.stderr;
       await waitUntil(
         "the output",
-        WAIT_MS,
         () => source.child.exitCode !== null || shows(printed(), output),
+        { timeoutMs: WAIT_MS },
       ).catch(() => undefined);
       if (!shows(printed(), output))
         this.wrong.push(`${code}should show ${output}but printed ${printed()}`);

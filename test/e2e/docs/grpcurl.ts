@@ -31,19 +31,25 @@ export function grpcurl(say: (line: string) => void): Promise<Run> {
       for (const step of steps) await shell.run({ ...step, code: edit(step.code) });
     };
     const succeeds = (...args: string[]) =>
-      waitUntil(args.join(" "), START_MS, async () => (await stage.command(args)).exit === 0);
-    const settled = (address: string, ...flags: string[]) =>
-      waitUntil(`${address} is settled`, START_MS, async () => {
-        const { stdout } = await stage.command([
-          "health",
-          "-o",
-          "json",
-          "--server",
-          address,
-          ...flags,
-        ]);
-        return /"(isS|s)ettled": true/.test(stdout);
+      waitUntil(args.join(" "), async () => (await stage.command(args)).exit === 0, {
+        timeoutMs: START_MS,
       });
+    const settled = (address: string, ...flags: string[]) =>
+      waitUntil(
+        `${address} is settled`,
+        async () => {
+          const { stdout } = await stage.command([
+            "health",
+            "-o",
+            "json",
+            "--server",
+            address,
+            ...flags,
+          ]);
+          return /"(isS|s)ettled": true/.test(stdout);
+        },
+        { timeoutMs: START_MS },
+      );
 
     stage.note("the README and the guide, on the server of npm start");
     const dev = await freeAddress();

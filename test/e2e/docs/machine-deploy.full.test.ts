@@ -2,10 +2,11 @@ import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { fencesIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -27,13 +28,12 @@ test("the manual's deploy procedure replaces a version without a failed request"
   const write = (text: string) => writeFileSync(join(cwd, "agent.yaml"), text);
   write(both.replace(/.*web-v2.*\n/, ""));
   const agent = new WeirProcess(["agent", "--config", "agent.yaml"], { cwd });
-  onTestFinished(async () => void (await agent.end("SIGKILL")));
   const call = () =>
     ask({ port }, { method: "POST", headers: { host: "web.weir" } }).then(
       ({ body }) => body,
       String,
     );
-  await expect.poll(call).toBe("v1");
+  await waitUntil(async () => expect(await call()).toBe("v1"));
   const answers = new Set<string>();
   let isOver = false;
   const load = (async () => {
@@ -52,9 +52,9 @@ test("the manual's deploy procedure replaces a version without a failed request"
   v1.server.closeAllConnections();
   write(both.replace(/.*web-v1.*\n/, ""));
   agent.child.kill("SIGHUP");
-  await expect
-    .poll(() => agent.stderr.match(/SIGHUP: reloaded; applied: default\/web/g))
-    .toHaveLength(2);
+  await waitUntil(() =>
+    expect(agent.stderr.match(/SIGHUP: reloaded; applied: default\/web/g)).toHaveLength(2),
+  );
   expect(await call()).toBe("v2");
   isOver = true;
   await load;

@@ -20,7 +20,7 @@ test(
     const options = { cwd: freshClone(), env: terminalEnvironment(), detached: true };
     const mesh = new RunningProcess("bash", ["-c", start], options);
     try {
-      await mesh.line(/Weir is up/, START_TIMEOUT_MS);
+      await mesh.line(/Weir is up/, { timeoutMs: START_TIMEOUT_MS });
       const script = [...commands, "kill %2; wait"].join("\necho ---\n");
       const terminal = new RunningProcess("bash", ["-m", "-c", script], options);
       expect(await terminal.exited).toBe(0);

@@ -94,7 +94,7 @@ class Judge {
         if (withinMs > 0) await new Promise((resolve) => setTimeout(resolve, 500));
         return undefined;
       };
-      const serial = await waitUntil(host, withinMs, agreed).catch(() => "");
+      const serial = await waitUntil(host, agreed, { timeoutMs: withinMs }).catch(() => "");
       this.#check(serial !== "", `all gateways show one certificate for ${host} ${when}`);
       serials.push(serial);
     }
@@ -132,7 +132,9 @@ class Judge {
   async survivesDeath(addHost: () => Promise<void>): Promise<void> {
     const all = this.#gateways;
     const [victim] = await Promise.all([
-      waitUntil("an order begins", STEP_MS, async () => (await this.#orders(LAST))[0]),
+      waitUntil("an order begins", async () => (await this.#orders(LAST))[0], {
+        timeoutMs: STEP_MS,
+      }),
       addHost(),
     ]);
     await victim.stop("SIGKILL");

@@ -57,11 +57,7 @@ async function startGateway(stage: Stage, controlPlane: string) {
   let program: Program;
   const start = async (): Promise<void> => {
     program = stage.weir("entry-gateway", args);
-    await waitUntil(
-      "the gateway is ready",
-      PATIENCE_MS,
-      async () => (await fetch(`http://${admin}/ready`)).ok,
-    );
+    await waitUntil("the gateway is ready", async () => (await fetch(`http://${admin}/ready`)).ok);
   };
   await start();
   const restart = async (): Promise<void> => {
@@ -85,7 +81,7 @@ export function verdicts(stage: Stage) {
   /** For what takes the time of a download or of a timeout. */
   const checkSoon = async (what: string, get: () => Promise<unknown>, expected: unknown) => {
     const isSo = async () => isDeepStrictEqual(await get(), expected);
-    await waitUntil(what, PATIENCE_MS, isSo).catch(() => undefined);
+    await waitUntil(what, isSo, { timeoutMs: PATIENCE_MS }).catch(() => undefined);
     check(what, await get(), expected);
   };
   return { result, check, checkSoon };

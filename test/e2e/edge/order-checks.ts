@@ -70,7 +70,7 @@ async function prepareCrash(
     return reply;
   };
   return async () => {
-    await waitUntil(`an order reaches the step ${step}`, STEP_MS, () => wasKilled);
+    await waitUntil(`an order reaches the step ${step}`, () => wasKilled, { timeoutMs: STEP_MS });
     await gateway.start();
     check(
       `a gateway that was killed at the step ${step} gets its certificate`,
@@ -106,5 +106,5 @@ function serves(gateway: Gateway, host: string, ca: string): Promise<boolean> {
   // The pause keeps the failing handshakes from taking a core.
   const serial = async (): Promise<string | undefined> =>
     (await gateway.serialFor(host, ca)) ?? setTimeout(500, undefined);
-  return waitUntil(host, STEP_MS, serial).then(Boolean, () => false);
+  return waitUntil(host, serial, { timeoutMs: STEP_MS }).then(Boolean, () => false);
 }

@@ -7,8 +7,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import type { Stage } from "../harness/stage.ts";
 
-const START_MS = 30_000;
-
 /** Resolves to an address at which no program listens. */
 export const MISDIRECTED = "misdirected.example.com";
 
@@ -42,7 +40,7 @@ export async function startPebble(
     program,
     /** Of a gateway. */
     settings: { acme: `https://${listenAddress}/dir`, acmeCa: ca.path },
-    root: await waitUntil("Pebble answers", START_MS, () => page("/roots/0")),
+    root: await waitUntil("Pebble answers", () => page("/roots/0")),
     /** All that it has issued, the earliest first. */
     async issued(): Promise<X509Certificate[]> {
       const log = await readFile(program.logPath, "utf8");
@@ -66,7 +64,6 @@ async function startDns(stage: Stage): Promise<string> {
   const body = JSON.stringify({ host: MISDIRECTED, addresses: ["127.0.0.9"] });
   await waitUntil(
     "pebble-challtestsrv answers (apt-get install pebble)",
-    START_MS,
     async () => (await fetch(`http://${management}/add-a`, { method: "POST", body })).ok,
   );
   return dns;

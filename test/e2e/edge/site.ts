@@ -36,7 +36,7 @@ export async function startMesh(stage: Stage) {
       ...{ nats: `nats://127.0.0.1:${nats.port}`, cut: () => undefined, heal: () => undefined },
     });
   const token = (...flags: string[]) =>
-    waitUntil("a token", STEP_MS, () => weir("token", "create", ...flags));
+    waitUntil("a token", () => weir("token", "create", ...flags), { timeoutMs: STEP_MS });
   await run("init", "--state-dir", "replica-1");
   const first = await replica("replica-1", addresses[0], []);
   await replica("replica-2", addresses[1], ["--join", await token("--role", "replica")]);
@@ -87,12 +87,12 @@ export async function startGateway(stage: Stage, name: string, more: object) {
       stream?.on("data", (piece) => {
         if (!said.includes("the agent is up")) said += piece;
       });
-    await waitUntil(`${name} is up`, STEP_MS, () => said.includes("the agent is up"));
-    await waitUntil(
-      `${name} is ready`,
-      STEP_MS,
-      async () => (await fetch(`http://${admin}/ready`)).ok,
-    );
+    await waitUntil(`${name} is up`, () => said.includes("the agent is up"), {
+      timeoutMs: STEP_MS,
+    });
+    await waitUntil(`${name} is ready`, async () => (await fetch(`http://${admin}/ready`)).ok, {
+      timeoutMs: STEP_MS,
+    });
   };
   const end = async (one: Program, signal: NodeJS.Signals): Promise<void> => {
     one.signal(signal);
@@ -139,7 +139,7 @@ export async function startBalancer(stage: Stage, httpPort: number, gateways: re
   await writeFile(join(stage.directory, "haproxy.cfg"), `${lines.join("\n")}\n`);
   stage.foreign("haproxy", ["env", findHaproxy() ?? "haproxy", "-db", "-f", "haproxy.cfg"]);
   const tell = (command: string) => text(connect(controlPort, "127.0.0.1").end(`${command}\n`));
-  await waitUntil("HAProxy answers", STEP_MS, () => tell("show info"));
+  await waitUntil("HAProxy answers", () => tell("show info"), { timeoutMs: STEP_MS });
   return {
     httpsPort,
     set: ({ name }: Gateway, state: "drain" | "ready") =>

@@ -19,8 +19,6 @@ import {
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
-const SERVED_TIMEOUT_MS = 20_000;
-
 /** Nothing tells when HAProxy has let go of an instance that left DNS: docs/tasks/dns.md says within two seconds. */
 const GRACE_MS = 3_000;
 
@@ -51,7 +49,7 @@ resolvers weir
     await writeFile(config, haproxyConfig({ port, socket, backend: SERVICE }) + byDns);
     stage.foreign("haproxy", [findHaproxy() ?? "haproxy", "-db", "-f", config]);
     const origin = `http://127.0.0.1:${port}`;
-    await waitUntil("HAProxy answers", SERVED_TIMEOUT_MS, async () => (await fetch(origin)).ok);
+    await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
     const load = new Load({
       targets: [{ name: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,

@@ -29,9 +29,6 @@ import {
 import { Stage } from "../harness/stage.ts";
 import { haproxyByDns } from "./haproxy-dns.ts";
 
-/** Patience with a busy machine. */
-const SERVED_TIMEOUT_MS = 20_000;
-
 /** A generator that could not keep up proves less than it says. */
 const MIN_RATE_SHARE = 0.8;
 
@@ -77,7 +74,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
     }
     const origin = await startHaproxy(stage, watched);
     await settled();
-    await waitUntil("HAProxy answers", SERVED_TIMEOUT_MS, async () => (await fetch(origin)).ok);
+    await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
     const load = new Load({
       targets: [{ name: "haproxy", origin }],
       requestsPerSecond: scale.requestsPerSecond,
@@ -134,7 +131,7 @@ export async function startHaproxy(
 async function replace({ stage, plane, registrar, load }: Setting, old: Nginx): Promise<Drain> {
   const replacement = await stage.nginx({ name: old.name.replace("old", "new") });
   await registrar.register(replacement);
-  await waitUntil(`HAProxy sends to ${replacement.name}`, SERVED_TIMEOUT_MS, async () => {
+  await waitUntil(`HAProxy sends to ${replacement.name}`, async () => {
     const { served } = await load.report();
     return served.some(({ instance }) => instance === replacement.name);
   });

@@ -4,8 +4,6 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const READY_TIMEOUT_MS = 60_000;
-
 export interface Agent {
   readonly id: string;
   /** Where requests go: `http://127.0.0.1:PORT`. */
@@ -48,7 +46,7 @@ export async function startAgent(stage: Stage, options: AgentOptions): Promise<A
   let program: Program;
   const start = async (): Promise<void> => {
     program = stage.weir(options.id, ["agent", "--config", configPath], options.within);
-    await waitUntil(`agent ${options.id} is ready`, READY_TIMEOUT_MS, async () => {
+    await waitUntil(`agent ${options.id} is ready`, async () => {
       return (await fetch(`http://${admin}/ready`)).ok;
     });
   };

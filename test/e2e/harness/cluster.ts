@@ -15,8 +15,6 @@ import { answer, reconnected } from "./control-plane.ts";
 import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
 /** A restarted replica settles after its longest restored lease; the rest is patience with a busy machine. */
 const SETTLE_TIMEOUT_MS = 90_000;
 
@@ -154,7 +152,7 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
     const ended = program.exited.then((exit) => {
       throw new Error(`${id} ended with ${exit} instead of serving`);
     });
-    const serves = waitUntil(`${id} answers on ${adminAddress}`, START_TIMEOUT_MS, async () => {
+    const serves = waitUntil(`${id} answers on ${adminAddress}`, async () => {
       return (await fetch(`http://${adminAddress}/healthz`)).ok;
     });
     await Promise.race([serves, ended]);
@@ -189,7 +187,9 @@ function clientsOf(stage: Stage, address: string): Pick<Replica, "registry" | "a
 export async function waitUntilAllSettled(replicas: readonly Replica[]): Promise<void> {
   await Promise.all(
     replicas.map((replica) =>
-      waitUntil(`${replica.id} is settled`, SETTLE_TIMEOUT_MS, () => isSettled(replica)),
+      waitUntil(`${replica.id} is settled`, () => isSettled(replica), {
+        timeoutMs: SETTLE_TIMEOUT_MS,
+      }),
     ),
   );
 }

@@ -9,9 +9,6 @@ import type { Program, Stage } from "./stage.ts";
 
 const START_TIMEOUT_MS = 60_000;
 
-/** The server settles after 30 s at most; the rest is patience with a busy machine. */
-const SETTLE_TIMEOUT_MS = 60_000;
-
 export interface ControlPlane {
   readonly address: string;
   readonly adminAddress: string;
@@ -47,7 +44,7 @@ export async function startControlPlane(
   let program: Program;
   const start = async (): Promise<void> => {
     program = stage.weir(name, args, options.within);
-    await waitUntil(`the server answers on ${adminAddress}`, START_TIMEOUT_MS, async () => {
+    await waitUntil(`the server answers on ${adminAddress}`, async () => {
       return (await fetch(`http://${adminAddress}/healthz`)).ok;
     });
   };
@@ -89,9 +86,5 @@ export function status(plane: ControlPlane): Promise<GetStatusResponse> {
 
 /** Until it is settled, no drain is answered SAFE. */
 export async function waitUntilSettled(plane: ControlPlane): Promise<void> {
-  await waitUntil(
-    "the server is settled",
-    SETTLE_TIMEOUT_MS,
-    async () => (await status(plane)).settled,
-  );
+  await waitUntil("the server is settled", async () => (await status(plane)).settled);
 }

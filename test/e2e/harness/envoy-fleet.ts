@@ -62,7 +62,7 @@ export class EnvoyFleet {
     };
     const instances = await Promise.all(names.map(start));
     const missing = new Set(names);
-    await waitUntil(`Envoy knows ${names.join(", ")}`, TIMEOUT_MS, async () => {
+    await waitUntil(`Envoy knows ${names.join(", ")}`, async () => {
       for (let i = 0; i < 10; i++) missing.delete((await this.get(`/${service}`)).body);
       return missing.size === 0;
     });

@@ -18,6 +18,8 @@ export async function startEureka(stage: Stage): Promise<string> {
   const fresh = "-Deureka.server.use-read-only-response-cache=false";
   stage.foreign("eureka", [java, fresh, ...program, port]);
   const url = `http://127.0.0.1:${port}/eureka`;
-  await waitUntil("Eureka answers", START_MS, async () => (await fetch(`${url}/apps/`)).ok);
+  await waitUntil("Eureka answers", async () => (await fetch(`${url}/apps/`)).ok, {
+    timeoutMs: START_MS,
+  });
   return url;
 }

@@ -6,11 +6,6 @@ import type { GrpcPrograms } from "./grpc-programs.ts";
 import type { KeptProcess, Registrar } from "./registrar.ts";
 import type { Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
-/** A new instance is called within milliseconds, unless it never will be. */
-const SERVED_TIMEOUT_MS = 20_000;
-
 export type GrpcInstance = KeptProcess & Replaceable;
 
 /** Starts a gRPC server, and registers it once it listens. */
@@ -26,7 +21,7 @@ export async function startInstance(
   program.child.stdout?.on("data", (text) => {
     output += String(text);
   });
-  const port = await waitUntil(`${name} listens`, START_TIMEOUT_MS, () => {
+  const port = await waitUntil(`${name} listens`, () => {
     const [, digits] = /"port": (\d+)/.exec(output) ?? [];
     return digits === undefined ? undefined : Number(digits);
   });
@@ -55,7 +50,7 @@ export async function replaceInstance(
   old: GrpcInstance,
 ): Promise<Drain> {
   const { name } = await startInstance(stage, registrar, programs, old.name.replace("old", "new"));
-  await waitUntil(`${name} answers every client`, SERVED_TIMEOUT_MS, async () => {
+  await waitUntil(`${name} answers every client`, async () => {
     const reports = await Promise.all(callers.map((caller) => caller.report()));
     return reports.every(({ answered }) => name in answered);
   });

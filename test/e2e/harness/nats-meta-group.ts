@@ -42,13 +42,17 @@ export async function waitForMetaGroup(
   servers: readonly NatsServerProcess[],
   timeoutMs: number,
 ): Promise<void> {
-  await waitUntil("every NATS server is current in the meta group", timeoutMs, async () => {
-    if ((await serversBehind(servers)).length > 0) return false;
-    const health = await Promise.all(
-      servers.map((server) => server.monitor<{ status: string }>("/healthz?js-meta-only=true")),
-    );
-    return health.every(({ status }) => status === "ok");
-  });
+  await waitUntil(
+    "every NATS server is current in the meta group",
+    async () => {
+      if ((await serversBehind(servers)).length > 0) return false;
+      const health = await Promise.all(
+        servers.map((server) => server.monitor<{ status: string }>("/healthz?js-meta-only=true")),
+      );
+      return health.every(({ status }) => status === "ok");
+    },
+    { timeoutMs },
+  );
 }
 
 /**

@@ -12,11 +12,15 @@ export async function waitUntilServed(
   names: readonly string[],
 ): Promise<void> {
   const what = `every agent serves ${names.join(", ")}`;
-  await waitUntil(what, SERVED_TIMEOUT_MS, async () => {
-    const { served } = await load.report();
-    const pairs = served.filter(({ instance }) => names.includes(instance));
-    return pairs.length === names.length * agents.length;
-  }).catch(async (cause: unknown) => {
+  await waitUntil(
+    what,
+    async () => {
+      const { served } = await load.report();
+      const pairs = served.filter(({ instance }) => names.includes(instance));
+      return pairs.length === names.length * agents.length;
+    },
+    { timeoutMs: SERVED_TIMEOUT_MS },
+  ).catch(async (cause: unknown) => {
     throw new Error(`${String(cause)}\n${await describe(load, agents)}`, { cause });
   });
 }

@@ -1,8 +1,9 @@
-import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
+import { type ChildProcess, type StdioOptions } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Fixture } from "../../support/harness/fixture.ts";
 import { MAIN as WEIR } from "../../support/programs/weir-process.ts";
 import { type Nginx, type NginxOptions, startNginx } from "../../support/third-party/nginx.ts";
 import type { Run } from "./scale.ts";
@@ -37,13 +38,13 @@ export interface Started extends Program {
 /** `SIGSTOP` freezes a program and `SIGCONT` wakes it. */
 export type ProgramSignal = NodeJS.Signals;
 
-/** Everything that a run starts, so that all of it ends with the run, by pid, also when the run fails. */
+/** The directory, the logs and the progress lines of an end-to-end run. Its fixture ends everything that the run starts. */
 export class Stage {
   readonly directory: string;
   readonly #programs = new Map<number, Program>();
   /** The paths of other processes' logs, by name. */
   readonly #otherLogs = new Map<string, string>();
-  readonly #closers: (() => Promise<unknown> | undefined)[] = [];
+  readonly #fixture = new Fixture();
   readonly #say: (line: string) => void;
   readonly #startedAt = performance.now();
 
@@ -61,29 +62,20 @@ export class Stage {
     body: (stage: Stage) => Promise<Run>,
   ): Promise<Run> {
     const stage = new Stage(await mkdtemp(join(tmpdir(), "weir-e2e-")), say);
-    const onExit = (): void => stage.#killAll();
-    // Vitest ends the worker of a test that timed out by this signal, for which Node has no `exit` event.
-    const onSignal = (): void => {
-      onExit();
-      process.kill(process.pid, "SIGTERM");
-    };
-    process.on("exit", onExit).once("SIGTERM", onSignal);
     try {
-      const result = await body(stage);
-      await stage.#close();
+      const result = await stage.#fixture.enter(() => body(stage));
+      await stage.#fixture.close();
       if (result.shortfalls.length > 0) say(`logs and state: ${stage.directory}`);
       else await rm(stage.directory, { recursive: true, force: true });
       return result;
     } catch (error) {
       const logs = await stage.#quoteLogs();
-      await stage
-        .#close()
+      await stage.#fixture
+        .close()
         .catch((cause: unknown) => say(`could not end everything: ${String(cause)}`));
       throw new Error(`${String(error)}\nLogs and state: ${stage.directory}\n${logs}`, {
         cause: error,
       });
-    } finally {
-      process.off("exit", onExit).off("SIGTERM", onSignal);
     }
   }
 
@@ -94,7 +86,7 @@ export class Stage {
 
   /** Something to end with the run; what was opened last ends first. */
   onClose(close: () => Promise<unknown> | undefined): void {
-    this.#closers.push(close);
+    this.#fixture.defer(close);
   }
 
   /** The path of `NAME.log`, for a process that the stage does not start itself. A failure quotes this log too. */
@@ -138,9 +130,10 @@ export class Stage {
   #start(name: string, command: readonly string[], stdio: StdioOptions): Started {
     const logPath = join(this.directory, `${name}.log`);
     const log = createWriteStream(logPath, { flags: "a" });
-    const child = spawn(command[0] ?? process.execPath, command.slice(1), {
+    const child = this.#fixture.spawn(command[0] ?? process.execPath, command.slice(1), {
       cwd: this.directory,
       stdio,
+      graceMs: STOP_TIMEOUT_MS,
     });
     child.stdout?.pipe(log, { end: false });
     child.stderr?.pipe(log, { end: false });
@@ -171,17 +164,17 @@ export class Stage {
     args: readonly string[],
     onOutput: (stdout: string) => void = () => undefined,
   ): Promise<{ exit: number | string; stdout: string; stderr: string }> {
-    const child = spawn(process.execPath, [WEIR, ...args], {
+    const child = this.#fixture.spawn(process.execPath, [WEIR, ...args], {
       cwd: this.directory,
       stdio: ["ignore", "pipe", "pipe"],
     });
     let stdout = "";
     let stderr = "";
-    child.stdout.setEncoding("utf8").on("data", (text: string) => {
+    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       stdout += text;
       onOutput(stdout);
     });
-    child.stderr.setEncoding("utf8").on("data", (text: string) => {
+    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       stderr += text;
     });
     const exit = await new Promise<number | string>((resolve, reject) => {
@@ -189,28 +182,6 @@ export class Stage {
       child.once("close", (code, signal) => resolve(signal ?? code ?? "unknown"));
     });
     return { exit, stdout, stderr };
-  }
-
-  async #close(): Promise<void> {
-    // A failed closer must not leave processes running.
-    const failures: unknown[] = [];
-    for (const close of this.#closers.splice(0).reverse()) {
-      try {
-        await close();
-      } catch (error) {
-        failures.push(error);
-      }
-    }
-    const programs = [...this.#programs.values()];
-    for (const program of programs) program.signal("SIGTERM");
-    const patience = setTimeout(() => this.#killAll(), STOP_TIMEOUT_MS);
-    await Promise.all(programs.map((program) => program.exited));
-    clearTimeout(patience);
-    if (failures.length > 0) throw failures[0];
-  }
-
-  #killAll(): void {
-    for (const program of this.#programs.values()) program.signal("SIGKILL");
   }
 
   async #quoteLogs(): Promise<string> {

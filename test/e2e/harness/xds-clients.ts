@@ -14,8 +14,6 @@ import {
 } from "./grpc-programs.ts";
 import type { Stage } from "./stage.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
 const LIBRARIES: Readonly<Record<string, () => Promise<GrpcPrograms>>> = {
   python: pythonPrograms,
   node: nodePrograms,
@@ -94,7 +92,7 @@ export async function startEnvoy(
   const admin = `admin: { address: { socket_address: { address: 127.0.0.1, port_value: ${adminPort} } } }`;
   const apart = ["--base-id", String(adminPort), "--config-yaml", admin];
   stage.foreign("envoy", [binary, "-c", bootstrap, ...apart, "-l", "warning"]);
-  await waitUntil("envoy is ready", START_TIMEOUT_MS, async () => {
+  await waitUntil("envoy is ready", async () => {
     return (await fetch(`http://127.0.0.1:${adminPort}/ready`)).ok;
   });
   return `http://127.0.0.1:${adminPort}`;

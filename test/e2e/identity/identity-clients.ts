@@ -62,7 +62,7 @@ class Judge {
     const isRight = ({ answered, failures }: GrpcReport): boolean =>
       Object.keys(answered).length === instanceCount && failures.length === 0;
     const isUp = async (): Promise<boolean> => isRight(await client.equal(CALLS));
-    await waitUntil("it is connected", PATIENCE_MS, isUp).catch(String);
+    await waitUntil("it is connected", isUp, { timeoutMs: PATIENCE_MS }).catch(String);
     const report = await client.equal(5 * CALLS);
     this.failed += report.failures.length;
     const line = `${client.name} ${where}: ${JSON.stringify(report.answered)} ${report.failures[0] ?? ""}`;

@@ -175,7 +175,7 @@ class Mesh {
     const callers = [await this.caller(FORBIDDEN, FORBIDDEN), await this.caller("stranger")];
     // In steps, because one call cannot outlast the operator's short certificate.
     const apply = () => this.weir("apply", "-f", "access.yaml", "--deadline", "4s");
-    await waitUntil("all agents have the rules", STEP_MS, apply);
+    await waitUntil("all agents have the rules", apply, { timeoutMs: STEP_MS });
     await this.weir("security", "strict", "--force");
     this.#stage.note("strict, with access rules");
     return callers.map((at) => new ProtocolLoad(FORBIDDEN, at, 100));
@@ -188,11 +188,9 @@ class Mesh {
     await Promise.all(
       members.map(async (id) => {
         const former = await serial(id);
-        await waitUntil(
-          `${id} has new ${what}`,
-          STEP_MS,
-          async () => (await serial(id)) !== former,
-        );
+        await waitUntil(`${id} has new ${what}`, async () => (await serial(id)) !== former, {
+          timeoutMs: STEP_MS,
+        });
       }),
     );
     this.#stage.note(`${what} are replaced`);
@@ -207,7 +205,7 @@ class Mesh {
     this.#stage.note("the root is rotating, and replica-1 is killed");
     for (const id of members) {
       const isOver = async () => !(await this.#file(id, "ca.pem")).includes(former);
-      await waitUntil(`${id} trusts only the new root`, STEP_MS, isOver);
+      await waitUntil(`${id} trusts only the new root`, isOver, { timeoutMs: STEP_MS });
     }
     this.#stage.note("the former root is not trusted any more");
   }

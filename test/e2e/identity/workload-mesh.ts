@@ -13,8 +13,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 import type { Stage } from "../harness/stage.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
 /**
  * `echo` is behind an inbound listener. `impostor` shows the certificate of `web`, and `stranger` its own name from another CA.
  * `mixed` is permissive, with a marked and an unmarked endpoint. `backend` speaks HTTPS.
@@ -61,7 +59,7 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
   await behindAgent("mixed");
   const folder = join(stage.directory, "w/default/web");
   const read = (file: string): Promise<string> => readFile(join(folder, file), "utf8");
-  const cert = await waitUntil("the agent has joined", START_TIMEOUT_MS, () => read("svid.pem"));
+  const cert = await waitUntil("the agent has joined", () => read("svid.pem"));
 
   let wrongRequests = 0;
   const wrong = (pair: { cert: string; key: string }): Promise<string> =>
@@ -100,13 +98,9 @@ export async function startWorkloadMesh(stage: Stage): Promise<WorkloadMesh> {
 
   const replaceRoot = async (): Promise<void> => {
     await weir("ca", "rotate");
-    await waitUntil(
-      "web has renewed",
-      START_TIMEOUT_MS,
-      async () => (await read("svid.pem")) !== cert,
-    );
+    await waitUntil("web has renewed", async () => (await read("svid.pem")) !== cert);
     await weir("ca", "rotate", "--finish");
-    await waitUntil("web trusts one root", START_TIMEOUT_MS, async () => {
+    await waitUntil("web trusts one root", async () => {
       return (await read("bundle.pem")).split("BEGIN CERTIFICATE").length === 2;
     });
     echo.program.signal("SIGKILL");
@@ -128,7 +122,7 @@ async function startCluster(stage: Stage) {
   const flags = ["--listen", address, "--admin", "127.0.0.1:0", "--settle-after", "0s"];
   stage.weir("server", ["server", "--state-dir", "server", ...flags]);
   const weir = (...args: string[]): Promise<string> => run([...args, ...access]);
-  await waitUntil("the server is up", START_TIMEOUT_MS, () => weir("whoami"));
+  await waitUntil("the server is up", () => weir("whoami"));
   return { weir, access };
 }
 

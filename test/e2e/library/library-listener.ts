@@ -6,8 +6,6 @@ import type { ClientAnswer, ClientCommand, ClientReport } from "./library-protoc
 
 const CLIENT_FILE = fileURLToPath(new URL("library-client.ts", import.meta.url));
 
-const START_TIMEOUT_MS = 60_000;
-
 /** The client process of the library's run, as the run talks to it. */
 export class LibraryClient {
   readonly #child: ChildProcess;
@@ -22,9 +20,7 @@ export class LibraryClient {
     child.stdout?.on("data", (text) => {
       output += String(text);
     });
-    await waitUntil("the client is connected", START_TIMEOUT_MS, () =>
-      output.includes("connected"),
-    );
+    await waitUntil("the client is connected", () => output.includes("connected"));
     return new LibraryClient(child);
   }
 

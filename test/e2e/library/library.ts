@@ -18,11 +18,6 @@ import {
 
 const SERVICE_FILE = fileURLToPath(new URL("library-service.ts", import.meta.url));
 
-const START_TIMEOUT_MS = 60_000;
-
-/** A new instance is called within milliseconds, unless it never will be. */
-const SERVED_TIMEOUT_MS = 20_000;
-
 /** A drain waits for answers of 0.3 s; the rest is patience with a busy machine. */
 const END_TIMEOUT_MS = 20_000;
 
@@ -91,16 +86,14 @@ async function startService(
   program.child.stdout?.on("data", (text) => {
     output += String(text);
   });
-  await waitUntil(`${id} is registered`, START_TIMEOUT_MS, () => output.includes("registered"));
+  await waitUntil(`${id} is registered`, () => output.includes("registered"));
   return { id, program };
 }
 
 async function successor(setting: Setting, kind: ServiceKind, old: Served): Promise<void> {
   const { stage, plane, client } = setting;
   const { id } = await startService(stage, plane, kind, old.id.replace("old", "new"));
-  await waitUntil(`the client calls ${id}`, SERVED_TIMEOUT_MS, async () =>
-    (await client.names()).includes(id),
-  );
+  await waitUntil(`the client calls ${id}`, async () => (await client.names()).includes(id));
 }
 
 /** As a deployment does it. @returns how long the old one took to end. */

@@ -121,11 +121,15 @@ export class Mesh {
   /** Waits until all replicas say that their answers are complete. */
   async settled(): Promise<void> {
     for (const replica of this.replicas) {
-      await waitUntil(`${replica.name} is settled`, SETUP_TIMEOUT_MS, async () => {
-        await delay(200);
-        const { text } = await this.call(replica, "admin", "/status");
-        return JSON.parse(text).isSettled === true;
-      });
+      await waitUntil(
+        `${replica.name} is settled`,
+        async () => {
+          await delay(200);
+          const { text } = await this.call(replica, "admin", "/status");
+          return JSON.parse(text).isSettled === true;
+        },
+        { timeoutMs: SETUP_TIMEOUT_MS },
+      );
     }
   }
 
@@ -139,13 +143,17 @@ export class Mesh {
 
   /** Waits until a self-managed cluster would survive the loss of a machine. */
   async redundant(): Promise<void> {
-    await waitUntil("the cluster would survive a loss", SETUP_TIMEOUT_MS, async () => {
-      const text = await this.demand(["members", "-o", "json"]);
-      const { survivesLoss, reason } = JSON.parse(text).redundancy;
-      if (survivesLoss === true) return true;
-      await delay(2_000);
-      throw new Error(reason);
-    });
+    await waitUntil(
+      "the cluster would survive a loss",
+      async () => {
+        const text = await this.demand(["members", "-o", "json"]);
+        const { survivesLoss, reason } = JSON.parse(text).redundancy;
+        if (survivesLoss === true) return true;
+        await delay(2_000);
+        throw new Error(reason);
+      },
+      { timeoutMs: SETUP_TIMEOUT_MS },
+    );
   }
 
   async #found(hasOwnNats: boolean): Promise<void> {
@@ -200,10 +208,13 @@ export class Mesh {
 
   /** JetStream refuses changes until it has elected its leaders. */
   #insist(args: readonly string[], servers = this.addresses()): Promise<string> {
-    return waitUntil(`weir ${args.join(" ")}`, SETUP_TIMEOUT_MS, () =>
-      this.demand(args, servers).catch((error: unknown) =>
-        delay(1_000).then(() => Promise.reject(error)),
-      ),
+    return waitUntil(
+      `weir ${args.join(" ")}`,
+      () =>
+        this.demand(args, servers).catch((error: unknown) =>
+          delay(1_000).then(() => Promise.reject(error)),
+        ),
+      { timeoutMs: SETUP_TIMEOUT_MS },
     );
   }
 }

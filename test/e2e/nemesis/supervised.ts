@@ -32,10 +32,14 @@ export class Supervised {
   async start(mayFail = false): Promise<void> {
     let hasStarted = false;
     this.#run(() => hasStarted || !mayFail);
-    await waitUntil(`${this.#probeUrl()} responds`, START_TIMEOUT_MS, async () => {
-      await delay(200);
-      return this.#recorder.isOver || (await httpCall(this.#probeUrl())).status === 200;
-    });
+    await waitUntil(
+      `${this.#probeUrl()} responds`,
+      async () => {
+        await delay(200);
+        return this.#recorder.isOver || (await httpCall(this.#probeUrl())).status === 200;
+      },
+      { timeoutMs: START_TIMEOUT_MS },
+    );
     hasStarted = true;
   }
 

@@ -43,7 +43,9 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
     ...["server", "--state-dir", "server", "--settle-after", "0s", "--retention", RETENTION],
     ...["--listen", controlPlane, "--admin", admin, "--alarms", (await weirAlarms(stage)).path],
   ]);
-  await waitUntil("the mesh is strict", PATIENCE_MS, () => weir("security", "strict"));
+  await waitUntil("the mesh is strict", () => weir("security", "strict"), {
+    timeoutMs: PATIENCE_MS,
+  });
   const resources = join(stage.directory, "resources.yaml");
   await writeFile(resources, documentsOf(cells));
   await weir("apply", "-f", resources);
@@ -72,9 +74,13 @@ export async function startMesh(stage: Stage, cells: readonly Cell[]): Promise<O
     ...["--state-dir", "gateway", "--server", controlPlane, "--timeouts-connect", "10s"],
     ...["--join", await tokenOf("edge")],
   ]);
-  await waitUntil("the gateway is ready", PATIENCE_MS, async () => {
-    return (await fetch(`http://${gatewayAdmin}/ready`)).ok;
-  });
+  await waitUntil(
+    "the gateway is ready",
+    async () => {
+      return (await fetch(`http://${gatewayAdmin}/ready`)).ok;
+    },
+    { timeoutMs: PATIENCE_MS },
+  );
   const library = await Mesh.connect({
     ...{ ...caller, controlPlane: [controlPlane], subscribe: servicesBy("library") },
     ...{ join: await tokenOf("shop"), stateDir: join(stage.directory, "library") },

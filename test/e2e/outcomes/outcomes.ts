@@ -53,10 +53,14 @@ export function outcomes(scale: Scale, say: (line: string) => void): Promise<Run
     const scrape = { job_name: "weir", authorization: { credentials: mesh.token }, ...target };
     const prometheus = await prometheusWithAlerts(stage, [scrape]);
     await load(clients, 3_000, async () => {
-      await waitUntil("Prometheus has every service", PATIENCE_MS, async () => {
-        const totals = await totalsIn(prometheus);
-        return cells.every(({ service }) => totals.has(`${service} success`));
-      });
+      await waitUntil(
+        "Prometheus has every service",
+        async () => {
+          const totals = await totalsIn(prometheus);
+          return cells.every(({ service }) => totals.has(`${service} success`));
+        },
+        { timeoutMs: PATIENCE_MS },
+      );
       mesh.leaving.program().signal("SIGTERM");
       await mesh.leaving.program().exited;
     });
@@ -92,7 +96,9 @@ async function load<Result>(
   const result = await sleep(forMs)
     .then(atEnd)
     .finally(() => clearInterval(timer));
-  await waitUntil("all requests end", PATIENCE_MS, () => clients.every((one) => !one.inFlight));
+  await waitUntil("all requests end", () => clients.every((one) => !one.inFlight), {
+    timeoutMs: PATIENCE_MS,
+  });
   return result ?? undefined;
 }
 

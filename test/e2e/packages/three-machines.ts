@@ -36,13 +36,17 @@ class Site {
   ask(args: readonly string[], wanted = /^/): Promise<string> {
     const { a, app } = this.machines;
     const identity = `--identity=${a.home}/.weir/identity`;
-    return waitUntil(`weir ${args.join(" ")}`, LIMIT_MS, async () => {
-      const servers = `--server=${this.replicas.map(({ machine }) => `${machine.ip}:7400`)}`;
-      await delay(500);
-      const output = await app.run("weir", ...args, identity, servers);
-      if (!wanted.test(output)) throw new Error(output);
-      return output;
-    });
+    return waitUntil(
+      `weir ${args.join(" ")}`,
+      async () => {
+        const servers = `--server=${this.replicas.map(({ machine }) => `${machine.ip}:7400`)}`;
+        await delay(500);
+        const output = await app.run("weir", ...args, identity, servers);
+        if (!wanted.test(output)) throw new Error(output);
+        return output;
+      },
+      { timeoutMs: LIMIT_MS },
+    );
   }
 
   async redundant(): Promise<void> {
@@ -128,7 +132,9 @@ async function startApplication(site: Site): Promise<void> {
     "--state-dir=edge",
   ];
   app.start("gateway", "weir", "gateway", ...edge, "--route=edge", "--http=0.0.0.0:8000");
-  await waitUntil("the gateway serves", LIMIT_MS, () => delay(500).then(() => site.request()));
+  await waitUntil("the gateway serves", () => delay(500).then(() => site.request()), {
+    timeoutMs: LIMIT_MS,
+  });
   site.stage.note("one replica serves the application");
 }
 
@@ -137,8 +143,10 @@ async function grow(site: Site, token: string): Promise<void> {
   for (const machine of [b, c]) site.serve(machine, "--join", token);
   site.figures.commands += 2;
   const log = join(site.stage.directory, "a.log");
-  await waitUntil("the move begins", LIMIT_MS, () =>
-    readFileSync(log, "utf8").includes("changes wait while the data moves"),
+  await waitUntil(
+    "the move begins",
+    () => readFileSync(log, "utf8").includes("changes wait while the data moves"),
+    { timeoutMs: LIMIT_MS },
   );
   const repair = a.lose();
   if (readFileSync(log, "utf8").includes("is at three NATS servers"))
@@ -180,7 +188,9 @@ async function renew(site: Site): Promise<void> {
   const path = join(site.machines.app.home, "edge/identity/cert.pem");
   const former = readFileSync(path, "utf8");
   await site.ask(["ca", "rotate"]);
-  await waitUntil("the gateway renews", LIMIT_MS, () => readFileSync(path, "utf8") !== former);
+  await waitUntil("the gateway renews", () => readFileSync(path, "utf8") !== former, {
+    timeoutMs: LIMIT_MS,
+  });
   await site.apply();
   site.stage.note("the CA is rotated, and certificates are renewed");
 }

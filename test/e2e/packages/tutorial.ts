@@ -44,11 +44,15 @@ export function tutorial(
 }
 
 function repeated(type: () => Promise<string>, wanted: RegExp): Promise<string> {
-  return waitUntil(`the output matches ${wanted}`, LIMIT_MS, async () => {
-    await delay(1_000);
-    const output = await type();
-    return wanted.test(output) && output;
-  });
+  return waitUntil(
+    `the output matches ${wanted}`,
+    async () => {
+      await delay(1_000);
+      const output = await type();
+      return wanted.test(output) && output;
+    },
+    { timeoutMs: LIMIT_MS },
+  );
 }
 
 /** @returns what it printed. Rejects when one of its commands fails. */
@@ -60,8 +64,8 @@ async function typeInto({ child, logPath }: Started, code: string): Promise<stri
   const pattern = new RegExp(`${mark}\\n([^]*)${mark} (\\d)`);
   const [, output = "", failed] = await waitUntil(
     code,
-    LIMIT_MS,
     () => pattern.exec(readFileSync(logPath, "utf8")) ?? undefined,
+    { timeoutMs: LIMIT_MS },
   );
   if (failed !== "0") throw new Error(`${code}failed:\n${output}`);
   return output;

@@ -27,9 +27,6 @@ import { PLAIN_PROGRAMS, type WebProgram, webPrograms } from "./leave-programs.t
 /** Development servers are among them: what is too much for these tells nothing of leaving. */
 const MAX_RATE = 100;
 
-/** Agent and program, one after the other, while all others start, too. */
-const START_TIMEOUT_MS = 60_000;
-
 interface Running {
   readonly web: WebProgram;
   readonly port: number;
@@ -117,7 +114,7 @@ async function start(
 
 async function waitUntilKnown(front: Agent, programs: readonly Running[]): Promise<void> {
   const names = programs.map(({ agent }) => agent.name);
-  await waitUntil(`the agent knows ${names.join(", ")}`, START_TIMEOUT_MS, async () => {
+  await waitUntil(`the agent knows ${names.join(", ")}`, async () => {
     const page = await (await fetch(`${front.adminOrigin}/endpoints`)).text();
     return names.every((name) => page.includes(`"${name}"`));
   });

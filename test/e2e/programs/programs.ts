@@ -24,8 +24,6 @@ import { type ProgramMaker, SIGNALLED_PROGRAMS } from "./signalled-programs.ts";
 /** gunicorn has 32 threads, and slow requests hold them. */
 const MAX_RATE = 200;
 
-const START_TIMEOUT_MS = 60_000;
-
 /** Longer than a slow request, so that each signal meets some. */
 const STEADY_MS = 3_000;
 
@@ -41,7 +39,7 @@ export function programs(scale: Scale, say: (line: string) => void): Promise<Run
     // One more of the last kind takes the requests when all others have stopped.
     const makers = [...SIGNALLED_PROGRAMS, ...SIGNALLED_PROGRAMS.slice(-1)];
     const all = await Promise.all(makers.map((make, i) => start(stage, plane.address, make, i)));
-    await waitUntil("the agent knows all programs", START_TIMEOUT_MS, async () => {
+    await waitUntil("the agent knows all programs", async () => {
       const page = await (await fetch(`${front.adminOrigin}/endpoints`)).text();
       return all.every(({ agent }) => page.includes(`"${agent.name}"`));
     });

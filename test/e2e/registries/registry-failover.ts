@@ -21,7 +21,6 @@ const TAKEOVER_MS = 60_000;
 /** One check interval, and two refreshes of Traefik. */
 const NOTICED_MS = 4_000;
 const STEADY_MS = 5_000;
-const START_MS = 60_000;
 
 export const traefikBinary = () => condaProgram("traefik", "3.7.1");
 
@@ -92,11 +91,15 @@ class ListCheck {
   /** Waits until every replica lists these. Meanwhile only the first host may come or go. */
   async reach(hosts: readonly string[]): Promise<void> {
     let inARow = 0;
-    await waitUntil(`the replicas list ${hosts}`, 2 * TAKEOVER_MS, async () => {
-      const listed = await this.#look([HOSTS, HOSTS.slice(1)]);
-      inARow = listed === hosts.join() ? inARow + 1 : 0;
-      return inARow >= 10 || sleep(100, false);
-    });
+    await waitUntil(
+      `the replicas list ${hosts}`,
+      async () => {
+        const listed = await this.#look([HOSTS, HOSTS.slice(1)]);
+        inARow = listed === hosts.join() ? inARow + 1 : 0;
+        return inARow >= 10 || sleep(100, false);
+      },
+      { timeoutMs: 2 * TAKEOVER_MS },
+    );
   }
 
   /** Each query has a connection of its own, and so asks the next replica. */
@@ -194,7 +197,7 @@ async function startHost(stage: Stage, host: string, port: number, consulPort: n
     body,
   });
   if (!response.ok) throw new Error(await response.text());
-  await waitUntil(`${host} passes its check`, START_MS, async () => {
+  await waitUntil(`${host} passes its check`, async () => {
     const list = await fetch(`http://127.0.0.1:${consulPort}/v1/health/service/orders?passing`);
     return (await list.text()).includes(host);
   });
@@ -218,7 +221,6 @@ async function startTraefik(stage: Stage, consulPort: number): Promise<string> {
   const origin = `http://${address}`;
   await waitUntil(
     "Traefik routes",
-    START_MS,
     async () => (await fetch(origin, { headers: { "x-service": "orders" } })).ok,
   );
   return origin;

@@ -62,7 +62,7 @@ export async function startMesh(
     spec: { rules: [{ backends: [{ service }] }] },
   }));
   await writeFile(join(stage.directory, "routes.json"), JSON.stringify(routes));
-  await waitUntil("the routes are stored", PATIENCE_MS, () => weir("apply", "-f", "routes.json"));
+  await waitUntil("the routes are stored", () => weir("apply", "-f", "routes.json"));
   const bearer = await weir(
     "token",
     "create",
@@ -97,7 +97,6 @@ export async function startMesh(
   ]);
   await waitUntil(
     "the called services are registered",
-    PATIENCE_MS,
     async () => (await fetch(`http://${frontAdmin}/serving`)).ok,
   );
   const dispatcher = new Agent({

@@ -8,7 +8,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { type Program, Stage } from "../harness/stage.ts";
-import { type Mesh, PATIENCE_MS, startMesh } from "./mesh.ts";
+import { type Mesh, startMesh } from "./mesh.ts";
 import {
   adminOf,
   CALLED,
@@ -164,11 +164,9 @@ class Trial {
     }
     await this.#change(first, false);
     const isLevel = () => this.#openFiles() <= before.files;
-    await waitUntil(
-      "closed listeners have released their connections",
-      count > 10 ? 10_000 : 2_000,
-      isLevel,
-    ).catch(() => undefined);
+    await waitUntil("closed listeners have released their connections", isLevel, {
+      timeoutMs: count > 10 ? 10_000 : 2_000,
+    }).catch(() => undefined);
     const after = await this.#usage();
     const [files, heap] = [after.files - before.files, after.heap - before.heap];
     this.#stage.note(
@@ -228,14 +226,21 @@ class Trial {
     await this.#served(model, this.#reference);
     let differences = ["nothing could be observed"];
     const look = ({ mesh, site: own }: Place) => observe(role, model, own, mesh.listed);
-    await waitUntil("both agents look the same", 15_000, async () => {
-      const [reloaded, expected] = await Promise.all([look(this.#subject), look(this.#reference)]);
-      differences = [
-        ...reloaded.filter((line) => !expected.includes(line)).map((line) => `reloaded: ${line}`),
-        ...expected.filter((line) => !reloaded.includes(line)).map((line) => `fresh: ${line}`),
-      ];
-      return isDeepStrictEqual(reloaded, expected);
-    }).catch(({ cause }) => differences.push(`last error: ${cause}`));
+    await waitUntil(
+      "both agents look the same",
+      async () => {
+        const [reloaded, expected] = await Promise.all([
+          look(this.#subject),
+          look(this.#reference),
+        ]);
+        differences = [
+          ...reloaded.filter((line) => !expected.includes(line)).map((line) => `reloaded: ${line}`),
+          ...expected.filter((line) => !reloaded.includes(line)).map((line) => `fresh: ${line}`),
+        ];
+        return isDeepStrictEqual(reloaded, expected);
+      },
+      { timeoutMs: 15_000 },
+    ).catch(({ cause }) => differences.push(`last error: ${cause}`));
     fresh.signal("SIGTERM");
     await fresh.exited;
     return differences;
@@ -334,7 +339,6 @@ class Trial {
     this.#agent.signal(signal);
     return waitUntil(
       `the agent reacts to ${signal}`,
-      PATIENCE_MS,
       () => reaction.exec(log().slice(length))?.[0],
     );
   }
@@ -342,7 +346,6 @@ class Trial {
   #served(model: Model, { site }: Place): Promise<boolean> {
     return waitUntil(
       `the ${this.#role} serves`,
-      PATIENCE_MS,
       async () => (await page(adminOf(model, site), "/serving")) === "serving\n",
     );
   }

@@ -65,7 +65,10 @@ class Caller {
     const step = { wanted, all: 0, fresh: 0 };
     this.#step = step;
     const what = `${wanted} requests of ${this.name}`;
-    await Promise.race([this.#sending, waitUntil(what, 600_000, () => step.all >= wanted)]);
+    await Promise.race([
+      this.#sending,
+      waitUntil(what, () => step.all >= wanted, { timeoutMs: 600_000 }),
+    ]);
     return step.fresh / step.all;
   }
 
@@ -153,7 +156,7 @@ async function startCallers(stage: Stage, replicas: readonly Replica[], scale: S
   const listen = `127.0.0.1:${await freePort()}`;
   const gateway = { gateway: "edge", listen, routes: [{ service: SERVICE }] };
   await startEnvoy(stage, second, JSON.stringify(gateway));
-  await waitUntil("envoy answers", 20_000, async () => (await fetch(`http://${listen}`)).ok);
+  await waitUntil("envoy answers", async () => (await fetch(`http://${listen}`)).ok);
   const hasGo = scale.grpc.withGo && (await goPrograms().then(Boolean, () => false));
   const languages = ["python", "node", ...(hasGo ? ["go"] : [])];
   const xds = await startXdsClients(stage, third, GRPC_SERVICE, languages);

@@ -195,11 +195,9 @@ export const RELEASES = {
   },
   async automatic(team) {
     const reached = (to: string) =>
-      waitUntil(
-        `a rollout to ${to}`,
-        120_000,
-        async () => (await rollout(team, "status")).to === to,
-      );
+      waitUntil(`a rollout to ${to}`, async () => (await rollout(team, "status")).to === to, {
+        timeoutMs: 120_000,
+      });
     await deploy(team, "v1");
     const spec = { rollout: { label: "version", steps: [5, 50, 100], stepTime: "10s" } };
     await apply(team, { kind: "Policy", name: team.service, spec });

@@ -49,7 +49,7 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
   await Stage.run(say, async (stage) => {
     const cluster = await startCluster(stage, { settleAfter: "2s" });
     await waitUntilAllSettled(cluster.replicas);
-    const leader = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
+    const leader = await waitUntil("a leader", () => leaderOf(cluster));
     const [other] = cluster.replicas.filter((one) => one !== leader) as [Replica];
     const config = { controlPlane: cluster.addresses };
     const pool = new Pool(
@@ -74,15 +74,19 @@ export async function rollout({ isSmall }: Scale, say: (line: string) => void): 
       }
     };
     const workers = Array.from({ length: RELEASES_AT_ONCE }, work);
-    await waitUntil("the good version is in its second step", 900_000, async () => {
-      await delay(1_000);
-      const response = await fetch(`http://${other.adminAddress}/routes?service=good`);
-      const { rollout: good } = (await response.json()) as {
-        rollout?: { step: number; isOver: boolean };
-      };
-      return good !== undefined && (good.step > 0 || good.isOver);
-    });
-    const killed = await waitUntil("a leader", 60_000, () => leaderOf(cluster));
+    await waitUntil(
+      "the good version is in its second step",
+      async () => {
+        await delay(1_000);
+        const response = await fetch(`http://${other.adminAddress}/routes?service=good`);
+        const { rollout: good } = (await response.json()) as {
+          rollout?: { step: number; isOver: boolean };
+        };
+        return good !== undefined && (good.step > 0 || good.isOver);
+      },
+      { timeoutMs: 900_000 },
+    );
+    const killed = await waitUntil("a leader", () => leaderOf(cluster));
     await killed.kill();
     stage.note(`killed the leader, ${killed.id}`);
     leaderKilled.resolve();

@@ -81,14 +81,18 @@ export class Container {
     void exited.then(() => {
       this.#initPid = undefined;
     });
-    await waitUntil(`${this.name} boots`, LIMIT_MS, async () => {
-      await delay(300);
-      const children = spawnSync("ps", ["-o", "pid=,comm=", "--ppid", `${pid}`]).stdout;
-      this.#initPid = Number(/(\d+) systemd$/m.exec(String(children))?.[1]) || undefined;
-      return /^(running|degraded)$/m.test(
-        await this.#enter(["sh", "-c", "systemctl is-system-running --wait || true"]),
-      );
-    });
+    await waitUntil(
+      `${this.name} boots`,
+      async () => {
+        await delay(300);
+        const children = spawnSync("ps", ["-o", "pid=,comm=", "--ppid", `${pid}`]).stdout;
+        this.#initPid = Number(/(\d+) systemd$/m.exec(String(children))?.[1]) || undefined;
+        return /^(running|degraded)$/m.test(
+          await this.#enter(["sh", "-c", "systemctl is-system-running --wait || true"]),
+        );
+      },
+      { timeoutMs: LIMIT_MS },
+    );
     if (isFirstBoot) await this.#enter(["sh", "-ec", SET_UP]);
   }
 
@@ -102,7 +106,9 @@ export class Container {
   async reboot(): Promise<void> {
     // The shutdown may kill the command before it returns.
     await this.#enter(["systemctl", "reboot"]).catch(() => undefined);
-    await waitUntil(`${this.name} shuts down`, LIMIT_MS, () => this.#initPid === undefined);
+    await waitUntil(`${this.name} shuts down`, () => this.#initPid === undefined, {
+      timeoutMs: LIMIT_MS,
+    });
     await this.cutPower();
     await this.boot();
   }

@@ -18,9 +18,6 @@ import { Stage } from "../harness/stage.ts";
 import { Sessions } from "./sessions.ts";
 import { pgbenchSession, webSocketSession } from "./tcp-clients.ts";
 
-/** The agent hears of a new instance within milliseconds, unless it never will. */
-const KNOWN_TIMEOUT_MS = 20_000;
-
 /** Clients of each kind at once. */
 const CLIENTS = 2;
 
@@ -108,7 +105,7 @@ async function replace({ stage, plane, agent, fleet }: Setting, old: Instance): 
   const replacement = await start(old.name.replace("old", "new"));
   stage.onClose(() => replacement.kill());
   await registrar.register(replacement);
-  await waitUntil(`${service} ${replacement.name} is known`, KNOWN_TIMEOUT_MS, async () => {
+  await waitUntil(`${service} ${replacement.name} is known`, async () => {
     const labels = `{service="default/${service}",endpoint="${replacement.name}"}`;
     const samples = await metrics(agent);
     return samples.some((sample) => sample.labels === labels);

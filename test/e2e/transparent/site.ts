@@ -50,8 +50,10 @@ export async function openSite(stage: Stage) {
     "-ec",
     ["ip link set lo up", ...addresses, "echo up", "exec cat"].join(";"),
   ]);
-  await waitUntil("the network is up", PATIENCE_MS, () =>
-    readFileSync(holder.logPath, "utf8").includes("up\n"),
+  await waitUntil(
+    "the network is up",
+    () => readFileSync(holder.logPath, "utf8").includes("up\n"),
+    { timeoutMs: PATIENCE_MS },
   );
 
   /** A script differs between the two ways only in its hosts file, and in `$WAY`, which keeps its data apart. */
@@ -91,8 +93,10 @@ export async function openSite(stage: Stage) {
     "server",
     "exec weir server --state-dir server --settle-after 0s --advertise 127.0.0.1:7400",
   );
-  await waitUntil("the mesh is strict", PATIENCE_MS, async () =>
-    (await run("status", "weir ca status")).includes("strict"),
+  await waitUntil(
+    "the mesh is strict",
+    async () => (await run("status", "weir ca status")).includes("strict"),
+    { timeoutMs: PATIENCE_MS },
   );
   return {
     start,
@@ -104,9 +108,9 @@ export async function openSite(stage: Stage) {
         `agent-${id}`,
         `TOKEN=${token}\nexec ${command.trim()} --id ${id} --state-dir ${id} --listen 127.0.0.1:0 --admin 127.0.0.1:0`,
       );
-      await waitUntil(`the agent ${id} is up`, PATIENCE_MS, () =>
-        agent.output().includes("the agent is up"),
-      );
+      await waitUntil(`the agent ${id} is up`, () => agent.output().includes("the agent is up"), {
+        timeoutMs: PATIENCE_MS,
+      });
     },
   };
 }

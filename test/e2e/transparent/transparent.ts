@@ -117,8 +117,10 @@ class Trial {
 
   async restart(): Promise<void> {
     await this.#compare("the server stops", this.#subject.interrupted, async (clients) => {
-      await waitUntil("both clients are connected", PATIENCE_MS, () =>
-        clients.every((one) => one.output().includes("connected")),
+      await waitUntil(
+        "both clients are connected",
+        () => clients.every((one) => one.output().includes("connected")),
+        { timeoutMs: PATIENCE_MS },
       );
       // A client may announce its connection just before it sends the query that waits.
       await sleep(1_000);
@@ -141,13 +143,13 @@ class Trial {
     );
     const attempt = (script: string) =>
       sleep(500).then(() => this.#site.run(`wait-${service}`, script));
-    await waitUntil(`${service} is initialised`, PATIENCE_MS, () =>
-      attempt(initialise).then(() => true),
-    );
+    await waitUntil(`${service} is initialised`, () => attempt(initialise).then(() => true), {
+      timeoutMs: PATIENCE_MS,
+    });
     await waitUntil(
       `${service} answers`,
-      PATIENCE_MS,
       async () => (await attempt(`${prelude}\n${query}`)) === "42",
+      { timeoutMs: PATIENCE_MS },
     );
     await this.#compare(name, [
       `until is_up >/dev/null 2>&1; do sleep 0.2; done\n${query}`,

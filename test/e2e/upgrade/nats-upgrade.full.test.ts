@@ -48,13 +48,19 @@ test
         const addResource = async () => {
           const route = `kind: Route\nname: service-${stored.length}\nspec: { rules: [{ timeout: 3s }] }\n`;
           writeFileSync(join(stage.directory, "route.yaml"), route);
-          await waitUntil("a change is accepted", LIMIT_MS, async () => {
-            const { exit, stderr } = await weir("apply", "-f", "route.yaml");
-            if (exit !== 0) throw new Error(`weir apply ended with ${exit}: ${stderr}`);
-            return true;
-          });
-          const now = await waitUntil("all copies are current", LIMIT_MS, () =>
-            storedMessages(`${nats[0]?.url}`),
+          await waitUntil(
+            "a change is accepted",
+            async () => {
+              const { exit, stderr } = await weir("apply", "-f", "route.yaml");
+              if (exit !== 0) throw new Error(`weir apply ended with ${exit}: ${stderr}`);
+              return true;
+            },
+            { timeoutMs: LIMIT_MS },
+          );
+          const now = await waitUntil(
+            "all copies are current",
+            () => storedMessages(`${nats[0]?.url}`),
+            { timeoutMs: LIMIT_MS },
           );
           expect(now).toEqual([...stored, expect.any(String)]);
           stored = now;
@@ -72,11 +78,15 @@ test
             await waitForMetaGroup(nats, LIMIT_MS);
             await addResource();
           }
-          await expect.poll(findings, { timeout: LIMIT_MS }).not.toContain("has known defects");
+          await waitUntil(async () => expect(await findings()).not.toContain("has known defects"), {
+            timeoutMs: LIMIT_MS,
+          });
           for (const address of addresses) {
             const listed = async () =>
               (await stage.command(["get", "--server", address])).stdout.match(/service-\d/g);
-            await expect.poll(listed, { timeout: LIMIT_MS }).toHaveLength(stored.length);
+            await waitUntil(async () => expect(await listed()).toHaveLength(stored.length), {
+              timeoutMs: LIMIT_MS,
+            });
           }
         });
         return runOf("nats-upgrade", {}, []);

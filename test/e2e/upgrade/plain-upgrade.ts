@@ -118,8 +118,8 @@ async function missingAnywhere({ ledger, replicas, agents }: Fleet): Promise<[st
 async function spread(fleet: Fleet): Promise<void> {
   const isEverywhere = async () =>
     (await missingAnywhere(fleet)).every(([what]) => fleet.ledger.lost.has(what));
-  await waitUntil("the changes have spread", SPREAD_LIMIT_MS, isEverywhere).catch(() =>
-    audit(fleet, "after a change"),
+  await waitUntil("the changes have spread", isEverywhere, { timeoutMs: SPREAD_LIMIT_MS }).catch(
+    () => audit(fleet, "after a change"),
   );
 }
 

@@ -61,7 +61,7 @@ async function nextStep(fleet: SecuredFleet, ledger: SecuredLedger, when: string
   const step = async () => (await ledger.rollout(fleet.replicas[0] as UpgradedReplica))?.step ?? 0;
   const former = await step();
   const hasAdvanced = () => delay(1_000).then(async () => (await step()) > former);
-  await waitUntil("the rollout advances", STEP_LIMIT_MS, hasAdvanced).catch(() =>
+  await waitUntil("the rollout advances", hasAdvanced, { timeoutMs: STEP_LIMIT_MS }).catch(() =>
     ledger.lose("the progress of the rollout", when),
   );
   fleet.stage.note(`the rollout is at step ${(await step()) + 1}`);
@@ -71,8 +71,8 @@ async function nextStep(fleet: SecuredFleet, ledger: SecuredLedger, when: string
 async function spread(ledger: SecuredLedger): Promise<void> {
   const isEverywhere = async () =>
     (await ledger.missing()).every(([what]) => ledger.lost.has(what));
-  await waitUntil("the changes have spread", SPREAD_LIMIT_MS, isEverywhere).catch(() =>
-    audit(ledger, "after a change"),
+  await waitUntil("the changes have spread", isEverywhere, { timeoutMs: SPREAD_LIMIT_MS }).catch(
+    () => audit(ledger, "after a change"),
   );
 }
 

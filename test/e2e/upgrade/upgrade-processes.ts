@@ -48,7 +48,10 @@ function until(program: Program, what: string, check: () => Promise<boolean>): P
   const ended = program.exited.then((exit) => {
     throw new Error(`${program.name} ended with ${exit} before it was ${what}`);
   });
-  return Promise.race([ended, waitUntil(`${program.name} is ${what}`, START_LIMIT_MS, check)]);
+  return Promise.race([
+    ended,
+    waitUntil(`${program.name} is ${what}`, check, { timeoutMs: START_LIMIT_MS }),
+  ]);
 }
 
 export interface Replaceable {

@@ -40,7 +40,7 @@ export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale):
   const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
   await once(stage.script("queue-instances", INSTANCES, args).child, "message");
   const origin = await startHaproxy(stage, { address: servers }, SERVICE);
-  await waitUntil("HAProxy answers", 20_000, async () => (await fetch(origin)).ok);
+  await waitUntil("HAProxy answers", async () => (await fetch(origin)).ok);
   const capacity = TIMES_MS.reduce((sum, ms) => sum + (SLOTS * 1_000) / ms, 0);
   const file = join(stage.directory, "auto.json");
   await writeFile(
@@ -89,12 +89,12 @@ async function slowOneLosesWeight(stage: Stage, cluster: Cluster, load: OpenLoop
   stage.onClose(() => load.finish());
   const slowWeight = await waitUntil(
     "every replica halves the slow one's weight",
-    180_000,
     async () => {
       const samples = await sample(cluster.replicas, 500);
       const isHalved = samples.every(([slow = 100, ...others]) => 2 * slow <= Math.min(...others));
       return isHalved && samples[0]?.[0];
     },
+    { timeoutMs: 180_000 },
   );
   await load.finish();
   const { requests, failures } = load;
@@ -118,7 +118,7 @@ async function loseReplicas(stage: Stage, cluster: Cluster, before: Weights) {
   const lost = await lose(leads, leads === computes ? "leads and computes" : "leads");
   if (leads !== computes) {
     await lost.restart();
-    await waitUntil(`${lost.id} has the weights`, 30_000, async () => {
+    await waitUntil(`${lost.id} has the weights`, async () => {
       return ((await weightsAt(lost))[0] ?? 100) < 100;
     });
     await lose(computes, "computes");

@@ -98,7 +98,7 @@ async function startProxies(stage: Stage, one: Replica, other: Replica) {
   await startEnvoy(stage, other, JSON.stringify(gateway));
   const haproxy = await startHaproxy(stage, one, SERVICE);
   for (const origin of [`http://${listen}`, haproxy])
-    await waitUntil(`${origin} answers`, 20_000, async () => (await fetch(origin)).ok);
+    await waitUntil(`${origin} answers`, async () => (await fetch(origin)).ok);
   const origins = [agent.origin, `http://${listen}`, haproxy];
   return origins.map((origin, i) => ({ name: CLIENTS[i] ?? "", origin }));
 }
@@ -130,15 +130,19 @@ async function shareErrors(
 ): Promise<number[]> {
   const before = await count();
   const sum = (values: number[]): number => values.reduce((a, b) => a + b, 0);
-  const got = await waitUntil(`${wanted} requests of each client`, 120_000, async () => {
-    const now = await count();
-    const since = (key: string): number => (now.get(key) ?? 0) - (before.get(key) ?? 0);
-    const rows = CLIENTS.map((client) =>
-      Object.keys(weights).map((id) => since(`${client} ${id}`)),
-    );
-    if (rows.every((row) => sum(row) >= wanted)) return rows;
-    return delay(500, undefined);
-  });
+  const got = await waitUntil(
+    `${wanted} requests of each client`,
+    async () => {
+      const now = await count();
+      const since = (key: string): number => (now.get(key) ?? 0) - (before.get(key) ?? 0);
+      const rows = CLIENTS.map((client) =>
+        Object.keys(weights).map((id) => since(`${client} ${id}`)),
+      );
+      if (rows.every((row) => sum(row) >= wanted)) return rows;
+      return delay(500, undefined);
+    },
+    { timeoutMs: 120_000 },
+  );
   const due = Object.values(weights);
   return got.map((row) => {
     const errors = row.map((requests, i) => {

@@ -26,7 +26,7 @@ function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Prom
   });
 }
 
-const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, 20_000, isTrue);
+const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 /** Who responds to so many requests, in alphabetical order. */
 async function reached(request: (i: number) => Promise<{ body: string }>, count = 30) {

@@ -13,8 +13,6 @@ import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
 /** What a request with the header `x_user`, and one for `/a%2Fb`, get under each setting. */
 const VARIANTS = [
   { settings: "", underscore: "400", slash: "307 /a/b" },
@@ -64,7 +62,7 @@ test("Envoy routes what comes from outside as docs/tasks/xds.md writes it down",
         const { status, body } = await ask({ port: plain }, { path, headers: { host } });
         return `${status} ${body}`;
       };
-      await waitUntil("both services are known", START_TIMEOUT_MS, async () => {
+      await waitUntil("both services are known", async () => {
         const answers = [await answerTo("shop.example.com", "/orders"), await answerTo("x", "/")];
         return answers.every((answer) => answer.startsWith("200"));
       });

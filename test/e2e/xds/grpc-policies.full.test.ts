@@ -13,7 +13,7 @@ import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
-const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, 20_000, isTrue);
+const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain is over", async (context) => {
   // With CI=true a missing tool is a failure.

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { Protocol } from "../../../src/gen/weir/v1/types.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
@@ -42,7 +43,9 @@ async function scenario(stage: Stage) {
         const { answered, failures } = await caller.equal(20);
         return { name: caller.name, ...answered, failed: failures.length };
       };
-      await expect.poll(report).toEqual({ name: caller.name, failed: 0, ...expected });
+      await waitUntil(async () =>
+        expect(await report()).toEqual({ name: caller.name, failed: 0, ...expected }),
+      );
     }
   };
   const toNew = (match: object, more = {}) => ({ matches: [match], backends: [v("v2")], ...more });

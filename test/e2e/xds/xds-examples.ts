@@ -6,8 +6,6 @@ import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 
-const START_TIMEOUT_MS = 60_000;
-
 /** Runs the programs of docs/tasks/xds.md as the page says. @returns what was wrong */
 export async function runExamples(
   stage: Stage,
@@ -16,7 +14,7 @@ export async function runExamples(
 ): Promise<string[]> {
   const server = ["--server", plane.address];
   stage.weir("orders", ["register", "orders", plane.address, "--protocol", "grpc", ...server]);
-  await waitUntil("orders is registered", START_TIMEOUT_MS, async () => {
+  await waitUntil("orders is registered", async () => {
     return (await stage.command(["endpoints", "orders", "--wait", "1", ...server])).exit === 0;
   });
   const folder = join(stage.directory, "examples");

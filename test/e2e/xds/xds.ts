@@ -183,10 +183,14 @@ async function until(
   isRight: (report: GrpcReport) => boolean,
 ): Promise<void> {
   let last: GrpcReport | undefined;
-  await waitUntil(`${client.name} ${when}`, CHANGE_TIMEOUT_MS, async () => {
-    last = await client.equal(LOOK);
-    return isRight(last);
-  }).catch((error: unknown) => {
+  await waitUntil(
+    `${client.name} ${when}`,
+    async () => {
+      last = await client.equal(LOOK);
+      return isRight(last);
+    },
+    { timeoutMs: CHANGE_TIMEOUT_MS },
+  ).catch((error: unknown) => {
     throw new Error(`${error}: ${last && inWords(last)}`);
   });
 }

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { listedProcesses } from "../../../src/apps/cli/programs/process-tree.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { hasTool } from "../../support/harness/requirements.ts";
@@ -12,8 +12,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
-
-const WITHIN_MS = 20_000;
 
 /** Listens, and starts with `behind` the same program once more, as a daemon does. */
 const SERVER = `
@@ -40,8 +38,7 @@ async function started(command: (server: string) => string) {
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
   const line = command(`'${process.execPath}' server.cjs ${port}`);
   const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], { cwd });
-  onTestFinished(() => void agent.end("SIGKILL"));
-  await waitUntil("the program listens", WITHIN_MS, () => isListening(port));
+  await waitUntil("the program listens", () => isListening(port));
   return { agent, port };
 }
 
@@ -69,7 +66,7 @@ test("whatever stands between, all of it ends at once when somebody insists", as
 test("a program does not outlive an agent that was killed outright", async () => {
   const { agent, port } = await started((server) => `${server}; true`);
   agent.child.kill("SIGKILL");
-  await waitUntil("nothing listens", WITHIN_MS, async () => !(await isListening(port)));
+  await waitUntil("nothing listens", async () => !(await isListening(port)));
 });
 
 test("what a command leaves behind ends with it, and its exit code is the agent's", async () => {
@@ -89,7 +86,6 @@ test("a program hears one signal, also where npm and others pass it on", async (
   const ports = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0"];
   const command = ["--", process.execPath, "-e", passesOn];
   const agent = new WeirProcess(["agent", ...ports, ...command], { cwd: scratchFolder() });
-  onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/^up$/m);
   await agent.end("SIGTERM");
   expect(agent.stdout.match(/^asked$/gm)).toEqual(["asked"]);
@@ -99,7 +95,6 @@ test("a second agent takes free ports and says so, unless somebody chose its por
   const env = { WEIR_LISTEN: `127.0.0.1:${await freePort()}`, WEIR_ADMIN: "127.0.0.1:0" };
   const start = (...args: string[]) => {
     const agent = new WeirProcess(["agent", ...args], { cwd: scratchFolder(), env });
-    onTestFinished(() => void agent.end("SIGKILL"));
     return agent;
   };
   const command = ["--", process.execPath, "-p", "process.env.http_proxy"];

@@ -1,8 +1,9 @@
 import { spawnSync } from "node:child_process";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   deliveries,
   diedOf,
@@ -25,7 +26,7 @@ describe.skipIf(!hasPython)("with a program", () => {
         [signal, reaction, "true"],
       );
       agent.child.kill(signal);
-      await expect.poll(states).toEqual(["draining"]);
+      await waitUntil(async () => expect(await states()).toEqual(["draining"]));
       expect(deliveries(agent)).toEqual([]);
       expect(await answer()).toBe(200);
       const exitCode = { handles: 3, ignores: diedOf("SIGKILL"), dies: diedOf(signal) }[reaction];
@@ -47,7 +48,6 @@ test.each(["server", "agent"])(
       WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}`,
     };
     const weir = new WeirProcess([program, ...PORTS], { cwd: scratchFolder(), env });
-    onTestFinished(() => void weir.end("SIGKILL"));
     await weir.line(/Try next/);
     weir.child.kill("SIGUSR1");
     weir.child.kill("SIGHUP");
@@ -64,7 +64,6 @@ test("an agent that is stopped before it is ready does not start its command", a
     cwd: scratchFolder(),
     env,
   });
-  onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/the agent is up/);
   expect(await agent.end("SIGTERM")).toBe(143);
   expect(agent.stdout).not.toContain("started");
@@ -82,7 +81,6 @@ test.each([
     cwd: scratchFolder(),
     env,
   });
-  onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/^up$/m);
   expect(await agent.end("SIGINT")).toBe(diedOf("SIGINT"));
   expect(agent.stderr).not.toContain("killed");
@@ -121,7 +119,6 @@ test.skipIf(!canUnshare)(
     const container = new RunningProcess("unshare", [...AS_PROCESS_1, ...env, ...weir], {
       cwd: scratchFolder(),
     });
-    onTestFinished(() => void container.end("SIGKILL"));
     expect(await container.exited).toBe(3);
     expect(container.stdout).toMatch(/^single-node$/m);
   },

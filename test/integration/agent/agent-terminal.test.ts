@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -42,7 +42,6 @@ async function typed(flags: readonly string[], steps: readonly (readonly [string
   const weir = [process.execPath, MAIN, "agent", ...ports, ...plane, ...flags];
   const args = ["-c", USER, JSON.stringify(steps), ...weir, "--", "python3", "-c", PROGRAM];
   const user = new RunningProcess("python3", args, { cwd: scratchFolder() });
-  onTestFinished(() => void user.end("SIGKILL"));
   expect(await user.exited, user.stdout).toBe(0);
   return user.stdout;
 }

@@ -91,7 +91,7 @@ async function page(agent: { admin: { port: number } }, path: string) {
 }
 
 function answersWith(agent: { proxy: { port: number } }, name: string) {
-  return waitUntil(`an answer of ${name}`, WITHIN_MS, async () => {
+  return waitUntil(`an answer of ${name}`, async () => {
     const { status, body } = await ask(agent.proxy);
     return status === 200 && body === name;
   });
@@ -122,7 +122,7 @@ test("an application that dies is taken out by its agent's probe", async () => {
   await answersWith(agent, "dying");
   dying.server.closeAllConnections();
   dying.server.close();
-  await waitUntil("one endpoint to be left", WITHIN_MS, async () => {
+  await waitUntil("one endpoint to be left", async () => {
     const { services } = await page(agent, "/endpoints");
     const picked = services[0].endpoints.filter(
       (endpoint: { isPicked: boolean }) => endpoint.isPicked,
@@ -139,7 +139,7 @@ test("a drain is safe only when the agent's last request to the instance is over
   await answersWith(agent, "one");
   await answersWith(agent, "two");
   const slow: Promise<{ body: string }>[] = [];
-  await waitUntil("a slow request at one", WITHIN_MS, async () => {
+  await waitUntil("a slow request at one", async () => {
     slow.push(ask(agent.proxy, { path: "/slow" }));
     await new Promise((resolve) => setImmediate(resolve));
     return one.slowCount() > 0;
@@ -178,7 +178,7 @@ test("a server that restarts empty takes nothing away while it is not settled [f
   await provider.stop();
   expect((await ask(consumer.proxy)).body).toBe("one");
   await aServer({ listen, settleAfter: "1h" });
-  await waitUntil("the agent to be back", WITHIN_MS, async () => {
+  await waitUntil("the agent to be back", async () => {
     const { controlPlane } = await page(consumer, "/endpoints");
     return controlPlane.isConnected;
   });
@@ -206,11 +206,11 @@ test("of two agents with one instance id, the older stops and says so", async ()
   const server = await aServer();
   const application = await anApplication("one");
   const older = await anAgent(server.grpcAddress, instances(application.port));
-  await waitUntil("the older to be registered", WITHIN_MS, async () => {
+  await waitUntil("the older to be registered", async () => {
     return (await page(older, "/instances")).instances[0].status === "registered";
   });
   const younger = await anAgent(server.grpcAddress, instances(application.port));
-  await waitUntil("the older to give up", WITHIN_MS, async () => {
+  await waitUntil("the older to give up", async () => {
     return (await page(older, "/instances")).instances[0].status === "superseded";
   });
   expect((await page(younger, "/instances")).instances[0].status).toBe("registered");
@@ -223,7 +223,7 @@ test("an agent that asks for everything learns of services that come later", asy
   const all = await anAgent(server.grpcAddress, 'subscribe: ["*"]');
   const application = await anApplication("one");
   await anAgent(server.grpcAddress, instances(application.port));
-  await waitUntil("orders to appear", WITHIN_MS, async () => {
+  await waitUntil("orders to appear", async () => {
     const { services } = await page(all, "/endpoints");
     return services.some((known: { endpoints: unknown[] }) => known.endpoints.length === 1);
   });

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aControlPlaneServer, aServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -46,7 +46,6 @@ for (const { client, isThere, program } of CLIENTS) {
       const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], {
         cwd: scratchFolder(),
       });
-      onTestFinished(() => void agent.end("SIGKILL"));
       expect(await agent.exited).toBe(0);
       expect(agent.stdout).toContain("orders.weir;orders.weir;outside /a?b;outside /a?b;");
       expect(agent.stderr).not.toContain("Warning");

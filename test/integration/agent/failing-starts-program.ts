@@ -47,7 +47,9 @@ createHook({
 }).enable();
 
 async function leftOpen(): Promise<string[]> {
-  await waitUntil("everything is closed", 20_000, () => open.size === 0).catch(() => undefined);
+  await waitUntil("everything is closed", () => open.size === 0, { timeoutMs: 20_000 }).catch(
+    () => undefined,
+  );
   const locks = readdirSync(JSON.parse(fileText).stateDir, {
     recursive: true,
     encoding: "utf8",

@@ -8,7 +8,8 @@ import { serviceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -54,7 +55,7 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
   const listeners = ["one", "two", "absent"].map((route) => ({ listen: "127.0.0.1:0", route }));
   const [one = 0, two = 0] = await aGateway(plane.address, { listeners, probes });
   const probe = async (path: string) => (await fetch(`http://${probes}${path}`)).status;
-  await expect.poll(() => probe("/ready"), { timeout: WITHIN_MS }).toBe(200);
+  await waitUntil(async () => expect(await probe("/ready")).toBe(200));
   expect([await probe("/metrics"), await probe("/config")]).toEqual([200, 404]);
 
   const get = (port: number, path = "/") => ask({ port }, { path, headers: { host: "shop" } });
@@ -86,7 +87,7 @@ test("a gateway without an identity calls under the name of its Route, and is kn
     const stats = store.of(serviceKey("default", "orders"), clock.nowMs());
     return (stats?.callers(clock.nowMs()) ?? []).map(({ source }) => source);
   };
-  await expect.poll(callers, { timeout: WITHIN_MS }).toEqual(["default/edge"]);
+  await waitUntil(async () => expect(await callers()).toEqual(["default/edge"]));
   const request = { path: "", query: new Map(), caller: { name: "me", peer: "127.0.0.1:1" } };
   const page = await mesh.plane.features.pages["/gateways"]?.({
     ...request,

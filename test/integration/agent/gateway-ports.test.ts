@@ -13,7 +13,8 @@ import { proxyHeader } from "../../../src/io/proxy/tcp/proxy-protocol.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
-import { aJoinedMesh, clientSocket, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import { TestCa } from "../../support/security/certificates.ts";
@@ -21,7 +22,6 @@ import { TestCa } from "../../support/security/certificates.ts";
 const HOST = "shop.example.com";
 const RSA = { sigalgs: "rsa_pss_rsae_sha256" };
 const ECDSA = { sigalgs: "ecdsa_secp256r1_sha256" };
-const PATIENT = { timeout: WITHIN_MS };
 
 async function aGateway(settings: object, stateDir = scratchFolder()) {
   const mesh = await aJoinedMesh();
@@ -88,9 +88,9 @@ test("expired and unusable certificates stop no other site, are reported, and ca
   ]);
   expect(await metrics()).toContain(`{id="file:${missing}"} 0\n`);
   const reported = () => mesh.plane.features.open.gateways.reports.certificates();
-  await expect.poll(() => reported()[0]?.problem, PATIENT).toContain("there is no such file");
+  await waitUntil(() => expect(reported()[0]?.problem).toContain("there is no such file"));
   copyFileSync(late.cert, missing);
-  await expect.poll(() => shown("late.example.com"), PATIENT).toBe("late");
+  await waitUntil(async () => expect(await shown("late.example.com")).toBe("late"));
 });
 
 test("a gateway none of whose certificates can be read does not start [full]", async () => {
@@ -127,9 +127,9 @@ test.runIf(IS_LINUX)(
       ...new Set(await Promise.all(Array.from({ length: 20 }, () => shown(name)))),
     ];
     expect(await shownOften(HOST)).toEqual(["saved"]);
-    await expect.poll(metrics, PATIENT).toContain(`{id="acme:${HOST}"} 1`);
+    await waitUntil(async () => expect(await metrics()).toContain(`{id="acme:${HOST}"} 1`));
     await reload({ certificates: [issue("added", "example.org")] });
-    await expect.poll(() => shownOften("example.org"), PATIENT).toEqual(["added"]);
+    await waitUntil(async () => expect(await shownOften("example.org")).toEqual(["added"]));
   },
 );
 
@@ -147,7 +147,7 @@ test("the client's address comes from a PROXY header, but only from a listed bal
   };
   const line = "PROXY TCP4 192.0.2.7 10.0.0.1 4711 80\r\n";
   const from = (address: string) => `"x-forwarded-for":"${address}"`;
-  await expect.poll(() => plain(line), PATIENT).toContain(from("192.0.2.7"));
+  await waitUntil(async () => expect(await plain(line)).toContain(from("192.0.2.7")));
   expect(await plain("PROXY UNKNOWN\r\n")).toContain(from("127.0.0.1"));
   expect(await plain("")).toBe("");
   // Only Linux has further loopback addresses without setting them up.
@@ -179,8 +179,8 @@ test("the challenge of another gateway is answered, and other tokens go to the R
       { port: http },
       { path: `/.well-known/acme-challenge/${token}`, headers: { host: "example.org" } },
     );
-  await expect
-    .poll(() => get("known"), PATIENT)
-    .toMatchObject({ status: 200, body: "known.thumbprint\n" });
+  await waitUntil(async () =>
+    expect(await get("known")).toMatchObject({ status: 200, body: "known.thumbprint\n" }),
+  );
   expect((await get("unknown")).status).toBe(404);
 });

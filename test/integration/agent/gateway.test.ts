@@ -11,13 +11,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import {
-  aJoinedMesh,
-  clientSocket,
-  closed,
-  idOf,
-  WITHIN_MS,
-} from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, clientSocket, closed, idOf } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { type Asked, ask, echo } from "../../support/proxy/http-client.ts";
@@ -119,7 +113,6 @@ test("only the rules of its Route are exposed, and errors name nothing inside", 
   await registered(plane.address, "secret", await freePort(), { service: "down" });
   await waitUntil(
     "the error",
-    WITHIN_MS,
     async () => (await plain({ path: "/down" })).body === "Error 502 (UF).\n",
   );
 });
@@ -151,11 +144,7 @@ test("certificates are chosen by name, and replaced files take effect", async ()
   const renewed = ca.issue({ names: "DNS:example.org" });
   for (const part of ["cert", "key"] as const)
     copyFileSync(renewed[part], certificates[1]?.[part] ?? "");
-  await waitUntil(
-    "the new one",
-    WITHIN_MS,
-    async () => (await namesFor("example.org")) === "DNS:example.org",
-  );
+  await waitUntil("the new one", async () => (await namesFor("example.org")) === "DNS:example.org");
 });
 
 test("slow and idle clients are disconnected", async () => {
@@ -190,9 +179,11 @@ test("the command starts, and names what is missing", async () => {
   const gateway = terminal.start("gateway", ...flags.split(" "));
   const [, url = ""] = await gateway.line(/public requests +(\S+)/);
   const [, admin = ""] = await gateway.line(/readiness, metrics +(\S+)/);
-  await expect
-    .poll(async () => (await fetch(`${admin}/ready`)).text(), { timeout: 30_000 })
-    .toContain("there is no Route default/edge");
+  await waitUntil(async () =>
+    expect(await (await fetch(`${admin}/ready`)).text()).toContain(
+      "there is no Route default/edge",
+    ),
+  );
   expect((await fetch(url)).status).toBe(404);
 }, 60_000);
 

@@ -17,8 +17,6 @@ import { echoServers } from "../../support/proxy/echo-server.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { tcpService } from "../../support/tcp/tcp-service.ts";
 
-const LIMIT_MS = 20_000;
-
 async function aRegistry() {
   const { address } = await aControlPlaneServer();
   const api = connectApi(address);
@@ -62,7 +60,7 @@ services: [{ name: db, closeConnectionsOn: [unhealthy, failback] }]`,
   await second.closed;
   const third = await session(tcpAddresses[0]);
   expect([first.name, second.name, third.name]).toEqual(["master", "standby", "master"]);
-  await waitUntil("the standby has no connection", LIMIT_MS, () => standby.sockets.size === 0);
+  await waitUntil("the standby has no connection", () => standby.sockets.size === 0);
 });
 
 test("an eviction ends WebSockets and streams of agent and library, and lets a request finish", async () => {
@@ -91,7 +89,7 @@ test("an eviction ends WebSockets and streams of agent and library, and lets a r
     new EchoClient("weir:calls"),
   ].map((client) => client.serverStream("hold"));
   await Promise.all(calls.map((call) => once(call, "data")));
-  await waitUntil("the request has arrived", LIMIT_MS, () => held.length === 1);
+  await waitUntil("the request has arrived", () => held.length === 1);
   const closed = once(viaAgent, "close");
   const ends = Promise.all([
     once(viaLibrary, "close").catch(() => "broken"),
@@ -107,7 +105,7 @@ test("an eviction ends WebSockets and streams of agent and library, and lets a r
   await ends;
   const broken = { code: status.UNAVAILABLE, details: expect.stringContaining("evicted") };
   expect(await callEnds).toMatchObject([broken, broken]);
-  await waitUntil("the instance has no WebSocket", LIMIT_MS, () => sockets.clients.size === 0);
+  await waitUntil("the instance has no WebSocket", () => sockets.clients.size === 0);
 });
 
 test("an agent that missed an eviction learns of it with its snapshot", async () => {

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -38,8 +39,7 @@ async function aMachine(programs: object[], common = {}) {
   const start = async () => {
     const own = new WeirProcess(["agent", "--config", "agent.yaml"], { cwd });
     weir = own;
-    onTestFinished(async () => void (await own.end("SIGKILL")));
-    await expect.poll(() => own.stdout).toContain("readiness");
+    await waitUntil(() => expect(own.stdout).toContain("readiness"));
   };
   write({ programs });
   await start();
@@ -62,14 +62,14 @@ async function aMachine(programs: object[], common = {}) {
     async check() {
       const access = ["--server", cluster.address, "--identity", cluster.operatorFolder];
       const check = new WeirProcess(["check", "--agent", admin, ...access], { cwd });
-      await expect.poll(() => check.child.exitCode).not.toBeNull();
+      await waitUntil(() => expect(check.child.exitCode).not.toBeNull());
       return check.stdout;
     },
     async apply(...documents: object[]) {
       writeFileSync(join(cwd, "resources.json"), JSON.stringify(documents));
       const access = ["--server", cluster.address, "--identity", cluster.operatorFolder];
       const apply = new WeirProcess(["apply", "-f", "resources.json", ...access], { cwd });
-      await expect.poll(() => apply.child.exitCode).toBe(0);
+      await waitUntil(() => expect(apply.child.exitCode).toBe(0));
     },
   };
 }
@@ -78,11 +78,11 @@ test("each program calls with its own identity, rules and figures, also after a 
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const local = { listen: at(await freePort()) };
   const machine = await aMachine([web, { ...orders, upstream: [`web=${local.listen}`] }]);
-  await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
-  await expect.poll(() => call(orders, "orders.weir")).toBe("orders for orders");
-  await expect.poll(() => call(local, "localhost")).toBe("web for orders");
+  await waitUntil(async () => expect(await call(web, "orders.weir")).toBe("orders for web"));
+  await waitUntil(async () => expect(await call(orders, "orders.weir")).toBe("orders for orders"));
+  await waitUntil(async () => expect(await call(local, "localhost")).toBe("web for orders"));
   await machine.apply({ kind: "Access", name: "orders", spec: { allow: [{ callers: ["web"] }] } });
-  await expect.poll(() => call(orders, "orders.weir")).toBe("403");
+  await waitUntil(async () => expect(await call(orders, "orders.weir")).toBe("403"));
   expect(await call(web, "orders.weir")).toBe("orders for web");
 
   const metrics = await machine.page("/metrics");
@@ -111,7 +111,7 @@ test.runIf(IS_LINUX)(
       await anEntry("cart"),
     ];
     const machine = await aMachine([web, orders]);
-    await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
+    await waitUntil(async () => expect(await call(web, "orders.weir")).toBe("orders for web"));
     const seen = new Set<string>();
     let isOver = false;
     const load = (async () => {
@@ -129,8 +129,8 @@ test.runIf(IS_LINUX)(
     const joined = { ...cart, join: await machine.cluster.token("service", ["default/cart"]) };
     said = await machine.reload({ programs: [web, orders, joined] });
     expect(said()).toContain("SIGHUP: reloaded; applied: default/cart\n");
-    await expect.poll(() => call(cart, "web.weir")).toBe("web for cart");
-    await expect.poll(() => call(web, "cart.weir")).toBe("cart for web");
+    await waitUntil(async () => expect(await call(cart, "web.weir")).toBe("web for cart"));
+    await waitUntil(async () => expect(await call(web, "cart.weir")).toBe("cart for web"));
 
     const local = { listen: at(await freePort()) };
     const changed = [
@@ -143,7 +143,7 @@ test.runIf(IS_LINUX)(
 
     const taken = at((await aServer(() => undefined)).port);
     said = await machine.reload({ programs: [...changed, { ...joined, listen: taken }] });
-    await expect.poll(said).toMatch(/not reloaded.*default\/cart: .* is in use/);
+    await waitUntil(() => expect(said()).toMatch(/not reloaded.*default\/cart: .* is in use/));
     expect(await call(cart, "web.weir")).toBe("web for cart");
     expect(await machine.page("/programs")).toMatch(/"notApplied": ?"cannot listen on/);
 
@@ -152,7 +152,7 @@ test.runIf(IS_LINUX)(
     expect(said()).toContain("not applied until a restart: stateDir, programs");
     await machine.reload({ programs: changed });
     expect(await call(cart, "web.weir")).toBe("refused");
-    await expect.poll(() => call(web, "cart.weir")).toBe("503");
+    await waitUntil(async () => expect(await call(web, "cart.weir")).toBe("503"));
     isOver = true;
     await load;
     expect([...seen]).toEqual(["orders for web"]);
@@ -163,7 +163,7 @@ test("a program whose port is in use starts when that is free, and keeps no othe
   const holder = await aServer(() => undefined);
   const [web, orders] = [await anEntry("web"), { service: "orders", listen: at(holder.port) }];
   const machine = await aMachine([orders, web]);
-  await expect.poll(() => call(web, "web.weir")).toBe("web for web");
+  await waitUntil(async () => expect(await call(web, "web.weir")).toBe("web for web"));
   expect(await machine.page("/programs")).toMatch(
     /"problem": ?"cannot listen on .* its entry of programs/,
   );
@@ -174,9 +174,9 @@ test("a program whose port is in use starts when that is free, and keeps no othe
     programs: [orders, { ...web, metadata: { version: "v2" } }],
   });
   expect(said()).toContain("SIGHUP: reloaded; applied: default/web\n");
-  await expect.poll(said).toContain("not applied: default/orders: cannot listen");
+  await waitUntil(() => expect(said()).toContain("not applied: default/orders: cannot listen"));
   holder.server.close();
-  await expect.poll(() => machine.page("/ready")).toBe("200 ready\n");
+  await waitUntil(async () => expect(await machine.page("/ready")).toBe("200 ready\n"));
   expect(await call(orders, "web.weir")).toBe("web for orders");
 });
 
@@ -191,30 +191,31 @@ test("a port passes from one program to another in one reload, with the identity
         { ...orders, listen: ofOrders },
       ],
     });
-  const callerAt = (listen: string) => expect.poll(() => call({ listen }, "web.weir"));
+  const answers = (listen: string, text: string) =>
+    waitUntil(async () => expect(await call({ listen }, "web.weir")).toBe(text));
 
   expect((await move(second, first))()).toContain("SIGHUP: reloaded; applied: ");
-  await callerAt(first).toBe("web for orders");
-  await callerAt(second).toBe("web for web");
+  await answers(first, "web for orders");
+  await answers(second, "web for web");
 
   expect((await move(third, second))()).toContain("SIGHUP: reloaded; applied: ");
-  await callerAt(second).toBe("web for orders");
-  await callerAt(third).toBe("web for web");
+  await answers(second, "web for orders");
+  await answers(third, "web for web");
 
   const said = await move(at((await aServer(() => undefined)).port), third);
-  await expect.poll(said).toMatch(/not reloaded.*default\/web: .* is in use/);
-  await callerAt(third).toBe("web for web");
-  await callerAt(second).toBe("web for orders");
+  await waitUntil(() => expect(said()).toMatch(/not reloaded.*default\/web: .* is in use/));
+  await answers(third, "web for web");
+  await answers(second, "web for orders");
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
 
   for (const ofWeb of [third.replace("127.0.0.1", "0.0.0.0"), third]) {
     expect((await move(ofWeb, second))()).toContain("SIGHUP: reloaded; applied: ");
     expect(await machine.page("/programs")).toContain(`"${ofWeb}"`);
-    await callerAt(third).toBe("web for web");
+    await answers(third, "web for web");
   }
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 1\n");
   const clash = await move(second.replace("127.0.0.1", "0.0.0.0"), second);
-  await expect.poll(clash).toContain("is also a port of default/web");
+  await waitUntil(() => expect(clash()).toContain("is also a port of default/web"));
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
 });
 
@@ -227,28 +228,28 @@ test("an open TCP connection of a removed program delays no other change, and en
   const db = { ...orders, port, protocol: "tcp" };
   const caller = { ...web, upstream: [`orders=${at(localPort)}`] };
   const machine = await aMachine([caller, db], { closeTimeout: "8s" });
-  await expect.poll(() => machine.page("/serving")).toBe("200 serving\n");
-  await expect.poll(() => machine.page("/ready")).toMatch(/^200/);
+  await waitUntil(async () => expect(await machine.page("/serving")).toBe("200 serving\n"));
+  await waitUntil(async () => expect(await machine.page("/ready")).toMatch(/^200/));
   let heard = "";
   const socket = connect(localPort, "127.0.0.1").on("error", () => undefined);
   socket.on("data", (bytes) => (heard += bytes)).write("a");
-  await expect.poll(() => heard).toBe("a");
+  await waitUntil(() => expect(heard).toBe("a"));
 
   const said = await machine.reload({ programs: [db] });
   expect(said()).toContain("applied: the removal of default/web");
-  await expect.poll(said).toContain("for at most 8s (--close-timeout)");
+  await waitUntil(() => expect(said()).toContain("for at most 8s (--close-timeout)"));
   await machine.reload({ programs: [web, db] });
-  await expect.poll(() => call(web, "web.weir")).toBe("web for web");
+  await waitUntil(async () => expect(await call(web, "web.weir")).toBe("web for web"));
   socket.write("b");
-  await expect.poll(() => heard).toBe("ab");
-  await expect.poll(() => socket.destroyed, { timeout: 15_000 }).toBe(true);
+  await waitUntil(() => expect(heard).toBe("ab"));
+  await waitUntil(() => expect(socket.destroyed).toBe(true));
   expect(await call(web, "web.weir")).toBe("web for web");
 });
 
 test("a new join token gives a running entry new certificates, and keeps its registration [full]", async () => {
   const [web, { listen: _, ...orders }] = [await anEntry("web"), await anEntry("orders")];
   const machine = await aMachine([web, orders]);
-  await expect.poll(() => call(web, "orders.weir")).toBe("orders for web");
+  await waitUntil(async () => expect(await call(web, "orders.weir")).toBe("orders for web"));
   const expiry = async () =>
     /expiry_timestamp_seconds\{program="default\/orders".*/.exec(
       await machine.page("/metrics"),
@@ -256,7 +257,7 @@ test("a new join token gives a running entry new certificates, and keeps its reg
   const before = await expiry();
   // Certificates that are issued within the same second have the same expiry.
   const issuedAt = Date.now();
-  await expect.poll(() => Date.now() - issuedAt).toBeGreaterThan(1_000);
+  await waitUntil(() => expect(Date.now() - issuedAt).toBeGreaterThan(1_000));
   const join = await machine.cluster.token("service", ["default/orders"]);
   expect((await machine.reload({ programs: [web, { ...orders, join }] }))()).toContain(
     "applied: default/orders\n",

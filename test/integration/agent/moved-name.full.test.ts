@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -73,7 +74,7 @@ test.skipIf(process.platform !== "linux")(
     ];
     for (const send of ways) expect(await send()).toBe("old");
     const streams = [viaAgent, viaLibrary].map((client) => client.serverStream("hold").toArray());
-    await expect.poll(() => old.heldCount, { timeout: 20_000 }).toBe(2);
+    await waitUntil(() => expect(old.heldCount).toBe(2));
 
     name.address = "127.0.0.3";
     const follow = async (send: () => Promise<string>) => {

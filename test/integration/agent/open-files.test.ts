@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { weirCheck } from "../../support/programs/weir-check.ts";
 import { MAIN } from "../../support/programs/weir-process.ts";
@@ -35,15 +36,16 @@ test.runIf(process.platform === "linux")(
       cwd,
       env: {},
     });
-    onTestFinished(async () => void (await agent.end("SIGKILL")));
     const status = () =>
       ask({ port }, { headers: { host: "web.weir" } }).then(
         (answer) => answer.status,
         () => 0,
       );
     const metrics = async () => (await fetch(`http://${admin}/metrics`)).text();
-    await expect.poll(status).toBe(200);
-    await expect.poll(metrics).toContain('weir_agent_candidates{service="default/web"} 2');
+    await waitUntil(async () => expect(await status()).toBe(200));
+    await waitUntil(async () =>
+      expect(await metrics()).toContain('weir_agent_candidates{service="default/web"} 2'),
+    );
 
     let heard = "";
     const sockets: Socket[] = Array.from({ length: LIMIT }, () =>
@@ -55,12 +57,16 @@ test.runIf(process.platform === "linux")(
       for (const socket of sockets) socket.destroy();
     };
     onTestFinished(closeAll);
-    await expect.poll(() => agent.stderr).toContain("refusing connections, because this process");
+    await waitUntil(() =>
+      expect(agent.stderr).toContain("refusing connections, because this process"),
+    );
     for (const socket of sockets) socket.write("GET /hang HTTP/1.1\r\nHost: web.weir\r\n\r\n");
-    await expect.poll(() => heard).toMatch(/503: no socket is left .* Raise the limit of open/);
+    await waitUntil(() =>
+      expect(heard).toMatch(/503: no socket is left .* Raise the limit of open/),
+    );
 
     const before = probeCount;
-    await expect.poll(() => probeCount).toBeGreaterThan(before + 8);
+    await waitUntil(() => expect(probeCount).toBeGreaterThan(before + 8));
     expect(agent.stderr).not.toContain("the instance is unhealthy");
     expect(await metrics()).toContain('weir_agent_ejections_total{service="default/web"} 0');
     expect(await metrics()).toContain(`process_max_fds ${LIMIT}\n`);
@@ -69,6 +75,6 @@ test.runIf(process.platform === "linux")(
     expect(ofAgent).toEqual(["agent-open-files"]);
 
     closeAll();
-    await expect.poll(status).toBe(200);
+    await waitUntil(async () => expect(await status()).toBe(200));
   },
 );

@@ -10,10 +10,9 @@ import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { systemNetwork } from "../../../src/io/local-network.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
-
-const WITHIN = { timeout: 20_000 };
 
 const hasIpv6 = Object.values(networkInterfaces()).some((entries) =>
   entries?.some(({ address }) => address === "::1"),
@@ -49,7 +48,8 @@ test.skipIf(!hasIpv6).each([{}, { health: "/" }, { inbound: "auto" }, { address:
     };
     const agent = await runAgent(agentConfigFrom({ flags, env: {} }));
     onTestFinished(() => agent.leave(0).then(() => agent.stop()));
-    await expect.poll(await caller(address), WITHIN).toBe("served");
+    const call = await caller(address);
+    await waitUntil(async () => expect(await call()).toBe("served"));
   },
 );
 
@@ -60,7 +60,8 @@ test.skipIf(!hasIpv6)("the library registers a server that listens on ::1 only",
     port: await onIpv6(),
   });
   expect(local.instance.address.value).toBe("::1");
-  await expect.poll(await caller(address), WITHIN).toBe("served");
+  const call = await caller(address);
+  await waitUntil(async () => expect(await call()).toBe("served"));
 });
 
 test.skipIf(systemNetwork.machine === "")(
@@ -74,6 +75,7 @@ test.skipIf(systemNetwork.machine === "")(
     const ports = [{ name: "http", port, protocol: "http1" as const }];
     const instance = anInstance({ service: "orders", ports, registrationId });
     await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
-    await expect.poll(await caller(address), WITHIN).toContain("127.0.0.1 of another machine");
+    const call = await caller(address);
+    await waitUntil(async () => expect(await call()).toContain("127.0.0.1 of another machine"));
   },
 );

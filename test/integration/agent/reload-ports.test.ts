@@ -10,6 +10,7 @@ import { listen } from "../../../src/io/listener/listen.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -46,7 +47,7 @@ test("an inbound port stays with the running program until its successor is up, 
   const [inbound, next] = [await anAddress(), await freePort()];
   const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
   const { reload, call } = await aReloadedAgent({ instances: [first] });
-  await expect.poll(() => call()).toBe("first");
+  await waitUntil(async () => expect(await call()).toBe("first"));
   await expect(reload({ instances: [{ ...first, service: "other" }] })).rejects.toThrow(
     "callers of default/app use the inbound port",
   );
@@ -56,7 +57,7 @@ test("an inbound port stays with the running program until its successor is up, 
   const { server } = await aServer((_, response) => response.end("second"));
   await once(server.close(), "close");
   server.listen(next, "127.0.0.1");
-  await expect.poll(() => call()).toBe("second");
+  await waitUntil(async () => expect(await call()).toBe("second"));
 });
 
 test("a move to a program that does not start can be undone, and a stop then still drains the running program", async () => {
@@ -69,18 +70,20 @@ test("a move to a program that does not start can be undone, and a stop then sti
   const moved = { instances: [{ ...first, port: await freePort(), inbound: await anAddress() }] };
   const { agent, reload, call } = await aReloadedAgent({ instances: [first] });
   const registration = async () => (await fetch(`http://${agent.adminAddress}/serving`)).text();
-  await expect.poll(() => call()).toBe("first");
+  await waitUntil(async () => expect(await call()).toBe("first"));
   await reload(moved);
   expect(await reload({ instances: [first] })).toMatchObject({ applied: ["instances"] });
-  await expect.poll(registration).toBe("serving\n");
+  await waitUntil(async () => expect(await registration()).toBe("serving\n"));
 
   await reload(moved);
   const slow = call("/slow");
-  await expect.poll(() => finish).toBeDefined();
+  await waitUntil(() => expect(finish).toBeDefined());
   const left = agent.leave();
-  await expect
-    .poll(async () => (await fetch(`http://${agent.adminAddress}/endpoints`)).text())
-    .toContain('"draining"');
+  await waitUntil(async () =>
+    expect(await (await fetch(`http://${agent.adminAddress}/endpoints`)).text()).toContain(
+      '"draining"',
+    ),
+  );
   finish?.();
   expect(await slow).toBe("finished");
   await left;
@@ -180,7 +183,7 @@ test("a reload applies traces, the locality and the pool limits", async () => {
   const instances = [{ service: "app", id: "app", port: await aProgram("first") }];
   const { agent, reload, call } = await aReloadedAgent({ instances });
   const collector = await aCollector();
-  await expect.poll(() => call()).toBe("first");
+  await waitUntil(async () => expect(await call()).toBe("first"));
   const changed = {
     traces: collector.url,
     traceRate: 1,
@@ -188,10 +191,10 @@ test("a reload applies traces, the locality and the pool limits", async () => {
     pool: { maxEndpoints: 12 },
   };
   expect((await reload({ instances, ...changed })).needRestart).toEqual([]);
-  await expect
-    .poll(async () => (await fetch(`http://${agent.adminAddress}/endpoints`)).text())
-    .toContain("north");
-  await expect.poll(() => call()).toBe("first");
+  await waitUntil(async () =>
+    expect(await (await fetch(`http://${agent.adminAddress}/endpoints`)).text()).toContain("north"),
+  );
+  await waitUntil(async () => expect(await call()).toBe("first"));
   await reload({ instances });
-  await expect.poll(() => collector.spans.length).toBeGreaterThan(0);
+  await waitUntil(() => expect(collector.spans.length).toBeGreaterThan(0));
 });

@@ -2,15 +2,14 @@ import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-
-const PATIENT = { timeout: 40_000 };
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;
 
@@ -21,9 +20,8 @@ async function aProgram(verb: string, text: string) {
   writeFileSync(file, text);
   const env = verb === "server" ? { WEIR_CONFIG: "the-file-of-an-agent.yaml" } : {};
   const weir = new WeirProcess([verb, "--config", file], { cwd, env });
-  onTestFinished(async () => void (await weir.end("SIGKILL")));
   await weir.line(/ is up/);
-  await expect.poll(() => weir.stdout, PATIENT).not.toBe("");
+  await waitUntil(() => expect(weir.stdout).not.toBe(""));
   /** @returns what the program says of it */
   return async (next: string): Promise<string> => {
     writeFileSync(file, next);
@@ -57,7 +55,7 @@ test("an agent takes new routes, instances and timeouts while it serves, and kee
     const response = await fetch(`http://${listen}${path}`);
     return `${response.status} ${await response.text()}`;
   };
-  await expect.poll(() => get("/app"), PATIENT).toBe("200 a");
+  await waitUntil(async () => expect(await get("/app")).toBe("200 a"));
   const [{ registrationId }] = (await page("/instances?service=app")) as [
     { registrationId: string },
   ];
@@ -78,9 +76,11 @@ test("an agent takes new routes, instances and timeouts while it serves, and kee
     "SIGHUP: reloaded; applied: routes, instances; not applied until a restart: id\n",
   );
   expect(await get("/new")).toBe("200 a");
-  await expect
-    .poll(() => page("/instances?service=app"), PATIENT)
-    .toMatchObject([{ registrationId, weight: 7, metadata: { version: "1.10" } }]);
+  await waitUntil(async () =>
+    expect(await page("/instances?service=app")).toMatchObject([
+      { registrationId, weight: 7, metadata: { version: "1.10" } },
+    ]),
+  );
 
   expect(await reload("routs: []")).toMatch(/not reloaded.*weir.yaml:1: routs: is not a setting/s);
   expect(await reload("")).toMatch(/not reloaded.*is empty now/);
@@ -89,7 +89,7 @@ test("an agent takes new routes, instances and timeouts while it serves, and kee
   await reload(settings(one("two", b)));
   expect(await page("/instances?service=app")).toMatchObject([{ id: "two" }]);
   await reload(settings(one("two", c)));
-  await expect.poll(() => [...seen], PATIENT).toContain("200 c");
+  await waitUntil(() => expect([...seen]).toContain("200 c"));
   isOver = true;
   await load;
   expect([...seen].filter((answer) => !answer.startsWith("200 "))).toEqual([]);
@@ -113,12 +113,12 @@ test("an agent that reopened its Watch for a reload does not delay drains after 
   const { listen: controlPlane, page } = await aControlPlane();
   const agent = await anAgent(controlPlane, "subscribe: [app]", { id: "caller" });
   const listed = async () => JSON.stringify(await page("/agents"));
-  await expect.poll(listed).toContain(agent.adminAddress);
+  await waitUntil(async () => expect(await listed()).toContain(agent.adminAddress));
   const flags = { controlPlane, id: "caller", listen: "127.0.0.1:0", admin: await anAddress() };
   await agent.reload(agentConfigFrom({ flags, env: {}, fileText: "subscribe: [app]" }));
-  await expect.poll(listed).toContain(flags.admin);
+  await waitUntil(async () => expect(await listed()).toContain(flags.admin));
   await agent.stop();
-  await expect.poll(listed).not.toContain("caller");
+  await waitUntil(async () => expect(await listed()).not.toContain("caller"));
 });
 
 test("an agent whose log reader has gone still reloads", async () => {
@@ -128,14 +128,13 @@ test("an agent whose log reader has gone still reloads", async () => {
   write(first);
   const flags = ["--config", "weir.yaml", "--control-plane", await anAddress()];
   const weir = new WeirProcess(["agent", ...flags], { cwd });
-  onTestFinished(async () => void (await weir.end("SIGKILL")));
   await weir.line(/ is up/);
   weir.child.stdout?.destroy();
   weir.child.stderr?.destroy();
   for (const admin of [second, first]) {
     write(admin);
     weir.child.kill("SIGHUP");
-    await expect.poll(async () => (await fetch(`http://${admin}/healthz`)).status).toBe(200);
+    await waitUntil(async () => expect((await fetch(`http://${admin}/healthz`)).status).toBe(200));
   }
   expect(await weir.end("SIGTERM")).toBe(0);
 });
@@ -153,7 +152,6 @@ test("a SIGHUP while the settings are being read is applied after the start", as
     "--admin=127.0.0.1:0",
   ];
   const weir = new WeirProcess(["agent", ...flags], { cwd });
-  onTestFinished(async () => void (await weir.end("SIGKILL")));
   // Opening a pipe for writing returns when the agent has opened it for reading.
   const pipe = await open(file, "w");
   rmSync(file);

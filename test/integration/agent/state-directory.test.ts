@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -27,7 +28,9 @@ test("two agents in one state directory each keep their endpoints, in whichever 
   const start = (controlPlane: string, id: string) =>
     anAgent(controlPlane, `subscribe: [${id}]`, { id, stateDir });
   const [a, b] = [await start(address, "a"), await start(address, "b")];
-  await expect.poll(() => Promise.all([call(a, "a"), call(b, "b")])).toEqual(["a", "b"]);
+  await waitUntil(async () =>
+    expect(await Promise.all([call(a, "a"), call(b, "b")])).toEqual(["a", "b"]),
+  );
   await a.stop();
   await b.stop();
 

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { AS_TCP, aJoinedMesh, clientSocket } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -65,7 +66,7 @@ test("an upstream for one instance reaches only that one, and refuses connection
     "second",
   ]);
   await standby.stop();
-  await expect.poll(() => heard(local)).toBe("ECONNREFUSED");
+  await waitUntil(async () => expect(await heard(local)).toBe("ECONNREFUSED"));
 });
 
 test.runIf(IS_LINUX).each([
@@ -81,29 +82,29 @@ test.runIf(IS_LINUX).each([
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
     const text = settings(declare(`127.0.0.1:${port}`));
     const caller = await mesh.agent(web, text);
-    await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+    await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
     expect(await page(caller, "/metrics")).toContain(
       'weir_agent_upstream_closed{service="default/orders"} 1',
     );
     await expect(mesh.agent(orders, text)).rejects.toThrow(`port ${port} is in use`);
     const database = await mesh.beside(orders, await greeter("hello"), AS_TCP);
-    await expect.poll(() => heard(port)).toBe("hello");
+    await waitUntil(async () => expect(await heard(port)).toBe("hello"));
     await database.stop();
-    await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+    await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
   },
 );
 
 test("an agent is not ready while another program holds a port that it must reopen", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
-  await expect.poll(() => heard(port)).toBe("ECONNREFUSED");
+  await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
   const stranger = createServer().listen(port, "127.0.0.1");
   onTestFinished(() => void stranger.close());
   await once(stranger, "listening");
   await mesh.beside(orders, await greeter("hello"), AS_TCP);
-  await expect.poll(() => caller.whyNotReady().join()).toContain(`port ${port} is in use`);
+  await waitUntil(() => expect(caller.whyNotReady().join()).toContain(`port ${port} is in use`));
   stranger.close();
-  await expect.poll(() => heard(port)).toBe("hello");
+  await waitUntil(async () => expect(await heard(port)).toBe("hello"));
   expect(caller.whyNotReady()).toEqual([]);
 });
 
@@ -142,9 +143,9 @@ test("an agent labels a TCP service that is registered as HTTP", async () => {
   const mesh = await aJoinedMesh();
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
-  await expect
-    .poll(() => page(agent, "/endpoints"))
-    .toMatch(new RegExp(`"weir-not-http": ?"port ${port} `));
+  await waitUntil(async () =>
+    expect(await page(agent, "/endpoints")).toMatch(new RegExp(`"weir-not-http": ?"port ${port} `)),
+  );
   expect(await page(agent, "/endpoints")).toContain("weir-tls");
 });
 
@@ -178,7 +179,7 @@ test("a failback spares the connections that select the standby, and counts no f
   const echoed = (socket: Socket) => socket.write("x") && textOf(socket, "x");
   await Promise.all([moved, pinned].map(echoed));
   await mesh.beside(orders, primary.port, AS_TCP);
-  await expect.poll(() => moved.destroyed).toBe(true);
+  await waitUntil(() => expect(moved.destroyed).toBe(true));
   expect(await echoed(pinned)).toBe("x");
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="success".* 1$/m);
 });

@@ -48,7 +48,6 @@ async function run(controlPlane: string, flags: string[], script: string, env = 
     cwd: scratchFolder(),
     env,
   });
-  onTestFinished(() => void agent.end("SIGKILL"));
   const code = await agent.exited;
   return { code, output: agent.stdout + agent.stderr };
 }

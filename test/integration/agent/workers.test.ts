@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
-import { test as anyTest, expect, onTestFinished } from "vitest";
+import { test as anyTest, expect } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -32,7 +32,6 @@ async function twoWorkers(controlPlane: string, more: string[] = []) {
     ...places,
     ...more,
   ]);
-  onTestFinished(async () => void (await agent.end("SIGKILL")));
   await agent.line(/requests to services/);
   const { pid } = agent.child;
   const page = async (path: string) => (await fetch(`http://${admin}${path}`)).text();
@@ -58,19 +57,18 @@ test("metrics, traffic, tap and a reload cover both processes, which are one age
   // Its answer shows that the worker has heard of the tap.
   await metric("weir_agent_workers");
   await answers();
-  await waitUntil("all requests are tapped", PATIENCE_MS, async () => (await tap()) === MANY);
+  await waitUntil("all requests are tapped", async () => (await tap()) === MANY);
 
   writeFileSync(config, "workers: 2\nroutes: [{ pathPrefix: /shop, service: orders }]\n");
   agent.child.kill("SIGHUP");
   await waitUntil(
     "both route the prefix",
-    PATIENCE_MS,
     async () => (await answers("localhost", "/shop"))["v1"] === MANY,
   );
   expect(await agent.end()).toBe(0);
 }, 180_000);
 
-test("a tap through the control plane covers both processes", async () => {
+test("a tap through the control plane covers both processes [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { metric, answers } = await twoWorkers(mesh.address);
@@ -82,7 +80,7 @@ test("a tap through the control plane covers both processes", async () => {
   await metric("weir_agent_workers");
   const sent = answers();
   let count = 0;
-  await waitUntil("all requests are tapped", PATIENCE_MS, async () => {
+  await waitUntil("all requests are tapped", async () => {
     count += (await look()).requests.length;
     return count === MANY;
   });
@@ -93,14 +91,14 @@ test("a tap through the control plane covers both processes", async () => {
   ]);
 }, 180_000);
 
-test("a drain is SAFE only when the worker has it too, and has completed its requests", async () => {
+test("a drain is SAFE only when the worker has it too, and has completed its requests [full]", async () => {
   const mesh = await aRoutedMesh();
   const held: ServerResponse[] = [];
   const { port } = await aServer((_, response) => held.push(response));
   await mesh.register("old", port, {});
   const { listen, worker, answers } = await twoWorkers(mesh.address);
   const asked = Array.from({ length: MANY }, () => askHttp1(listen, "/"));
-  await waitUntil("all requests are held", PATIENCE_MS, () => held.length === MANY);
+  await waitUntil("all requests are held", () => held.length === MANY);
   await mesh.instance("new");
   const lease = { namespace: "default", service: "orders", instanceId: "old", registrationId: "" };
   const pending = async () =>
@@ -109,9 +107,7 @@ test("a drain is SAFE only when the worker has it too, and has completed its req
   process.kill(worker(), "SIGSTOP");
   expect((await pending())?.reason).toBe("not-acknowledged");
   process.kill(worker(), "SIGCONT");
-  await waitUntil("all are reported", PATIENCE_MS, async () =>
-    (await pending())?.detail.includes(String(MANY)),
-  );
+  await waitUntil("all are reported", async () => (await pending())?.detail.includes(String(MANY)));
   expect(await answers()).toEqual({ new: MANY });
   while (held.length > 1) held.pop()?.end();
   expect((await pending())?.reason).toBe("in-flight");
@@ -120,7 +116,7 @@ test("a drain is SAFE only when the worker has it too, and has completed its req
   expect((await mesh.api.registry.drain({ lease, deadlineMs: PATIENCE_MS })).outcome).toBe("safe");
 }, 180_000);
 
-test("a dead worker is replaced, also without a control plane, and no counter falls", async () => {
+test("a dead worker is replaced, also without a control plane, and no counter falls [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("v1");
   const { agent, metric, worker, answers } = await twoWorkers(mesh.address);
@@ -131,7 +127,7 @@ test("a dead worker is replaced, also without a control plane, and no counter fa
   const isBack = async () =>
     (await metric("weir_agent_worker_restarts_total")) === 1 &&
     (await metric("weir_agent_workers")) === 2;
-  await waitUntil("there is a new worker", PATIENCE_MS, isBack);
+  await waitUntil("there is a new worker", isBack);
   expect(await answers()).toEqual({ v1: MANY });
   expect(await metric("weir_agent_request_duration_seconds_count")).toBe(2 * MANY);
 
@@ -144,17 +140,17 @@ test("a dead worker is replaced, also without a control plane, and no counter fa
       return true;
     }
   };
-  await waitUntil("the worker ends with its primary", PATIENCE_MS, hasEnded);
+  await waitUntil("the worker ends with its primary", hasEnded);
 }, 180_000);
 
-test("a worker calls with the agent's identity", async () => {
+test("a worker calls with the agent's identity [full]", async () => {
   const cluster = await secureCluster();
   const { port } = await aServer(({ headers }, response) =>
     response.end(String(headers["x-weir-caller"])),
   );
   const own = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--state-dir", scratchFolder()];
   const token = await cluster.token("service", ["default/orders"]);
-  const orders = new WeirProcess([
+  new WeirProcess([
     "agent",
     "--join",
     token,
@@ -164,11 +160,10 @@ test("a worker calls with the agent's identity", async () => {
     String(port),
     ...own,
   ]);
-  onTestFinished(async () => void (await orders.end("SIGKILL")));
   const { answers } = await twoWorkers(cluster.address, [
     "--join",
     await cluster.token("service", ["default/web"]),
   ]);
   const web = "spiffe://weir/ns/default/svc/web";
-  await waitUntil("both call as web", PATIENCE_MS, async () => (await answers())[web] === MANY);
+  await waitUntil("both call as web", async () => (await answers())[web] === MANY);
 }, 180_000);

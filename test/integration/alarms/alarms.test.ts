@@ -9,9 +9,6 @@ import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts"
 import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 60_000;
-
 interface Alert {
   readonly status: string;
   readonly labels: { readonly alertname: string; readonly subject: string };
@@ -37,8 +34,7 @@ async function aWebhook() {
     rules: Object.fromEntries(ALARM_RULES.map(({ id }) => [id, { for: "1s" }])),
   };
   writeFileSync(path, JSON.stringify(settings));
-  const told = (count: number) =>
-    waitUntil(`${count} messages`, LIMIT_MS, () => messages.length >= count);
+  const told = (count: number) => waitUntil(`${count} messages`, () => messages.length >= count);
   return { alarms: path, messages, told };
 }
 
@@ -75,7 +71,7 @@ describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
     onTestFinished(() => {
       for (const api of apis) api.close();
     });
-    const leader = await waitUntil("a leader", LIMIT_MS, async () => {
+    const leader = await waitUntil("a leader", async () => {
       const { leader: name, members } = await apis[0].admin.listMembers({});
       return members.length === 2 && name !== "" ? name : undefined;
     });
@@ -92,7 +88,7 @@ describe.skipIf(findNatsServer() === undefined)("in a cluster", () => {
       const page = await fetch(`http://${other.adminAddress}/alarms`);
       return ((await page.json()) as { isSending: boolean }).isSending;
     };
-    await waitUntil("the other one sends", LIMIT_MS, isSending);
+    await waitUntil("the other one sends", isSending);
     server.listen(instancePort, "127.0.0.1");
     await told(2);
     expect(messages).toEqual([

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { request } from "undici";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import type { RunningAgent } from "../../../src/apps/agent/main.ts";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import type { ServiceExplanation } from "../../../src/ports/service-explanation.ts";
@@ -35,7 +35,6 @@ async function ask(agent: RunningAgent, headers: Record<string, string> = {}): P
 
 async function weir(args: readonly string[], env: Record<string, string> = {}) {
   const running = new WeirProcess(args, { env: { WEIR_SERVER: controlPlane.address, ...env } });
-  onTestFinished(async () => void (await running.end("SIGKILL")));
   return { exit: await running.exited, out: running.stdout, said: running.stderr };
 }
 

@@ -13,7 +13,6 @@ import { type Asked, ask } from "../../support/proxy/http-client.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
-const WITHIN_MS = 20_000;
 const REPORT = "endpoint-load-metrics";
 const OPTIONS = "endpoint-load-metrics-format";
 
@@ -43,7 +42,7 @@ async function anAgent(controlPlane: string, instances: readonly string[] = []) 
     /** The ports of the instances, by id, once there are `count`. */
     async ports(count: number): Promise<Record<string, number>> {
       let ports: [string, number][] = [];
-      await waitUntil(`${count} instances`, WITHIN_MS, async () => {
+      await waitUntil(`${count} instances`, async () => {
         const { body } = await ask(admin, { path: "/endpoints", headers: { host: "localhost" } });
         const [service] = JSON.parse(body).services;
         ports = (service?.endpoints ?? []).map(
@@ -80,7 +79,6 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
   const python = new RunningProcess("python3", ["-c", program], { cwd: scratchFolder() });
-  onTestFinished(() => void python.end("SIGKILL"));
   const probe = "probe: { http: /, interval: 50ms }";
   const agent = await anAgent(address, [
     `id: o-1, port: ${port}, inbound: "127.0.0.1:0", ${probe}`,
@@ -119,7 +117,7 @@ test("requests go to the program that other clients leave alone", async () => {
   );
   const ports = await agent.ports(3);
   const other = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports["o-1"]}/wait`));
-  await expect.poll(() => waiting.length).toBe(20);
+  await waitUntil(() => expect(waiting.length).toBe(20));
   for (let i = 0; i < 100; i++) expect((await agent.ask()).status).toBe(200);
   expect(counts["o-1"]).toBeLessThan(10);
   for (const end of waiting) end();

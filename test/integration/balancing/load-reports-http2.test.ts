@@ -121,7 +121,7 @@ test.each([
   const client = new EchoClient(`ipv4:${ports.map((port) => `127.0.0.1:${port}`).join()}`, {
     "grpc.service_config": JSON.stringify({ loadBalancingConfig: [policy] }),
   });
-  await waitUntil("most calls go to the quicker one", 40_000, async () => {
+  await waitUntil("most calls go to the quicker one", async () => {
     const { quick = 0 } = await client.tally(200);
     return quick >= 140;
   });

@@ -3,6 +3,7 @@ import { request } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { reportLoad } from "../../../src/apps/library/main.ts";
 import { NO_LOCALITY } from "../../../src/core/model/instance.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, registered } from "../../support/mesh/mesh.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
@@ -84,7 +85,7 @@ test.each([
   counts.fill(0);
   // Another client, which this agent knows nothing of.
   const busy = Array.from({ length: 20 }, () => request(`http://127.0.0.1:${ports[0]}/wait`));
-  await expect.poll(() => waiting.length).toBe(20);
+  await waitUntil(() => expect(waiting.length).toBe(20));
   for (let i = 0; i < 100; i++) await ask();
   expect(counts[0]).toBeLessThan(15);
   for (const end of waiting) end();

@@ -59,7 +59,7 @@ describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
     }
     const send = await open(address);
     const known = new Set<string>();
-    await waitUntil("all instances are known", 10_000, async () => {
+    await waitUntil("all instances are known", async () => {
       for (const service of ["shop", "cart"]) known.add((await send(service, "")).body);
       return ["shop-1", "shop-2", "cart-1", "cart-2"].every((id) => known.has(id));
     });

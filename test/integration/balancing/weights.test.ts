@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
@@ -42,7 +43,7 @@ test("an operator's weight reaches the library, DNS and Consul, and survives res
       if ((await (await mesh.fetch("http://orders.weir/")).text()) === "a") count++;
     return count;
   };
-  await expect.poll(toA).toBe(30);
+  await waitUntil(async () => expect(await toA()).toBe(30));
   const resolver = new Resolver();
   resolver.setServers([first.compatListeners.dns ?? ""]);
   const [light = 0, heavy = 0] = (await resolver.resolveSrv("orders.weir"))

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
@@ -41,7 +41,6 @@ test.skipIf(!hasPip)(
     await runIn(folder, "python3", ["-m", "pip", "install", "-q", ...PYTHON_PACKAGES], environment);
     const options = { env: environment, cwd: folder };
     const server = new RunningProcess("python3", ["-c", PYTHON_SERVER], options);
-    onTestFinished(async () => void (await server.end("SIGKILL")));
     const [, port = ""] = await server.line(/port (\d+)/);
     const { address } = await aControlPlaneServer();
     const weir = async (...args: string[]) => {

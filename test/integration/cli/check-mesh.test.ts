@@ -19,9 +19,6 @@ import { VERSION } from "../../support/programs/version.ts";
 import { weirCheck } from "../../support/programs/weir-check.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
-/** Faults of services and agents, made for real. */
-const WITHIN_MS = 20_000;
-
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   onTestFinished(() => {
@@ -146,7 +143,7 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
     return api.put({ id, ports, leaseMs: 3_000 });
   });
   await Promise.all(fleet);
-  await waitUntil("expiry to freeze", WITHIN_MS, async () => {
+  await waitUntil("expiry to freeze", async () => {
     const { instances } = await api.registry.listInstances({
       namespace: "default",
       service: "orders",
@@ -176,15 +173,14 @@ test("agents that reject, are silent, are two in one, are old, or went without a
   const lost = aWatcher(grpcAddress, "lost", () => ({}));
   await waitUntil(
     "all to be there",
-    WITHIN_MS,
     async () => (await api.admin.listAgents({})).agents.length === 6,
   );
-  await waitUntil("the mute one to be late", WITHIN_MS, async () => {
+  await waitUntil("the mute one to be late", async () => {
     const mute = (await api.admin.listAgents({})).agents.find(({ id }) => id === "mute");
     return mute !== undefined && mute.lagMs > 5_000;
   });
   lost.close();
-  await waitUntil("the lost one to be missed", WITHIN_MS, async () => {
+  await waitUntil("the lost one to be missed", async () => {
     return (await api.admin.listAgents({})).agents.some(({ state }) => state === "disconnected");
   });
   const run = await weirCheck("--server", grpcAddress);
@@ -211,7 +207,7 @@ test("an agent that serves from its file", async () => {
   const stateDir = scratchFolder();
   const fileText = "subscribe: [orders]";
   const first = await agentOf(server.grpcAddress, fileText, stateDir);
-  await waitUntil("orders to be known", WITHIN_MS, async () => {
+  await waitUntil("orders to be known", async () => {
     const run = await fetch(`http://${first.adminAddress}/ready`);
     return run.status === 200;
   });
@@ -229,13 +225,9 @@ test("an agent whose instance another one took", async () => {
   const older = await agentOf(grpcAddress, fileText);
   const state = async (): Promise<string> =>
     await (await fetch(`http://${older.adminAddress}/instances`)).text();
-  await waitUntil("the older to be there", WITHIN_MS, async () =>
-    (await state()).includes('"registered"'),
-  );
+  await waitUntil("the older to be there", async () => (await state()).includes('"registered"'));
   await agentOf(grpcAddress, fileText);
-  await waitUntil("the older to be told", WITHIN_MS, async () =>
-    (await state()).includes('"superseded"'),
-  );
+  await waitUntil("the older to be told", async () => (await state()).includes('"superseded"'));
   const run = await weirCheck("--server", grpcAddress, "--agent", older.adminAddress);
   expect(run.of("agent-instance-not-registered")).toContain("superseded");
 });
@@ -248,7 +240,7 @@ test("an agent whose instance answers its probe with an error", async () => {
     grpcAddress,
     `instances: [{ service: orders, id: o-1, port: ${port}, probe: ${probe} }]`,
   );
-  await waitUntil("the instance to be registered", WITHIN_MS, async () => {
+  await waitUntil("the instance to be registered", async () => {
     const page = await fetch(`http://${adminAddress}/instances`);
     return (await page.text()).includes('"registered"');
   });

@@ -10,9 +10,6 @@ import { VERSION } from "../../support/programs/version.ts";
 import { type CheckRun, weirCheck } from "../../support/programs/weir-check.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 30_000;
-
 /** What is found at most where a server has just started alone, when NATS is well. */
 const LONE = [
   ...["cluster-alone", "advertise-missing", "nothing-registered", "no-agents"],
@@ -48,7 +45,7 @@ async function checkUntil(
     const run = await weirCheck("--server", grpcAddress, ...more);
     return run.ids.some((found) => wanted.includes(found)) ? run : undefined;
   };
-  const found = await waitUntil(`weir check says ${id}`, LIMIT_MS, runRound);
+  const found = await waitUntil(`weir check says ${id}`, runRound);
   if (found === undefined) throw new Error("it was found");
   return found;
 }
@@ -101,7 +98,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     // A replica counts as isolated until its next look at its members.
     const found = async () =>
       (await weirCheck("--server", server.grpcAddress)).ids.filter((id) => !LONE.includes(id));
-    await expect.poll(found, { timeout: LIMIT_MS }).toEqual(["jetstream-off"]);
+    await waitUntil(async () => expect(await found()).toEqual(["jetstream-off"]));
   });
 
   test("two replicas that are well, and one of them killed [full]", async () => {
@@ -115,17 +112,17 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     onTestFinished(async () => {
       await two.end("SIGKILL");
     });
-    await waitUntil("both are in step", LIMIT_MS, async () => {
+    await waitUntil("both are in step", async () => {
       const metrics = await page(one, "/metrics");
       return /cluster_peer_agrees\{peer="two"\} 1/.test(metrics);
     });
-    await waitUntil("it is ready", LIMIT_MS, async () =>
+    await waitUntil("it is ready", async () =>
       /\[\+\]synced ok\n.*\n\[\+\]bus ok\n/.test(await page(one, "/readyz?verbose")),
     );
     // Each replica settles by its own clock.
-    await expect
-      .poll(async () => (await weirCheck("--server", here)).ids, { timeout: LIMIT_MS })
-      .toEqual(["nothing-registered"]);
+    await waitUntil(async () =>
+      expect((await weirCheck("--server", here)).ids).toEqual(["nothing-registered"]),
+    );
     const members = new WeirProcess(["members", "--server", here, "-o", "json"]);
     expect(await members.exited).toBe(0);
     expect(JSON.parse(members.stdout)).toMatchObject({

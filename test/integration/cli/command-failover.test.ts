@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsServer } from "../../support/nats/nats-bus.ts";
@@ -9,7 +9,6 @@ const LIMIT_MS = 60_000;
 
 function weir(...args: string[]) {
   const process = new WeirProcess(args);
-  onTestFinished(async () => void (await process.end("SIGKILL")));
   return process;
 }
 
@@ -37,7 +36,7 @@ test.skipIf(findNatsServer() === undefined)(
   async () => {
     const { url } = await natsServer();
     const [one, two] = await Promise.all([aReplica("one", url), aReplica("two", url)]);
-    await waitUntil("one knows two", LIMIT_MS, async () =>
+    await waitUntil("one knows two", async () =>
       JSON.stringify(await one.page("/members")).includes(two.address),
     );
     // They are given one address, and learn the other one from that replica.
@@ -55,8 +54,8 @@ test.skipIf(findNatsServer() === undefined)(
     await watching.line(/^\+ .* a 127/m);
 
     await one.process.end("SIGKILL");
-    await watching.line(/connected again, watching through replica two/, LIMIT_MS);
-    await registering.line(/renewing again/, LIMIT_MS);
+    await watching.line(/connected again, watching through replica two/);
+    await registering.line(/renewing again/);
     expect(await two.page("/instances?service=orders")).toMatchObject([
       { id: "a", state: "healthy", generation: 2, session: expect.stringMatching(/./) },
     ]);

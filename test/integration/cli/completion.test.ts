@@ -8,6 +8,7 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 
@@ -91,7 +92,9 @@ test.each([
 ])("bash completes `$line` to $offers", async ({ line, offers }) => {
   // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
   const sorted = async () => (await offered(line)).sort();
-  await expect.poll(sorted, { timeout: 150_000 }).toEqual([...offers].sort());
+  await waitUntil(async () => expect(await sorted()).toEqual([...offers].sort()), {
+    timeoutMs: 150_000,
+  });
 });
 
 test("without a control plane bash offers no names, and prints nothing into the line", async () => {

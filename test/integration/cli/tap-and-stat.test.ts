@@ -1,5 +1,6 @@
 import { get } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1 } from "../../support/mesh/routed-mesh.ts";
@@ -9,7 +10,6 @@ import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
 function weir(...args: string[]): WeirProcess {
   const running = new WeirProcess(args);
-  onTestFinished(async () => void (await running.end("SIGKILL")));
   return running;
 }
 
@@ -24,7 +24,7 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   });
   const agent = await anAgent(address, "subscribe: [orders]");
   const proxy = { port: Number(agent.listenAddress.split(":")[1]) };
-  await expect.poll(async () => (await ask(proxy)).status).toBe(200);
+  await waitUntil(async () => expect((await ask(proxy)).status).toBe(200));
 
   const sent = weir("tap", "orders", "--agent", agent.adminAddress);
   const received = weir("tap", "orders", "--agent", beside.adminAddress, "--failed", "-o", "json");
@@ -39,7 +39,7 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   expect(sent.stdout).not.toContain("secret");
 
   const told = async () => (await fetch(`http://${adminAddress}/traffic?service=orders`)).text();
-  await expect.poll(told).toMatch(/"failedShare": 0\.\d/);
+  await waitUntil(async () => expect(await told()).toMatch(/"failedShare": 0\.\d/));
   const table = weir("stat", "--server", address);
   const detail = weir("stat", "orders", "--server", address, "-o", "json");
   expect(await Promise.all([table.exited, detail.exited]), detail.stderr).toEqual([0, 0]);
@@ -59,10 +59,12 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   await mesh.instance("o-1");
   const web = await anAgent(mesh.address, "subscribe: [orders]", { id: "web" });
   const batch = await anAgent(mesh.address, "", { id: "batch" });
-  await expect.poll(() => web.whyNotReady()).toEqual([]);
-  await expect
-    .poll(async () => (await fetch(`http://${batch.adminAddress}/endpoints`)).json())
-    .toMatchObject({ controlPlane: { isConnected: true } });
+  await waitUntil(() => expect(web.whyNotReady()).toEqual([]));
+  await waitUntil(async () =>
+    expect(await (await fetch(`http://${batch.adminAddress}/endpoints`)).json()).toMatchObject({
+      controlPlane: { isConnected: true },
+    }),
+  );
 
   const tap = weir("tap", "orders", "--server", mesh.address);
   await tap.line(/requests to default\/orders that pass the agent web:/);
@@ -82,7 +84,7 @@ test("tap and top cover all agents through the control plane, from an agent's fi
       "error",
       () => undefined,
     );
-  await expect.poll(() => mesh.seen.length).toBe(4);
+  await waitUntil(() => expect(mesh.seen.length).toBe(4));
   const top = async (...flags: string[]) => {
     const running = weir("top", "--server", mesh.address, "-o", "json", ...flags);
     expect(await running.exited, running.stderr).toBe(0);
@@ -110,6 +112,6 @@ test("a reader taps only the services of a grant", async () => {
   await cluster
     .api()
     .resources.applyResources({ resources, validateOnly: false, requestId: "", sources: [] });
-  await expect.poll(() => poll("shop")).toBe("allowed");
+  await waitUntil(async () => expect(await poll("shop")).toBe("allowed"));
   expect([await poll("bank"), await poll("")]).toEqual(Array(2).fill("PERMISSION_DENIED"));
 });

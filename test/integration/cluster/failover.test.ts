@@ -23,8 +23,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-const WITHIN_MS = 20_000;
-
 /** A control plane in a process of its own, that can be killed and come back to its address. */
 async function aServerProcess(replicaId: string) {
   const address = `127.0.0.1:${await freePort()}`;
@@ -32,8 +30,7 @@ async function aServerProcess(replicaId: string) {
   const args = ["server", "--listen", address, "--admin", admin, "--replica-id", replicaId];
   const start = async () => {
     const process = new WeirProcess([...args, "--settle-after", "0s"]);
-    onTestFinished(async () => void (await process.end("SIGKILL")));
-    await waitUntil(`${replicaId} at ${address}`, WITHIN_MS, () => isUp(address));
+    await waitUntil(`${replicaId} at ${address}`, () => isUp(address));
     return process;
   };
   return { replicaId, address, start };
@@ -88,7 +85,7 @@ test("a registration moves with its process id and the next generation when its 
   const other = addresses[1 - first] ?? "";
 
   await processes[first]?.end("SIGKILL");
-  await waitUntil("the other replica's registration", WITHIN_MS, async () => {
+  await waitUntil("the other replica's registration", async () => {
     return (await instancesAt(other)).length === 1;
   });
   const moved = before.map((listing) => ({ ...listing, generation: 2 }));
@@ -124,7 +121,7 @@ test("a replica that is frozen while an agent connects costs 5 s, and the next o
   clock.advance(1);
   expect(watch.state.problem).toBe("no answer within 5 s");
   clock.advance(1);
-  await waitUntil("the other one's welcome", WITHIN_MS, () => watch.state.isConnected);
+  await waitUntil("the other one's welcome", () => watch.state.isConnected);
   expect(watch.state).toMatchObject({ address: live.address, replicaId: "r2" });
 });
 
@@ -186,7 +183,7 @@ test("a replica that joins gets the streams that are sent elsewhere, though it i
   for (let ms = 0; ms <= REBALANCE_WINDOW_MS; ms += 1_000) clock.advance(1_000);
 
   expect((await connected)[0]).toEqual({ address: second.address, replicaId: "joined" });
-  await waitUntil("the registration's move", WITHIN_MS, async () => {
+  await waitUntil("the registration's move", async () => {
     return (await instancesAt(second.address)).length === 1;
   });
   expect(shown(await instancesAt(second.address))).toMatchObject([{ id: "mine", generation: 2 }]);

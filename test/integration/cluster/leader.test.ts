@@ -10,9 +10,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 30_000;
-
 /** Just what a replica needs of the bucket of its leader, beside all of the others. */
 const PERMISSIONS = `authorization { users: [ { user: weir, password: secret, permissions: {
   subscribe: { allow: ["weir.test.>"] }
@@ -83,7 +80,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     const nats = await strictNats();
     const one = await aReplica("one", nats);
     const two = await aReplica("two", nats);
-    const first = await waitUntil("both name one leader", LIMIT_MS, async () => {
+    const first = await waitUntil("both name one leader", async () => {
       const [a, b] = [await one.leader(), await two.leader()];
       return a !== "" && a === b ? a : undefined;
     });
@@ -91,14 +88,12 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     expect(await isLeaderByStats(led)).toBe(true);
     expect(await isLeaderByStats(other)).toBe(false);
     const cell = cellOf(nats);
-    const held = await waitUntil("the cell is read", LIMIT_MS, () =>
-      cell.read().catch(() => undefined),
-    );
+    const held = await waitUntil("the cell is read", () => cell.read().catch(() => undefined));
     expect(held.value).toBe(first);
     await led.server.stop();
     expect((await cell.read())?.value).not.toBe(first);
     const second = first === "one" ? "two" : "one";
-    await waitUntil("the other one leads", LIMIT_MS, async () => (await other.leader()) === second);
+    await waitUntil("the other one leads", async () => (await other.leader()) === second);
     expect(await isLeaderByStats(other)).toBe(true);
   });
 
@@ -106,7 +101,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     const { url }: NatsServerProcess = await natsServer();
     const one = await aReplica("one", url);
     const two = await aReplica("two", url);
-    await waitUntil("they see each other", LIMIT_MS, async () => {
+    await waitUntil("they see each other", async () => {
       const { members, isSynced } = await one.api.admin.listMembers({});
       return members.length === 2 && isSynced;
     });

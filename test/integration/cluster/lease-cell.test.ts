@@ -34,7 +34,7 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
     const [first] = cells;
     if (first === undefined) throw new Error("no cell");
     for (const cell of cells) {
-      await waitUntil("the cell answers", LIMIT_MS, async () => {
+      await waitUntil("the cell answers", async () => {
         await cell.read();
         return true;
       });
@@ -55,16 +55,20 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
       await one.read().catch(() => undefined);
       return one.lacksQuorum?.();
     };
-    await waitUntil("there is a quorum", 3 * LIMIT_MS, async () => !(await lacksQuorum(cell)));
-    await waitUntil("JetStream is off", LIMIT_MS, async () => !(await lacksQuorum(plain)));
+    await waitUntil("there is a quorum", async () => !(await lacksQuorum(cell)), {
+      timeoutMs: 3 * LIMIT_MS,
+    });
+    await waitUntil("JetStream is off", async () => !(await lacksQuorum(plain)));
     for (const server of others) await server.kill();
-    await waitUntil("there is none", 3 * LIMIT_MS, async () => (await lacksQuorum(cell)) === true);
+    await waitUntil("there is none", async () => (await lacksQuorum(cell)) === true, {
+      timeoutMs: 3 * LIMIT_MS,
+    });
   });
 
   test("is not written without storage, which each replica knows until one can write again", async () => {
     const { server, fill, free } = await smallJetStream();
     const [one, two] = [cellAt(server), cellAt(server)];
-    const revision = await waitUntil("the cell answers", LIMIT_MS, () => one.write("one", 0));
+    const revision = await waitUntil("the cell answers", () => one.write("one", 0));
     await fill();
     for (const cell of [one, two]) {
       await expect(cell.write("again", revision)).rejects.toThrow(/storage is used up/);
@@ -83,13 +87,13 @@ describe.skipIf(findNatsServer() === undefined)("a lease in JetStream", () => {
       return new LeaderLease({ ...options, cell: cellAt(server) });
     });
     const leads = (): LeaderLease | undefined => leases.find((lease) => lease.term() !== undefined);
-    const first = await waitUntil("somebody leads", LIMIT_MS, leads);
+    const first = await waitUntil("somebody leads", leads);
     const term = first.term() ?? 0;
     await server.kill();
-    await waitUntil("nobody leads", LIMIT_MS, () => leads() === undefined);
+    await waitUntil("nobody leads", () => leads() === undefined);
     await first.close();
     await server.start();
-    const second = await waitUntil("another one leads", LIMIT_MS, leads);
+    const second = await waitUntil("another one leads", leads);
     expect(second).not.toBe(first);
     expect(second.term()).toBeGreaterThan(term);
     await second.close();

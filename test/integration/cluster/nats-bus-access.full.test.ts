@@ -59,7 +59,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     const { bus, log, changes, connected } = natsBus({ servers: [url] });
     await connected();
     await server.kill();
-    await waitUntil("it is noticed", LIMIT_MS, () => changes.length >= 2);
+    await waitUntil("it is noticed", () => changes.length >= 2);
     expect(bus.state.server).toBe(server.url);
     expect(JSON.stringify([changes, log.lines, bus.state])).not.toMatch(/s3cret|us:/);
   });
@@ -113,7 +113,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     expect(bus.state).toMatchObject({ isConnected: true, reconnectCount: 0 });
     await server.configure(users(NOTHING_FORBIDDEN));
     server.signal("SIGHUP");
-    await waitUntil("it is permitted", LIMIT_MS, () => bus.state.denied.length === 0);
+    await waitUntil("it is permitted", () => bus.state.denied.length === 0);
     expect(bus.publish("weir.test.secret.x", bytes("4"))).toBe(true);
   });
 
@@ -131,11 +131,11 @@ describe.skipIf(findNatsServer() === undefined)("the bus and who may do what", (
     ]);
     await server.configure(users(NOTHING_FORBIDDEN));
     server.signal("SIGHUP");
-    await waitUntil("it is heard", LIMIT_MS, () => {
+    await waitUntil("it is heard", () => {
       root.bus.publish("weir.test.v1.x", bytes(""));
       return got.length > 0;
     });
-    await waitUntil("nothing is denied", LIMIT_MS, () => us.bus.state.denied.length === 0);
+    await waitUntil("nothing is denied", () => us.bus.state.denied.length === 0);
   });
 
   test("requests fail at once when replies may not be received", async () => {

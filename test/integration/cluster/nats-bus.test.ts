@@ -43,13 +43,13 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
       next++;
     }, 5);
     onTestFinished(() => clearInterval(timer));
-    await waitUntil("messages flow", LIMIT_MS, () => got.length > 20);
+    await waitUntil("messages flow", () => got.length > 20);
     await server.kill();
-    await waitUntil("publishes are refused", LIMIT_MS, () => refused.size > 20);
+    await waitUntil("publishes are refused", () => refused.size > 20);
     await server.start();
     await Promise.all([a.connected(), b.connected()]);
     const from = next;
-    await waitUntil("messages flow again", LIMIT_MS, () => (got.at(-1) ?? 0) > from + 20);
+    await waitUntil("messages flow again", () => (got.at(-1) ?? 0) > from + 20);
     expect(got).toEqual([...new Set(got)].sort((x, y) => x - y));
     expect(got.filter((number) => refused.has(number))).toEqual([]);
     expect(a.bus.state.droppedCount).toBe(refused.size);
@@ -69,7 +69,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const other = natsBus({ servers: [`127.0.0.1:${port}`] });
     await other.connected();
     other.bus.publish("weir.test.numbers", bytes("1"));
-    await waitUntil("the early subscription hears", LIMIT_MS, () => got.length === 1);
+    await waitUntil("the early subscription hears", () => got.length === 1);
     // One line for the failure, however often it was tried.
     expect(log.saying("nothing listens")).toHaveLength(1);
   });
@@ -92,7 +92,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(sent).toBeGreaterThan(8);
     await problem(/answers no pings: is it overloaded or frozen/);
     expect(bus.state.isConnected).toBe(false);
-    await waitUntil("it was tried five times", LIMIT_MS, () => {
+    await waitUntil("it was tried five times", () => {
       const silent = changes.filter(
         (change) => change.kind === "problem" && /sends nothing/.test(change.problem.message),
       );
@@ -127,7 +127,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     expect(bus.state).toMatchObject({ isConnected: true, reconnectCount: 0 });
     await server.stop();
     await natsServer({ port: server.port, config: "max_payload: 8KB" });
-    await waitUntil("it is back", LIMIT_MS, () => bus.state.reconnectCount === 1);
+    await waitUntil("it is back", () => bus.state.reconnectCount === 1);
     expect(bus.state.maxPayloadBytes).toBe(8_192);
     expect(bus.publish("weir.test.bulk", new Uint8Array(65_536))).toBe(false);
   });
@@ -150,15 +150,11 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     const socketsBefore = openSockets();
     leaving.signal("SIGUSR2");
     await mover.problem(/is shutting down: moving to another one/);
-    await waitUntil("it moved", LIMIT_MS, () => mover.bus.state.server === staying.url);
+    await waitUntil("it moved", () => mover.bus.state.server === staying.url);
     // Until then both connections are subscribed, so that nothing is lost.
-    await waitUntil(
-      "the former connection is drained",
-      LIMIT_MS,
-      () => openSockets() <= socketsBefore,
-    );
+    await waitUntil("the former connection is drained", () => openSockets() <= socketsBefore);
     let next = 0;
-    await waitUntil("messages arrive at the new place", LIMIT_MS, () => {
+    await waitUntil("messages arrive at the new place", () => {
       witness.bus.publish("weir.test.numbers", bytes(String(next++)));
       return got.length > 3;
     });
@@ -198,7 +194,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await Promise.all([settled(us.bus), settled(witness.bus)]);
     const asked = foreign.bus.request("weir.test.pull", bytes(""), 50);
     await expect(asked).rejects.toMatchObject({ reason: "timeout" });
-    await expect.poll(() => replies).toEqual([false]);
+    await waitUntil(() => expect(replies).toEqual([false]));
     // Whatever was sent has reached the witness after these round trips.
     await settled(us.bus);
     await settled(witness.bus);
@@ -225,7 +221,7 @@ describe.skipIf(findNatsServer() === undefined)("the bus and a NATS server that 
     await settled(us.bus);
     const garbage = ["", "00", "0d0a", "ff".repeat(5_000), "4d5347207820310d0a"];
     for (const hex of garbage) foreign.bus.publish("weir.test.x.y", Buffer.from(hex, "hex"));
-    await waitUntil("all arrived", LIMIT_MS, () => got.length === garbage.length);
+    await waitUntil("all arrived", () => got.length === garbage.length);
     expect(got).toEqual(garbage);
     expect(us.bus.state).toMatchObject({ isConnected: true, listenerErrorCount: 5 });
     expect(us.log.saying("error: a bus listener threw an error")).toHaveLength(3);
@@ -259,14 +255,14 @@ describe("what is no NATS server", () => {
       dialTimeoutMs: 100,
     });
     await problem(pattern);
-    await waitUntil("it is tried again", LIMIT_MS, () => changes.length >= 2);
+    await waitUntil("it is tried again", () => changes.length >= 2);
     expect(bus.state.isConnected).toBe(false);
   });
 
   test("an outage of several servers is logged once for each", async () => {
     const servers = [await answering("HTTP/1.1"), await answering("HTTP/1.1")];
     const { changes, log } = natsBus({ servers });
-    await waitUntil("each was tried twice", LIMIT_MS, () => changes.length >= 4);
+    await waitUntil("each was tried twice", () => changes.length >= 4);
     expect(log.saying("does not speak NATS")).toHaveLength(2);
   });
 

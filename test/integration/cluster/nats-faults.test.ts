@@ -15,11 +15,6 @@ import {
 } from "../../support/nats/nats-replicas.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Whole replicas over a real NATS server that fails, or on which somebody else speaks. */
-
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 /** A minute in six seconds: a machine that is busy stalls a process for longer than one would think. */
 const FAST = 10;
 
@@ -60,7 +55,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     const server = await natsServer();
     const replicas = await two(server);
     const { bus, heard } = await stranger(server);
-    await waitUntil("heartbeats are heard", LIMIT_MS, () => heard.length > 2);
+    await waitUntil("heartbeats are heard", () => heard.length > 2);
     const good = heard.at(-1)?.payload ?? new Uint8Array();
     const random = seededRandom(7);
     const subjects = (["delta", "hb", "ctl", "pull"] as const).map((kind) =>
@@ -84,7 +79,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
     bus.publish(SUBJECTS.of("delta", "one"), new Uint8Array(900_000).fill(0x0a));
     for (const { refused } of replicas) {
       const isDone = () => refused.length > 700 && new Set(refused).size >= 4;
-      await waitUntil("it was refused", LIMIT_MS, isDone);
+      await waitUntil("it was refused", isDone);
       expect(new Set(refused)).toEqual(
         new Set(["garbage", "other-cluster", "other-version", "unknown-kind"]),
       );
@@ -154,7 +149,6 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     other.register("b");
     await waitUntil(
       "it waits no longer",
-      LIMIT_MS,
       () => one.plane.admin.status().uptimeMs > WAIT_FOR_BUS_MS,
     );
     expect(one.plane.admin.cluster()?.isSynced).toBe(false);
@@ -162,7 +156,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(one.view()).toEqual(["a=r-a.1 healthy"]);
     await natsServer({ port });
     await agreed([one, other], ["a=r-a.1 healthy", "b=r-b.1 healthy"]);
-    await waitUntil("it has settled", LIMIT_MS, () => one.plane.discovery.isSettled);
+    await waitUntil("it has settled", () => one.plane.discovery.isSettled);
     expect(removalsIn(agent)).toBe(0);
   });
 
@@ -173,7 +167,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     const [one, other] = replicas;
     const agent = new TestAgent(other.plane, "agent-1").watch();
     await server.kill();
-    await waitUntil("it is noticed", LIMIT_MS, () => !one.bus.state.isConnected);
+    await waitUntil("it is noticed", () => !one.bus.state.isConnected);
     one.register("c");
     other.register("d");
     // On both sides: the later process has it.
@@ -201,7 +195,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     // A signal takes a moment to stop a process that runs.
     await pause(100);
     one.register("c");
-    await waitUntil("it is noticed", LIMIT_MS, () => !one.bus.state.isConnected);
+    await waitUntil("it is noticed", () => !one.bus.state.isConnected);
     await pause(A_MINUTE_MS);
     const both = ["a=r-a.1 healthy", "b=r-b.1 healthy"];
     expect(other.view()).toEqual(both);
@@ -227,7 +221,7 @@ describe.skipIf(findNatsServer() === undefined)("a wall clock", () => {
     right[1]?.register("c");
     await agreed([off, ...right], ["b=r-b.1 healthy", "c=r-c.1 healthy"]);
     // Of two clocks the later one counts: it dates nothing before it has compared all three.
-    await waitUntil("the first one hears both others", 20_000, () => {
+    await waitUntil("the first one hears both others", () => {
       const members = off.plane.admin.cluster()?.members ?? [];
       return members.filter(({ state }) => state === "alive").length === 3;
     });

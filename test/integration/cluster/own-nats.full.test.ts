@@ -47,12 +47,11 @@ async function aSite() {
     return command.stdout;
   };
   const ask = (id: Id, ...args: string[]) =>
-    waitUntil(args.join(" "), LIMIT_MS, () => weir(...args, "--server", at(id)));
+    waitUntil(args.join(" "), () => weir(...args, "--server", at(id)), { timeoutMs: LIMIT_MS });
   const start = (id: Id, ...more: string[]): WeirProcess => {
     const places = ["--listen", at(id), "--admin", at(id, 1), "--state-dir", id];
     const args = ["server", "--replica-id", id, "--settle-after=0s", ...places, ...more];
     const server = new WeirProcess(args, { cwd, env });
-    onTestFinished(async () => void (await server.end("SIGKILL")));
     return server;
   };
   const found = async (...more: string[]): Promise<string> => {
@@ -155,12 +154,13 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       );
       const first = start("a");
       const [b, formerC] = [start("b", "--join", token), start("c", "--join", token)];
-      await first.line(/changes wait while the data moves/, LIMIT_MS);
+      await first.line(/changes wait while the data moves/, { timeoutMs: LIMIT_MS });
       await first.end("SIGKILL");
       const again = start("a");
-      await expect
-        .poll(() => ask("b", "members"), { timeout: LIMIT_MS, interval: 1_000 })
-        .toContain("no: its replicas share a machine");
+      await waitUntil(
+        async () => expect(await ask("b", "members")).toContain("no: its replicas share a machine"),
+        { timeoutMs: LIMIT_MS, intervalMs: 1_000 },
+      );
       expect(JSON.stringify(before)).toContain("billing");
       expect(await resources("c")).toEqual(before);
 
@@ -170,25 +170,29 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       for (const name of readdirSync(blocks).filter((one) => one.endsWith(".blk")))
         truncateSync(join(blocks, name), Math.floor(statSync(join(blocks, name)).size / 2));
       const damaged = start("c");
-      await waitUntil("a damaged copy is replaced", LIMIT_MS, () => !existsSync(damagedNatsMember));
-      await waitUntil("all three have the data again", LIMIT_MS, async () =>
-        (await ask("b", "members")).includes("no: its replicas share a machine"),
+      await waitUntil("a damaged copy is replaced", () => !existsSync(damagedNatsMember), {
+        timeoutMs: LIMIT_MS,
+      });
+      await waitUntil(
+        "all three have the data again",
+        async () => (await ask("b", "members")).includes("no: its replicas share a machine"),
+        { timeoutMs: LIMIT_MS },
       );
       const { folder: formerNatsMember } = natsMemberOf(cwd, "c");
       await damaged.end();
       const c = start("c", "--replica-id=renamed");
       await waitUntil(
         "a disk under another id has a new seat",
-        LIMIT_MS,
         () => !existsSync(formerNatsMember),
+        { timeoutMs: LIMIT_MS },
       );
       await apply("b", "orders", "3s");
       await ask("a", "token", "revoke", "replica/renamed");
       expect(await c.exited).toBe(78);
       await waitUntil(
         "c is shut out",
-        LIMIT_MS,
         async () => !(await admits(at("a", 2), natsMemberOf(cwd, "c"))),
+        { timeoutMs: LIMIT_MS },
       );
       expect(await admits(at("a", 2), natsMemberOf(cwd, "b"))).toBe(true);
       await expect(weir("token", "revoke", "replica/b", "--server", at("a"))).rejects.toThrow(
@@ -221,26 +225,31 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       const a = start("a");
       const token = (await ask("a", "token", "create", "--role=replica", "--uses=4")).trim();
       const [b, c] = [start("b", "--join", token), start("c", "--join", token)];
-      await a.line(/data is at three NATS servers/, LIMIT_MS);
+      await a.line(/data is at three NATS servers/, { timeoutMs: LIMIT_MS });
       const d = start("d", "--join", token);
       const e = start("e", "--join", token);
       const hasCopies = (count: number) =>
-        waitUntil(`${count} current copies`, LIMIT_MS, async () => {
-          const connection = await connectAs(at("a", 2), natsMemberOf(cwd, "a"));
-          const streams = await connection
-            .jetstreamManager()
-            .then(({ streams }) => streams.list().next())
-            .finally(() => connection.close());
-          const isComplete = ({ config, cluster }: StreamInfo) =>
-            config.num_replicas === count &&
-            !("desired" in (cluster ?? {})) &&
-            cluster?.replicas?.filter(({ current }) => current).length === count - 1;
-          return streams.filter(isComplete).length === 2;
-        });
+        waitUntil(
+          `${count} current copies`,
+          async () => {
+            const connection = await connectAs(at("a", 2), natsMemberOf(cwd, "a"));
+            const streams = await connection
+              .jetstreamManager()
+              .then(({ streams }) => streams.list().next())
+              .finally(() => connection.close());
+            const isComplete = ({ config, cluster }: StreamInfo) =>
+              config.num_replicas === count &&
+              !("desired" in (cluster ?? {})) &&
+              cluster?.replicas?.filter(({ current }) => current).length === count - 1;
+            return streams.filter(isComplete).length === 2;
+          },
+          { timeoutMs: LIMIT_MS },
+        );
       const shows = (text: RegExp) =>
-        expect
-          .poll(() => ask("a", "members"), { timeout: LIMIT_MS, interval: 1_000 })
-          .toMatch(text);
+        waitUntil(async () => expect(await ask("a", "members")).toMatch(text), {
+          timeoutMs: LIMIT_MS,
+          intervalMs: 1_000,
+        });
       await hasCopies(5);
       await Promise.all([b.end("SIGKILL"), c.end("SIGKILL")]);
       await apply("a", "orders", "1s");
@@ -266,11 +275,12 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       for (const name of readdirSync(snapshots))
         writeFileSync(join(snapshots, name), "damaged", { flag: "a" });
       start("d");
-      await waitUntil("an unreadable store is replaced", LIMIT_MS, () => !existsSync(folder));
+      await waitUntil("an unreadable store is replaced", () => !existsSync(folder), {
+        timeoutMs: LIMIT_MS,
+      });
       await shows(/share a machine/);
       await e.end();
-      const moved = new WeirProcess([...elsewhere, "--state-dir=e"], { cwd });
-      onTestFinished(async () => void (await moved.end("SIGKILL")));
+      new WeirProcess([...elsewhere, "--state-dir=e"], { cwd });
       await shows(new RegExp(`\\ne +ALIVE.* ${at("b")} [^]*share a machine`));
     },
     6 * LIMIT_MS,
@@ -283,7 +293,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       const token = await found();
       start("a");
       const second = start("b", "--join", token);
-      await second.line(/connected to NATS/, LIMIT_MS);
+      await second.line(/connected to NATS/, { timeoutMs: LIMIT_MS });
       const forService = await ask("a", "token", "create", "--service=orders");
       await weir("join", forService.trim(), "--identity=orders");
       const { folder, password } = natsMemberOf(cwd, "b");
@@ -295,7 +305,7 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       onTestFinished(() => stranger.stop());
       await second.line(
         /TLS route handshake error: tls: .*(unknown authority|provide a certificate)/,
-        LIMIT_MS,
+        { timeoutMs: LIMIT_MS },
       );
     },
     2 * LIMIT_MS,

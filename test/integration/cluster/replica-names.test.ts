@@ -21,8 +21,6 @@ import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 import { aSecureServer } from "../../support/security/secure-server.ts";
 
-const WITHIN_MS = 20_000;
-
 const TOKEN = "0123456789abcdef0123";
 
 let clock: FakeClock;
@@ -75,10 +73,10 @@ test.runIf(IS_LINUX)(
     const sockets = await aFrozenServer("127.0.0.2", port);
     const resolver = { addresses: async () => ["127.0.0.2", "127.0.0.1"] };
     const watch = watching(`weir.internal:${port}`, resolver);
-    await waitUntil("the frozen connection", WITHIN_MS, () => sockets.length === 1);
+    await waitUntil("the frozen connection", () => sockets.length === 1);
     clock.advance(CONNECT_WATCHDOG_MS);
     clock.advance(1);
-    await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+    await waitUntil("the welcome", () => watch.state.isConnected);
     expect(watch.state.address).toBe(`weir.internal:${port}`);
   },
 );
@@ -90,9 +88,9 @@ test.runIf(IS_LINUX)(
     const port = portOf(address);
     const resolver = { addresses: async () => ["127.0.0.3", "127.0.0.1"] };
     const watch = watching(`weir.internal:${port}`, resolver);
-    await waitUntil("the failure", WITHIN_MS, () => watch.state.problem.includes("ECONNREFUSED"));
+    await waitUntil("the failure", () => watch.state.problem.includes("ECONNREFUSED"));
     clock.advance(1);
-    await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+    await waitUntil("the welcome", () => watch.state.isConnected);
   },
 );
 
@@ -106,10 +104,10 @@ test("a resolver that is down at the start is asked again", async () => {
     },
   };
   const watch = watching(`weir.internal:${portOf(address)}`, resolver);
-  await waitUntil("the failure", WITHIN_MS, () => watch.state.problem.includes("EAI_AGAIN"));
+  await waitUntil("the failure", () => watch.state.problem.includes("EAI_AGAIN"));
   isDown = false;
   clock.advance(1);
-  await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+  await waitUntil("the welcome", () => watch.state.isConnected);
 });
 
 test("a certificate is checked against the name, not against its address", async () => {
@@ -119,16 +117,16 @@ test("a certificate is checked against the name, not against its address", async
   const access = controlPlaneAccess({ ca: ca.path }, systemClock, quietLog);
   const resolver = { addresses: async () => ["127.0.0.1"] };
   const right = watching(`weir.internal:${port}`, resolver, access);
-  await waitUntil("the welcome", WITHIN_MS, () => right.state.isConnected);
+  await waitUntil("the welcome", () => right.state.isConnected);
   const wrong = watching(`other.internal:${port}`, resolver, access);
-  await waitUntil("the failure", WITHIN_MS, () => wrong.state.problem !== "");
+  await waitUntil("the failure", () => wrong.state.problem !== "");
   expect(wrong.state.isConnected).toBe(false);
 });
 
 test("the system's resolver knows localhost, and a server of IPv4 alone is reached by it", async () => {
   const { address } = await aControlPlaneServer();
   const watch = watching(`localhost:${portOf(address)}`, systemNameResolver);
-  await waitUntil("the welcome", WITHIN_MS, () => {
+  await waitUntil("the welcome", () => {
     clock.advance(250);
     return watch.state.isConnected;
   });
@@ -138,7 +136,7 @@ test("an IPv6 address alone is enough", async () => {
   const { address } = await aControlPlaneServer({ listen: "[::1]:0" });
   const resolver = { addresses: async () => ["::1"] };
   const watch = watching(`weir.internal:${portOf(address)}`, resolver);
-  await waitUntil("the welcome", WITHIN_MS, () => watch.state.isConnected);
+  await waitUntil("the welcome", () => watch.state.isConnected);
 });
 
 test.each([

@@ -16,9 +16,6 @@ import { ask } from "../../support/proxy/http-client.ts";
 /** The first build of a language fetches its packages. */
 const BUILD_TIMEOUT_MS = 600_000;
 
-/** Ends what hangs; a lease and its renewal are within it many times. */
-const CHANGE_TIMEOUT_MS = 40_000;
-
 const LANGUAGES = [
   { language: "python", name: "Python", tools: ["python3 -m pip --version"] },
   { language: "go", name: "Go", tools: ["go version"] },
@@ -75,7 +72,7 @@ async function idsAt(address: string): Promise<string[]> {
 
 function known(address: string, ...ids: string[]): Promise<unknown> {
   const wanted = ids.sort().join();
-  return waitUntil(`the instances are ${wanted}`, CHANGE_TIMEOUT_MS, async () => {
+  return waitUntil(`the instances are ${wanted}`, async () => {
     return (await idsAt(address)).join() === wanted;
   });
 }

@@ -3,7 +3,7 @@ import { Resolver } from "node:dns/promises";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { fencesIn } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
@@ -19,9 +19,6 @@ const hasDig = spawnSync("dig", ["-v"]).status === 0;
 const HAPROXY = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/opt/homebrew/bin/haproxy"].find(
   (path) => existsSync(path),
 );
-
-/** Only ends a wait for what never comes. HAProxy asks every second. */
-const WITHIN_MS = 30_000;
 
 const run = promisify(execFile);
 
@@ -60,7 +57,7 @@ test("a replica that has just started says of no name that it does not exist", a
   await expect(resolver.resolve4("orders.weir")).rejects.toMatchObject({ code: "ESERVFAIL" });
 });
 
-test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP", async () => {
+test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP [full]", async () => {
   const ports = Array.from({ length: 40 }, (_, i) => 9_000 + i);
   const { dnsAddress } = await aMeshWith(ports);
   const at = ["@127.0.0.1", "-p", dnsAddress.split(":").at(-1) ?? ""];
@@ -73,7 +70,7 @@ test.skipIf(!hasDig)("dig gets what does not fit into a datagram by TCP", async 
 });
 
 test.skipIf(HAPROXY === undefined)(
-  "HAProxy, configured as documented, follows instances that come and leave",
+  "HAProxy, configured as documented, follows instances that come and leave [full]",
   async () => {
     const named = (name: string) => aServer((_request, response) => response.end(name));
     const [{ port: a }, { port: b }] = [await named("a"), await named("b")];
@@ -93,15 +90,13 @@ frontend all
   default_backend orders
 ${documented.replace("127.0.0.1:8600", dnsAddress)}`,
     );
-    const proxy = new RunningProcess(HAPROXY ?? "", ["-db", "-f", file], {});
-    onTestFinished(async () => void (await proxy.end("SIGKILL")));
+    new RunningProcess(HAPROXY ?? "", ["-db", "-f", file], {});
     const answering = async (): Promise<string> => {
       const answers = [];
       for (let i = 0; i < 6; i++) answers.push(await ask({ port }));
       return [...new Set(answers.map(({ status, body }) => `${status} ${body}`))].sort().join();
     };
-    const becomes = (what: string) =>
-      waitUntil(what, WITHIN_MS, async () => (await answering()) === what);
+    const becomes = (what: string) => waitUntil(what, async () => (await answering()) === what);
     await becomes("200 a");
     const api = await registered(address, "o-b", b);
     await becomes("200 a,200 b");

@@ -60,12 +60,12 @@ test("programs with a Nacos client and those with Weir's find each other, until 
 
   await client.ask("SubscribeServiceRequest", { serviceName: "orders", subscribe: true });
   await registered(server.address, "o-1", 5001);
-  await waitUntil("a push names the new instance", 20_000, async () => client.hosts[0] === 5001);
+  await waitUntil("a push names the new instance", async () => client.hosts[0] === 5001);
 
   client.close();
   const api = connectApi(server.address);
   onTestFinished(() => api.close());
-  await waitUntil("the instance is gone with its client", 20_000, async () => {
+  await waitUntil("the instance is gone with its client", async () => {
     return (
       (
         await api.registry.listInstances({

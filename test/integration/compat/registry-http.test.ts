@@ -43,7 +43,7 @@ async function aPort(options: Partial<RegistryListenerOptions> = {}) {
     socket.write(bytes);
     return socket;
   };
-  const first = () => waitUntil("a request", 20_000, () => seen[0]);
+  const first = () => waitUntil("a request", () => seen[0]);
   return { port, url: `http://${address}`, seen, send, first, stop };
 }
 
@@ -102,7 +102,7 @@ test("pipelined requests are answered in their order, also after the client has 
 test("each of more clients than a batch holds gets its own answer", async () => {
   const { send, seen } = await aPort();
   const sockets = Array.from({ length: 150 }, () => send(get("/hello")));
-  await waitUntil("all connections", 20_000, () => seen.length === sockets.length);
+  await waitUntil("all connections", () => seen.length === sockets.length);
   const answers = await Promise.all(sockets.map((one, at) => text(one.end(get(`/${at}`)))));
   for (const [at, answer] of answers.entries()) expect(answer).toContain(`<${at} >`);
 });
@@ -154,7 +154,7 @@ test.each(["destroy", "resetAndDestroy", "stop"] as const)("a wait ends by %s", 
   const { signal } = await first();
   expect(signal.aborted).toBe(false);
   await (how === "stop" ? stop() : socket[how]());
-  await waitUntil("the end of the wait", 20_000, () => signal.aborted);
+  await waitUntil("the end of the wait", () => signal.aborted);
 });
 
 test("a wait ends when more requests stand behind it than are read", async () => {

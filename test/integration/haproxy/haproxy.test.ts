@@ -13,8 +13,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
 import { findHaproxy, haproxyConfig } from "../../support/third-party/haproxy.ts";
 
-const WITHIN_MS = 20_000;
-
 const isMissing = findHaproxy() === undefined;
 
 /** A real HAProxy that can be restarted. @param edit changes its configuration. */
@@ -26,12 +24,11 @@ async function aHaproxy(edit: (config: string) => string = (config) => config) {
   const api = haproxyAt(socket, "");
   const start = async () => {
     const process = new RunningProcess(findHaproxy() ?? "", ["-db", "-f", config], {});
-    onTestFinished(async () => void (await process.end("SIGKILL")));
-    await waitUntil("HAProxy answers", WITHIN_MS, async () => askHaproxy(socket, "show version"));
+    await waitUntil("HAProxy answers", async () => askHaproxy(socket, "show version"));
     return process;
   };
   const has = (...names: string[]) =>
-    waitUntil(`HAProxy has ${names.join(", ")}`, WITHIN_MS, async () => {
+    waitUntil(`HAProxy has ${names.join(", ")}`, async () => {
       const servers = await api.servers("shop");
       const ready = servers.filter(({ state }) => state === "ready").map(({ name }) => name);
       return ready.sort().join() === names.sort().join();

@@ -32,10 +32,10 @@ test("init, token and join make a mesh that a backup brings back, and no output 
   const agent = start(`agent --join ${token} --listen 127.0.0.1:0 --admin 127.0.0.1:0`);
   const isConnected = async (id: string) =>
     new RegExp(`${id}.*SYNCED`).test((await run("agents")).out);
-  await waitUntil("the agent is connected", 60_000, () => isConnected(""));
+  await waitUntil("the agent is connected", () => isConnected(""));
   await agent.end();
   start("agent --id without-token --listen 127.0.0.1:0 --admin 127.0.0.1:0");
-  await waitUntil("it remembers the control plane", 60_000, () => isConnected("without-token"));
+  await waitUntil("it remembers the control plane", () => isConnected("without-token"));
   writeFileSync(join(cwd, "typo.yaml"), "{ kind: Access, name: ordrs, spec: { allow: [] } }");
   expect((await run("apply -f typo.yaml")).err).toContain("default/ordrs has no effect yet");
   expect((await run("token list")).out).toMatch(/default\/orders +1 of 1/);

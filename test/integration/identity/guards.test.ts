@@ -10,7 +10,6 @@ import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-c
 
 const test = anyTest.skipIf(!findNatsServer());
 
-const PATIENCE_MS = 45_000;
 const [BUCKET, KEY] = ["weir-weir-policies", "default.orders.Access"];
 const name = { kind: "Access", namespace: "default", name: "orders" };
 const allowing = (caller: string) => JSON.stringify({ allow: [{ callers: [caller] }] });
@@ -27,12 +26,12 @@ async function guardedMesh(flags: Record<string, unknown> = {}) {
     const request = { resources, validateOnly: false, requestId: "", sources: [] };
     return cluster.api().resources.applyResources(request);
   };
-  await waitUntil("an Access is applied", PATIENCE_MS, () => apply("*"));
+  await waitUntil("an Access is applied", () => apply("*"));
   const bucket = await client.jetstream().views.kv(BUCKET, { bindOnly: true });
   const open = (await bucket.get(KEY))?.string() ?? "";
   await apply("web");
   const authority = () => readFileSync(join(cluster.stateDir, "authority"), "utf8");
-  await waitUntil("the CA has counted both", PATIENCE_MS, () => /count\\":2/.test(authority()));
+  await waitUntil("the CA has counted both", () => /count\\":2/.test(authority()));
   const another = async (replicaId: string) => {
     const flags = { nats: nats.url, replicaId, join: await cluster.token("replica", []) };
     const replica = await replicaIn(join(cluster.folder, replicaId), flags);
@@ -49,9 +48,7 @@ const specAt = async (replica: Replica) =>
 const problemAt = async (replica: Replica) =>
   (await replica.api().admin.getStatus({})).policyStore?.problem ?? "";
 const reports = (replica: Replica, text: string) =>
-  waitUntil(`it reports ${text}`, PATIENCE_MS, async () =>
-    (await problemAt(replica)).includes(text),
-  );
+  waitUntil(`it reports ${text}`, async () => (await problemAt(replica)).includes(text));
 
 test("a client of NATS can neither delete an Access nor put a former one back", async () => {
   const { cluster, apply, bucket, open, another } = await guardedMesh();
@@ -66,11 +63,7 @@ test("a client of NATS can neither delete an Access nor put a former one back", 
     await reports(cluster, "by a client of NATS");
     expect(await specAt(cluster)).toBe(allowing("web"));
     await apply("web");
-    await waitUntil(
-      "the same apply mends it",
-      PATIENCE_MS,
-      async () => !(await problemAt(cluster)),
-    );
+    await waitUntil("the same apply mends it", async () => !(await problemAt(cluster)));
   }
   await bucket.put(KEY, open);
   const second = await another("two");
@@ -78,10 +71,8 @@ test("a client of NATS can neither delete an Access nor put a former one back", 
   expect(await specAt(second)).toBe(allowing("web"));
 
   const request = { name, etag: "", validateOnly: false, requestId: "" };
-  await waitUntil("it is deleted", PATIENCE_MS, () =>
-    cluster.api().resources.deleteResource(request),
-  );
-  await waitUntil("the other one follows", PATIENCE_MS, () =>
+  await waitUntil("it is deleted", () => cluster.api().resources.deleteResource(request));
+  await waitUntil("the other one follows", () =>
     specAt(second).then(
       () => false,
       (error) => String(error).includes("does not exist"),
@@ -110,7 +101,7 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   expect(await specAt(cluster)).toBe(allowing("web"));
 
   await cluster.api().backups.repairStore({});
-  await waitUntil("it has the Access", PATIENCE_MS, () => specAt(second));
+  await waitUntil("it has the Access", () => specAt(second));
   expect(await specAt(second)).toBe(allowing("web"));
   await expect(list()).resolves.toEqual({ services: [] });
 }, 180_000);
@@ -140,7 +131,7 @@ test("a restored replica serves no caller until it has read what was revoked sin
   const list = await fetch(`http://${consul}/v1/health/service/orders`, { headers });
   expect([list.status, await list.text()]).toEqual([503, expect.stringContaining("was restored")]);
   await nats.start();
-  await waitUntil("it serves", PATIENCE_MS, () => cluster.api().admin.getStatus({}));
+  await waitUntil("it serves", () => cluster.api().admin.getStatus({}));
   await expect(ask()).rejects.toThrow("was revoked");
   expect(existsSync(join(cluster.stateDir, "restored"))).toBe(false);
 }, 180_000);

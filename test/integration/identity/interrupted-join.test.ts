@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { joinTokenText } from "../../../src/core/identity/token-text.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -27,7 +27,6 @@ test.each([
   const weir = new WeirProcess([program, "--join", token, "--state-dir=state", ...flags], {
     cwd: scratchFolder(),
   });
-  onTestFinished(() => void weir.end("SIGKILL"));
   await weir.line(/cannot join yet/);
   expect(await weir.end("SIGTERM")).toBe(flags.some((flag) => flag === "--") ? 143 : 0);
   expect(weir.stderr).toContain("stopped during start-up");

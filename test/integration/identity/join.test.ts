@@ -122,19 +122,15 @@ test("a running member renews by itself, follows the mode, and has a way back af
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // On a busy machine, the operator's first certificate expires before its renewal completes.
-  const sleeper = await waitUntil("a join", 30_000, () => cluster.member("service", ...ORDERS));
+  const sleeper = await waitUntil("a join", () => cluster.member("service", ...ORDERS));
   const source = {
     folder: join(cluster.folder, "agent"),
-    join: await waitUntil("a token", 30_000, () => cluster.token("service", ORDERS)),
+    join: await waitUntil("a token", () => cluster.token("service", ORDERS)),
   };
   const { identity, stop } = await openIdentity({ ...cluster.deps, ...source });
   const [first] = identity.svids();
-  await waitUntil("it has renewed", 30_000, () => identity.svids()[0] !== first);
-  await waitUntil(
-    "the sleeper's has expired",
-    30_000,
-    () => sleeper.svids()[0].expiresAtMs < Date.now(),
-  );
+  await waitUntil("it has renewed", () => identity.svids()[0] !== first);
+  await waitUntil("the sleeper's has expired", () => sleeper.svids()[0].expiresAtMs < Date.now());
   const { cert, key } = sleeper.svids()[0];
   const expired = { svids: () => [{ id: "", cert, key, expiresAtMs: Infinity }] as const };
   const stale = { ...expired, trust: () => sleeper.trust(), onChange: () => () => undefined };
@@ -142,19 +138,15 @@ test("a running member renews by itself, follows the mode, and has a way back af
     apiAt(cluster.address, { member: stale })
       .registry.listServices({ namespace: "default" })
       .catch(String);
-  await waitUntil("it is refused", 30_000, async () =>
-    /orders expired at/.test(String(await refusal())),
-  );
-  await waitUntil("the sleeper is back", 30_000, async () => {
+  await waitUntil("it is refused", async () => /orders expired at/.test(String(await refusal())));
+  await waitUntil("the sleeper is back", async () => {
     await sleeper.renew();
     return apiAt(cluster.address, { member: sleeper }).registry.listServices({
       namespace: "default",
     });
   });
-  await waitUntil("the mode is set", 30_000, () =>
-    cluster.api().identity.setMode({ mode: "permissive" }),
-  );
-  await waitUntil("it knows the mode", 30_000, () => identity.trust().mode === "permissive");
+  await waitUntil("the mode is set", () => cluster.api().identity.setMode({ mode: "permissive" }));
+  await waitUntil("it knows the mode", () => identity.trust().mode === "permissive");
   await Promise.all([stop(), stopRenewing()]);
 }, 120_000);
 

@@ -11,8 +11,6 @@ import { apiAt, replicaIn, secureCluster } from "../../support/security/secure-c
 
 const test = anyTest.skipIf(!findNatsServer());
 
-const PATIENCE_MS = 30_000;
-
 async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   onTestFinished(() => nats.stop());
@@ -23,11 +21,11 @@ async function twoReplicas(mode: "strict" | "permissive", isJoined = true) {
     callback: (_, { data }) => void heard.push(Buffer.from(data).toString()),
   });
   const cluster = await secureCluster({ mode }, { nats: nats.url, replicaId: "one" });
-  const token = await waitUntil("a token is made", PATIENCE_MS, () => cluster.token("replica", []));
+  const token = await waitUntil("a token is made", () => cluster.token("replica", []));
   const flags = { nats: nats.url, replicaId: "two", ...(isJoined && { join: token }) };
   const second = await replicaIn(join(cluster.folder, "two"), flags);
   const sees = async () => (await cluster.api().admin.listMembers({})).members.length === 2;
-  await waitUntil("the replicas see each other", PATIENCE_MS, sees);
+  await waitUntil("the replicas see each other", sees);
   const bucket = await client.jetstream().views.kv("weir-weir-policies", { bindOnly: true });
   return { nats, cluster, second, flags, token, heard, bucket };
 }
@@ -56,7 +54,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
     .identity.rotate({ step: "root", caCert: "", caKey: "", certificateTtlSeconds: 0 });
   await cluster.stop();
   const member = await cluster.identityIn(cluster.operatorFolder, [second.address]);
-  await waitUntil("the other one issues under the new root", PATIENCE_MS, async () => {
+  await waitUntil("the other one issues under the new root", async () => {
     await catchUp(member);
     return member.trust().generation === 2 && !member.isDue;
   });
@@ -86,7 +84,7 @@ test("a client of NATS can write neither rights nor the CA [full]", async () => 
   const forged = await bucket.put("default.mesh.Authority", JSON.stringify(stored));
   const isMended = async () =>
     ((await bucket.get("default.mesh.Authority"))?.revision ?? 0) > forged;
-  await waitUntil("a replica has written the CA again", PATIENCE_MS, isMended);
+  await waitUntil("a replica has written the CA again", isMended);
   expect((await cluster.api().identity.getAuthority({})).trust?.mode).toBe("strict");
   await expect(apiAt(cluster.address).registry.listServices({ namespace: "" })).rejects.toThrow(
     "lacks the right",
@@ -110,7 +108,7 @@ test("strict waits for every replica, and keeps what those that had not joined w
       requestId: "",
       sources: [],
     });
-  await waitUntil("the policy is applied", PATIENCE_MS, apply);
+  await waitUntil("the policy is applied", apply);
   const turnStrict = () => cluster.api().identity.setMode({ mode: "strict" });
   await expect(turnStrict()).rejects.toThrow("would cut off the replicas two");
   await second.stop();
@@ -121,9 +119,7 @@ test("strict waits for every replica, and keeps what those that had not joined w
     join: token,
   });
   const copy = () => readFileSync(join(third.stateDir, "policies-last-good"), "utf8");
-  await waitUntil("a new replica has the policy", PATIENCE_MS, () =>
-    copy().includes("round_robin"),
-  );
+  await waitUntil("a new replica has the policy", () => copy().includes("round_robin"));
 }, 180_000);
 
 test("a revoked replica cannot open the next root, and a second init is named [full]", async () => {
@@ -143,16 +139,16 @@ test("a revoked replica cannot open the next root, and a second init is named [f
       return String(error).includes("was revoked");
     }
   };
-  await waitUntil("its files open nothing", PATIENCE_MS, isOut);
+  await waitUntil("its files open nothing", isOut);
   expect(await second.server().ended).toBe(1);
   const isAlone = async () =>
     (await cluster.api().admin.listMembers({})).members.some(({ state }) => state !== "alive");
-  await waitUntil("it is missed", PATIENCE_MS, isAlone);
+  await waitUntil("it is missed", isAlone);
   await cluster.api().identity.revoke({ name: "0123456789", all: false, validateOnly: false });
 
   const other = await secureCluster({}, { nats: nats.url, replicaId: "other" });
   const problem = async () => (await other.api().identity.getAuthority({})).problem;
-  await waitUntil("it names the cause", PATIENCE_MS, async () =>
+  await waitUntil("it names the cause", async () =>
     (await problem()).includes("another `weir init`"),
   );
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
@@ -170,7 +166,7 @@ test("a replica without the CA serves no caller, and a copy of another one is na
   );
 
   // Each replica records its id after it has started, which must not count as a change by the copy.
-  await waitUntil("both replicas have recorded their ids", PATIENCE_MS, async () => {
+  await waitUntil("both replicas have recorded their ids", async () => {
     const stored = (await bucket.get("default.mesh.Authority"))?.string() ?? "";
     return ["one", "two"].every((id) =>
       stored.replaceAll("\\", "").includes(`"replicaId":"${id}"`),
@@ -183,6 +179,6 @@ test("a replica without the CA serves no caller, and a copy of another one is na
   const { revision } = (await bucket.get("default.mesh.Authority")) ?? {};
   await replicaIn(copy, { nats: nats.url, replicaId: "copy" });
   const clones = async () => (await cluster.api().identity.getAuthority({})).clonedReplicaIds;
-  await waitUntil("the copy is named", PATIENCE_MS, async () => (await clones()).join() === "copy");
+  await waitUntil("the copy is named", async () => (await clones()).join() === "copy");
   expect((await bucket.get("default.mesh.Authority"))?.revision).toBe(revision);
 }, 180_000);

@@ -79,7 +79,7 @@ test("a replica without JetStream keeps across a restart what a member has told 
   const { receipt = "" } = cluster.operator.trust();
   const { identity } = apiAt(cutOff.address, { member: cluster.operator });
   await identity.getTrust({ knownVersion: 0n, problem: "", receipt });
-  await waitUntil("it is saved", 30_000, () => existsSync(join(copy, "receipt")));
+  await waitUntil("it is saved", () => existsSync(join(copy, "receipt")));
 
   await cutOff.stop();
   await cutOff.start();
@@ -113,9 +113,7 @@ test("holders are listed, also those of init, and no operator shuts itself out b
   await catchUp(cluster.operator);
   const { identity } = cluster.api();
   const names = async () => (await identity.listHolders({})).holders.map(({ ids }) => ids).join();
-  await waitUntil("init's operator is listed", 30_000, async () =>
-    /admin.*ann/.test(await names()),
-  );
+  await waitUntil("init's operator is listed", async () => /admin.*ann/.test(await names()));
   await expect(identity.revoke({ name: "operator/admin", ...ONLY })).rejects.toThrow("your own");
   await identity.revoke({ name: "reader/ann", all: true, validateOnly: true });
   expect(await names()).toContain("reader/ann");

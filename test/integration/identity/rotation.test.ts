@@ -27,7 +27,7 @@ async function rotate(cluster: Cluster, step: string, own = { cert: "", key: "" 
 
 /** The replica changes its own certificate a moment after the CA. */
 function isBack(cluster: Cluster, member: Cluster["operator"]) {
-  return waitUntil("the member is served", 30_000, async () => {
+  return waitUntil("the member is served", async () => {
     await catchUp(member);
     return apiAt(cluster.address, { member }).registry.listServices({ namespace: "default" });
   });
@@ -121,7 +121,7 @@ test("after a compromise nothing of the former root is renewed, and the state di
   await rotate(cluster, "compromised");
   const refusal = async () =>
     /root was withdrawn; join again/.test(await member.renew().then(String, String));
-  await waitUntil("the renewal is refused", 30_000, refusal);
+  await waitUntil("the renewal is refused", refusal);
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
   await cluster.local.certifyOperator("again", join(cluster.folder, "again"));
   await isBack(cluster, await cluster.identityIn(join(cluster.folder, "again")));
@@ -135,7 +135,7 @@ test("a team's own CA is the root, and is replaced by the next one", async () =>
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
   await expect(rotate(cluster, "root")).rejects.toThrow("--ca-cert");
   await rotate(cluster, "root", ownCa());
-  const joined = await waitUntil("one joins", 30_000, () => cluster.member("service", ORDERS));
+  const joined = await waitUntil("one joins", () => cluster.member("service", ORDERS));
   expect(await trustEachOther(member, joined)).toBe(true);
   await isBack(cluster, member);
   for (const _ of ["moves the members", "ends the former root"]) await rotate(cluster, "finish");
@@ -177,7 +177,7 @@ test("a root that has expired is replaced on the replica's machine, and members 
   });
   const cluster = await secureCluster({ own: { cert, key } });
   await cluster.stop();
-  await waitUntil("the root has expired", 30_000, () => Date.now() > notAfterMs);
+  await waitUntil("the root has expired", () => Date.now() > notAfterMs);
   await expect(cluster.start()).rejects.toThrow("weir ca rotate --state-dir");
   await cluster.local.rotate({ step: "root", own: ownCa(), leafLifeMs: undefined });
   await cluster.start();

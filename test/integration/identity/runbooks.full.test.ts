@@ -11,7 +11,6 @@ import { NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const RUNBOOKS = fencesIn("docs/tasks/security.md", "runbook");
-const PATIENCE_MS = 60_000;
 
 /** Runs the page's commands in one folder, with its paths and addresses replaced by local ones. */
 class Site {
@@ -50,7 +49,7 @@ class Site {
     }
     if (args[0] === "server" || args[0] === "agent") return this.#serve(args, machine);
     // A replica that has just started may not have reached NATS yet. Two commands exit with 1 for what they find.
-    const weir = await waitUntil(line, PATIENCE_MS, async () => {
+    const weir = await waitUntil(line, async () => {
       const one = this.#start(args);
       const code = await one.exited;
       if (code !== 0 && !(code === 1 && /^(check|backup)$/.test(args[0] ?? "")))
@@ -105,7 +104,7 @@ test("the commands of every runbook do what the page says", async () => {
   rmSync(join(site.cwd, "cp-1"), { recursive: true });
   expect(await site.follow("restore")).toMatch(/accepts the following.*operator\/ann/s);
   const isGone = async () => !/ann|hers/.test(await site.run("weir token list"));
-  await waitUntil("the revocation holds", PATIENCE_MS, isGone);
+  await waitUntil("the revocation holds", isGone);
 
   await site.run("weir token create --role replica");
   await site.run(`${server} cp-2 --join TOKEN`, "cp-2");

@@ -58,7 +58,7 @@ describe("a pod", () => {
         heard = `${state} ${current}`;
       }),
     );
-    const until = (state: string) => waitUntil(state, 30_000, () => heard === state);
+    const until = (state: string) => waitUntil(state, () => heard === state);
     await until("not-ready true");
     stock.put("stock", true);
     await until("ready true");
@@ -138,9 +138,11 @@ describe("a pod", () => {
     expect(holderOf(identity)).toBe(holder);
     orders.remove();
     // The replica's own certificate follows a rotation within a second.
-    await expect
-      .poll(() => identity.renew().catch(String), { timeout: 30_000 })
-      .toContain("Kubernetes refused the token: invalid token");
+    await waitUntil(async () =>
+      expect(await identity.renew().catch(String)).toContain(
+        "Kubernetes refused the token: invalid token",
+      ),
+    );
     const copy = await cluster.identityIn(join(orders.folder, "id"));
     await expect(copy.renew()).rejects.toThrow("a pod renews with its --join-token-file");
   });

@@ -40,7 +40,7 @@ async function following(
   });
   onTestFinished(() => followed.stop());
   const until = (check: () => boolean, stepMs = 500) =>
-    waitUntil("the follower", 20_000, () => check() || void clock.advance(stepMs));
+    waitUntil("the follower", () => check() || void clock.advance(stepMs));
   return { server, followed, changes, until };
 }
 
@@ -161,7 +161,6 @@ describe("a call", () => {
       });
     await waitUntil(
       "the failure",
-      20_000,
       () => code ?? void clock.advance(times.length < 3 ? 500 : 10_000),
     );
     expect(code).toBe("TIMEOUT");

@@ -11,6 +11,7 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import {
   aGateway,
@@ -25,7 +26,6 @@ import {
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-const SOON = { timeout: 20_000, interval: 10 };
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 
 /** The controller's pauses take a hundredth of their time. */
@@ -83,7 +83,7 @@ async function aCluster() {
       /** Waits until it has looked at everything several times. */
       const turns = async () => {
         const from = required.length;
-        await expect.poll(() => required.length, SOON).toBeGreaterThan(from + 2);
+        await waitUntil(() => expect(required.length).toBeGreaterThan(from + 2));
       };
       return { part, required, turns };
     },
@@ -96,15 +96,19 @@ test("CRDs that come later are served, and two controllers write nothing once al
   server.intercept = ({ plural }) =>
     /^gateway|routes$/.test(plural) ? failure(404, "no") : undefined;
   const first = controller();
-  await expect.poll(() => first.required, SOON).toEqual([[]]);
+  await waitUntil(() => expect(first.required).toEqual([[]]));
   expect(first.part.whyNotReady()).toEqual([]);
 
   server.intercept = () => undefined;
   const second = controller();
-  await expect.poll(routes, SOON).toEqual({ "edge-weir-80": expect.stringContaining('"shop/a"') });
-  await expect
-    .poll(() => server.all<Gateway>(KINDS.Gateway)[0]?.status?.listeners, SOON)
-    .toMatchObject([{ attachedRoutes: 1 }]);
+  await waitUntil(async () =>
+    expect(await routes()).toEqual({ "edge-weir-80": expect.stringContaining('"shop/a"') }),
+  );
+  await waitUntil(() =>
+    expect(server.all<Gateway>(KINDS.Gateway)[0]?.status?.listeners).toMatchObject([
+      { attachedRoutes: 1 },
+    ]),
+  );
   await Promise.all([first.turns(), second.turns()]);
   expect(server.all(KINDS.Deployment)).toMatchObject([
     { metadata: { name: "edge-weir" }, spec: { replicas: 2 } },
@@ -115,12 +119,16 @@ test("CRDs that come later are served, and two controllers write nothing once al
   expect(writes()).toBe(before);
 
   server.put(KINDS.GatewayClass, { ...CLASS, spec: { controllerName: "example.com/other" } });
-  await expect
-    .poll(() => server.all<Route>(KINDS.HTTPRoute)[0]?.status, SOON)
-    .toEqual({ parents: [] });
-  await expect
-    .poll(async () => [await routes(), server.all(KINDS.Deployment), first.required.at(-1)], SOON)
-    .toEqual([{}, [], []]);
+  await waitUntil(() =>
+    expect(server.all<Route>(KINDS.HTTPRoute)[0]?.status).toEqual({ parents: [] }),
+  );
+  await waitUntil(async () =>
+    expect([await routes(), server.all(KINDS.Deployment), first.required.at(-1)]).toEqual([
+      {},
+      [],
+      [],
+    ]),
+  );
 });
 
 test("what users wrote stays, in Weir and in Kubernetes, and the status says so", async () => {
@@ -146,14 +154,14 @@ test("a controller that cannot list one kind removes nothing, and names it", asy
   server.intercept = ({ plural }) => (plural === "grpcroutes" ? failure(503, "away") : undefined);
   const { part, required } = controller();
   const asked = () => server.requests.filter(({ plural }) => plural === "grpcroutes").length;
-  await expect
-    .poll(() => part.whyNotReady(), SOON)
-    .toEqual([expect.stringMatching(/^grpcroutes: .*away/)]);
+  await waitUntil(() =>
+    expect(part.whyNotReady()).toEqual([expect.stringMatching(/^grpcroutes: .*away/)]),
+  );
   const from = asked();
-  await expect.poll(asked, SOON).toBeGreaterThan(from + 1);
+  await waitUntil(() => expect(asked()).toBeGreaterThan(from + 1));
   expect([Object.keys(await routes()), required]).toEqual([["a"], []]);
   server.intercept = () => undefined;
-  await expect.poll(async () => Object.keys(await routes()), SOON).toEqual(["edge-weir-80"]);
+  await waitUntil(async () => expect(Object.keys(await routes())).toEqual(["edge-weir-80"]));
 });
 
 test("a certificate is copied while it is usable", async () => {
@@ -171,11 +179,13 @@ test("a certificate is copied while it is usable", async () => {
   const { data } = put(30);
   server.put(KINDS.Gateway, aGateway([HTTP, https("tls")]));
   controller();
-  await expect.poll(() => copy()?.data?.["shop_tls.key"], SOON).toBe(data?.["tls.key"]);
+  await waitUntil(() => expect(copy()?.data?.["shop_tls.key"]).toBe(data?.["tls.key"]));
   put(-1);
-  await expect
-    .poll(() => JSON.stringify(server.all(KINDS.Gateway)), SOON)
-    .toMatch(/tls.crt of the Secret shop\/tls: .* expired/);
+  await waitUntil(() =>
+    expect(JSON.stringify(server.all(KINDS.Gateway))).toMatch(
+      /tls.crt of the Secret shop\/tls: .* expired/,
+    ),
+  );
   expect(copy()).toBeUndefined();
 });
 

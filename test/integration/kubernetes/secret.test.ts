@@ -4,6 +4,7 @@ import { keepCaBundle, WEBHOOKS } from "../../../src/apps/kubernetes/injection/c
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
@@ -32,5 +33,5 @@ test("the webhook's CA returns to a configuration that was replaced", async () =
   expect(server.all(WEBHOOKS)).toMatchObject(trusting);
   server.put(WEBHOOKS, bare);
   clock.advance(5_000);
-  await expect.poll(() => server.all(WEBHOOKS)).toMatchObject(trusting);
+  await waitUntil(() => expect(server.all(WEBHOOKS)).toMatchObject(trusting));
 });

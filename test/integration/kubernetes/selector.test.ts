@@ -4,6 +4,7 @@ import { PodStates } from "../../../src/apps/control-plane/identity/io/kubernete
 import { POD } from "../../../src/core/kubernetes/pod-readiness.ts";
 import { SERVICE } from "../../../src/core/kubernetes/service-selector.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer } from "../../support/kubernetes/fake-api-server.ts";
 
 test("a pod that follows its Service is out while that selects others", async () => {
@@ -30,14 +31,14 @@ test("a pod that follows its Service is out while that selects others", async ()
     states.next(holderOfPod("shop/default", uid), known, new AbortController().signal);
   const all = async () =>
     (await Promise.all(pods.map((pod) => ask(pod)))).map((one) => one.current && one.state);
-  await expect.poll(all).toEqual(["ready", "ready"]);
+  await waitUntil(async () => expect(await all()).toEqual(["ready", "ready"]));
 
   const waiting = ask(pods[0] ?? {}, await ask(pods[0] ?? {}));
   select("green");
   expect((await waiting).detail).toBe("the Service site does not select the pod");
   expect(await all()).toEqual(["unselected", "ready"]);
   select("blue");
-  await expect.poll(all).toEqual(["ready", "ready"]);
+  await waitUntil(async () => expect(await all()).toEqual(["ready", "ready"]));
   putPod("follows", "quarantine", follows);
-  await expect.poll(all).toEqual(["unselected", "ready"]);
+  await waitUntil(async () => expect(await all()).toEqual(["unselected", "ready"]));
 });

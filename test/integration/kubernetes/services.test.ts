@@ -16,15 +16,13 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
 import { aControlPlane, anInput, quietLog } from "../../support/control-plane/control-plane.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aFakeApiServer, failure } from "../../support/kubernetes/fake-api-server.ts";
 import { aPod, aService, aSlice } from "../../support/kubernetes/service-objects.ts";
 import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { aCaller } from "../../support/security/rights.ts";
 
-/** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
-
-const PATIENT = { timeout: 20_000, interval: 10 };
 const EXPORTED = { "weir.mesh/export": "true" };
 
 /** Short waits are twenty times shorter, and the time can jump. */
@@ -46,7 +44,7 @@ class HastyClock implements Clock {
     for (const ms of [0, 31_000]) {
       this.#skippedMs += ms;
       const enough = this.#tickCount + 3;
-      await expect.poll(() => this.#tickCount, PATIENT).toBeGreaterThanOrEqual(enough);
+      await waitUntil(() => expect(this.#tickCount).toBeGreaterThanOrEqual(enough));
     }
   }
 }
@@ -86,7 +84,7 @@ async function aFixture() {
         .map(({ instance, state }) => `${instance.id.split("@")[0]}:${state}`)
         .join(" ");
     };
-    await expect.poll(list, PATIENT).toBe(expected);
+    await waitUntil(async () => expect(await list()).toBe(expected));
   }
 
   async function inKubernetes(expected: string): Promise<void> {
@@ -98,7 +96,7 @@ async function aFixture() {
         .map(({ addresses, conditions }) => `${addresses}${conditions?.ready ? "" : "!"}`)
         .sort()
         .join(" ");
-    await expect.poll(list, PATIENT).toBe(expected);
+    await waitUntil(() => expect(list()).toBe(expected));
   }
 
   async function register(id: string, value: string, more: Partial<Instance> = {}) {
@@ -125,7 +123,7 @@ test("pods and machines of one service reach both lists, with two controllers at
   await inWeir("p1:healthy p2:unhealthy vm:healthy");
   await inKubernetes("192.0.2.50");
   const text = new MetricsText();
-  await expect.poll(() => controller?.whyNotReady(), PATIENT).toEqual([]);
+  await waitUntil(() => expect(controller?.whyNotReady()).toEqual([]));
   controller?.writeMetrics(text);
   expect(text.toString()).toContain('weir_kubernetes_endpoints{direction="import"} 2');
 
@@ -215,12 +213,12 @@ test("slices stay while the control plane is away or has not settled, and while 
   await first.stop();
   hosts.clear();
   aController();
-  await expect.poll(() => warnings.join(), PATIENT).toContain("cannot resolve vm.test");
+  await waitUntil(() => expect(warnings.join()).toContain("cannot resolve vm.test"));
   await clock.outlastPatience();
   await plane.stop();
   await aControlPlaneServer({ listen: plane.address, settleAfter: "5m" });
   const late = aController();
-  await expect.poll(() => late.whyNotReady(), PATIENT).toEqual([]);
+  await waitUntil(() => expect(late.whyNotReady()).toEqual([]));
   await clock.outlastPatience();
   await inKubernetes("192.0.2.50");
 });
@@ -232,17 +230,17 @@ test("the setting creates Services and later deletes them, but never touches one
   await register("vm", "192.0.2.51", { service: "cart" });
   const first = aController({ exportServices: "default/*" });
   await inKubernetes("192.0.2.50");
-  await expect.poll(() => warnings.join(), PATIENT).toMatch(/default\/cart.*is left alone/);
+  await waitUntil(() => expect(warnings.join()).toMatch(/default\/cart.*is left alone/));
   await register("vm2", "192.0.2.52", { ports: [{ name: "db", port: 5432, protocol: "tcp" }] });
   const ports = () =>
     kubernetes.all<ServiceObject>(SERVICE)[1]?.spec?.ports?.map(({ port }) => port);
-  await expect.poll(ports, PATIENT).toEqual([80, 5432]);
+  await waitUntil(() => expect(ports()).toEqual([80, 5432]));
   await first.stop();
 
   const next = aController();
-  await expect.poll(() => next.whyNotReady(), PATIENT).toEqual([]);
+  await waitUntil(() => expect(next.whyNotReady()).toEqual([]));
   await clock.outlastPatience();
-  await expect.poll(() => kubernetes.all(SERVICE), PATIENT).toEqual([theirs]);
+  await waitUntil(() => expect(kubernetes.all(SERVICE)).toEqual([theirs]));
   await inKubernetes("");
 });
 
@@ -255,7 +253,7 @@ test("a slice stays until the one that replaces it could be written", async () =
   kubernetes.intercept = ({ method }) =>
     method === "PATCH" ? failure(403, "no quota") : undefined;
   await register("vm", "2001:db8::50", { registrationId: "next" as Instance["registrationId"] });
-  await expect.poll(() => warnings.join(), PATIENT).toMatch(/no quota.*it stays/);
+  await waitUntil(() => expect(warnings.join()).toMatch(/no quota.*it stays/));
   await inKubernetes("192.0.2.50");
   kubernetes.intercept = () => undefined;
   await clock.outlastPatience();

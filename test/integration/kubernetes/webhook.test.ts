@@ -39,7 +39,7 @@ test("the webhook patches a pod that comes before its Service, and refuses what 
     return JSON.parse((await post(body)).text).response;
   };
   const reviewed = review(object);
-  await waitUntil("the first list of Services", 20_000, () => server.requests.length > 0);
+  await waitUntil("the first list of Services", () => server.requests.length > 0);
   const spec = { selector: { app: "web" }, ports: [{ name: "http", port: 80 }] };
   server.put({ plural: "services" }, { metadata: { namespace: "shop", name: "web" }, spec });
   const response = await reviewed;

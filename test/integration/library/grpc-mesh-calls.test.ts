@@ -33,7 +33,9 @@ test("a cancelled call and one past its deadline are not in flight any more", as
   const { a, mesh, client } = await oneServer();
   const answer = new Promise<string>((resolve) => {
     const call = client.start("hold", resolve);
-    void waitUntil("it arrived", 20_000, () => a.heldCount === 1).then(() => call.cancel());
+    void waitUntil("it arrived", () => a.heldCount === 1, { timeoutMs: 20_000 }).then(() =>
+      call.cancel(),
+    );
   });
   expect(await answer).toBe("1: Cancelled on client");
   expect(await client.say("hold", { deadlineMs: 1_000 })).toMatch(/^4: Deadline exceeded/);
@@ -52,7 +54,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])(
       tick();
     });
     expect(await answer).toBe("1: Cancelled on client");
-    await waitUntil("nothing is in flight", 20_000, () => mesh.inFlight()["a"] === 0);
+    await waitUntil("nothing is in flight", () => mesh.inFlight()["a"] === 0);
     const { begun, succeeded, cancelled } = mesh.upstream().stats;
     expect(begun).toBe(succeeded + cancelled);
   },
@@ -61,7 +63,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])(
 test("calls that are open when their client closes end, and are counted out", async () => {
   const { a, mesh, client } = await oneServer();
   const answer = client.say("hold");
-  await waitUntil("it arrived", 20_000, () => a.heldCount === 1);
+  await waitUntil("it arrived", () => a.heldCount === 1);
   client.client.close();
   expect(mesh.inFlight()).toEqual({ a: 1 });
   a.release();
@@ -75,7 +77,7 @@ test("a server that is killed leaves nothing in flight", async () => {
   const stream = client.serverStream("hold");
   const ended = new Promise((resolve) => stream.on("error", resolve));
   stream.resume();
-  await waitUntil("all arrived", 20_000, () => a.heldCount === 4);
+  await waitUntil("all arrived", () => a.heldCount === 4);
   expect(mesh.inFlight()).toEqual({ a: 4 });
   a.kill();
   for (const answer of await Promise.all(answers)) expect(answer).toMatch(/^14:/);
@@ -92,7 +94,7 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
   mesh.open();
   mesh.has([endpointOf(a), endpointOf(b)]);
   const client = new EchoClient("weir:orders");
-  await waitUntil("both answer", 20_000, async () => {
+  await waitUntil("both answer", async () => {
     return Object.keys(await client.tally(2)).length === 2;
   });
   const fetches: (() => void)[] = [];
@@ -100,13 +102,13 @@ test("an endpoint that drains while credentials are fetched is not called", asyn
     fetches.push(() => done(null, new Metadata()));
   });
   const answers = [client.say("hello", { slow }), client.say("hello", { slow })];
-  await waitUntil("both wait for credentials", 20_000, () => fetches.length === 2);
-  await waitUntil("neither counts", 20_000, () => mesh.upstream().stats.inFlight === 0);
+  await waitUntil("both wait for credentials", () => fetches.length === 2);
+  await waitUntil("neither counts", () => mesh.upstream().stats.inFlight === 0);
   mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   const before = b.callCount;
   for (const fetched of fetches.splice(0)) fetched();
   // The one that was meant for b is picked again, and fetches its credentials again.
-  await waitUntil("one waits again", 20_000, () => fetches.length === 1);
+  await waitUntil("one waits again", () => fetches.length === 1);
   for (const fetched of fetches.splice(0)) fetched();
   expect(await Promise.all(answers)).toEqual(["a", "a"]);
   expect(b.callCount).toBe(before);

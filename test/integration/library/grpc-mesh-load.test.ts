@@ -17,7 +17,7 @@ class Load {
   /** Until the server of that name answered that many more calls. */
   async until(name: string, more: number): Promise<void> {
     const target = (this.answers[name] ?? 0) + more;
-    await waitUntil(`${name} answers`, 20_000, () => (this.answers[name] ?? 0) >= target);
+    await waitUntil(`${name} answers`, () => (this.answers[name] ?? 0) >= target);
   }
 
   async end(): Promise<Record<string, number>> {
@@ -43,7 +43,7 @@ test("under load one instance after the other drains, is killed and comes back, 
   await load.until("a", 50);
   await load.until("b", 50);
   mesh.has([endpointOf(a, { state: "draining", revision: 1 }), endpointOf(b)]);
-  await waitUntil("a is idle", 20_000, () => mesh.idle.includes("a"));
+  await waitUntil("a is idle", () => mesh.idle.includes("a"));
   a.kill();
   await load.until("b", 50);
   mesh.has([endpointOf(b)]);
@@ -51,7 +51,7 @@ test("under load one instance after the other drains, is killed and comes back, 
   mesh.has([endpointOf(a2, { process: "a-2" }), endpointOf(b)]);
   await load.until("a", 50);
   mesh.has([endpointOf(a2, { process: "a-2" }), endpointOf(b, { state: "draining", revision: 1 })]);
-  await waitUntil("b is idle", 20_000, () => mesh.idle.includes("b"));
+  await waitUntil("b is idle", () => mesh.idle.includes("b"));
   b.kill();
   await load.until("a", 50);
   expect(Object.keys(await load.end()).sort()).toEqual(["a", "b"]);

@@ -30,7 +30,7 @@ test("after its mesh closed a client fails at once, patient calls too, until one
   mesh.has([endpointOf(a)]);
   const client = new EchoClient("weir:orders");
   const slow = client.say("hold");
-  await waitUntil("it arrived", 20_000, () => a.heldCount === 1);
+  await waitUntil("it arrived", () => a.heldCount === 1);
   close();
   close();
   const closed = "14: the mesh is closed: call Mesh.connect again";
@@ -78,7 +78,7 @@ test("a namespace and a mesh's own namespace are two services", async () => {
   mesh.has([endpointOf(a)]);
   expect(await new EchoClient("weir:orders").say()).toBe("a");
   const answer = new EchoClient("weir:shop/orders").say("hello", { deadlineMs: 2_000 });
-  await waitUntil("both are asked for", 20_000, () => mesh.asked.length === 2);
+  await waitUntil("both are asked for", () => mesh.asked.length === 2);
   expect(mesh.asked).toEqual(["default/orders", "shop/orders"]);
   expect(await answer).toMatch(/^4:/);
 });
@@ -118,7 +118,7 @@ test("without an answer of the control plane calls fail after 5 s, and work when
   mesh.open();
   const client = new EchoClient("weir:orders");
   const early = client.say();
-  await waitUntil("it is asked for", 20_000, () => mesh.asked.length === 1);
+  await waitUntil("it is asked for", () => mesh.asked.length === 1);
   clock.advance(5_000);
   expect(await early).toMatch(/^14: no control plane has said yet which endpoints default\/orders/);
   expect(await client.say()).toMatch(/^14: no control plane has said yet/);
@@ -141,7 +141,7 @@ test("an endpoint that restarted at its address starts clean", async () => {
   mesh.has([endpointOf(a)]);
   const client = new EchoClient("weir:orders");
   const slow = client.say("hold");
-  await waitUntil("it arrived", 20_000, () => a.heldCount === 1);
+  await waitUntil("it arrived", () => a.heldCount === 1);
   mesh.has([endpointOf(a, { process: "a-2" })]);
   expect(await client.say()).toBe("a");
   expect([...mesh.upstream().loads].map(({ inFlight }) => inFlight)).toEqual([0]);
@@ -179,7 +179,7 @@ test("a channel that went idle wakes up with the endpoints of then", async () =>
   const client = new EchoClient("weir:orders", { "grpc.client_idle_timeout_ms": 1_000 });
   expect(await client.say()).toBe("a");
   const channel = client.client.getChannel();
-  await waitUntil("it is idle", 20_000, () => {
+  await waitUntil("it is idle", () => {
     return channel.getConnectivityState(false) === connectivityState.IDLE;
   });
   mesh.has([endpointOf(b)]);

@@ -7,7 +7,7 @@ import { echoServers } from "../../support/proxy/echo-server.ts";
 /** Until all servers are connected to, the first calls go to those that are. */
 async function connected(client: EchoClient, servers: readonly { connectionCount: number }[]) {
   client.client.getChannel().getConnectivityState(true);
-  await waitUntil("all are connected to", 20_000, () => {
+  await waitUntil("all are connected to", () => {
     return servers.every(({ connectionCount }) => connectionCount > 0);
   });
   // Connected is what the server sees; the client needs its settings frame too.
@@ -51,12 +51,12 @@ test("least_request sees the calls that start together", async () => {
   const client = new EchoClient("weir:orders");
   await connected(client, servers);
   const answers = Array.from({ length: 12 }, () => client.say("hold"));
-  await waitUntil("all calls arrived", 20_000, () => {
+  await waitUntil("all calls arrived", () => {
     return servers.reduce((sum, { heldCount }) => sum + heldCount, 0) === 12;
   });
   expect(servers.map(({ heldCount }) => heldCount)).toEqual([4, 4, 4]);
   servers[1].release();
-  await waitUntil("b is idle", 20_000, () => mesh.inFlight()["b"] === 0);
+  await waitUntil("b is idle", () => mesh.inFlight()["b"] === 0);
   expect(await client.tally(3)).toEqual({ b: 3 });
   for (const server of servers) server.release();
   await Promise.all(answers);
@@ -74,16 +74,16 @@ test("a removed endpoint ends its calls and its streams, and costs none", async 
   const streams = [client.serverStream("hold"), client.serverStream("hold")];
   const heard: string[] = [];
   for (const stream of streams) stream.on("data", (text: string) => heard.push(text));
-  await waitUntil("both hold both", 20_000, () => a.heldCount === 2 && b.heldCount === 2);
+  await waitUntil("both hold both", () => a.heldCount === 2 && b.heldCount === 2);
   mesh.has([endpointOf(a)]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.inFlight()).toEqual({ a: 2, b: 2 });
   a.release();
   b.release();
   expect((await Promise.all(slow)).sort()).toEqual(["a", "b"]);
-  await waitUntil("the streams end", 20_000, () => heard.length === 4);
+  await waitUntil("the streams end", () => heard.length === 4);
   expect(heard.sort()).toEqual(["a 1", "a 2", "b 1", "b 2"]);
-  await waitUntil("all ended", 20_000, () => mesh.upstream().stats.inFlight === 0);
+  await waitUntil("all ended", () => mesh.upstream().stats.inFlight === 0);
   expect(mesh.idle).toEqual(["b"]);
 });
 
@@ -95,14 +95,14 @@ test("an endpoint that drains gets no call, finishes its own, and is killed with
   const client = new EchoClient("weir:orders");
   await connected(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
-  await waitUntil("both hold one", 20_000, () => a.heldCount === 1 && b.heldCount === 1);
+  await waitUntil("both hold one", () => a.heldCount === 1 && b.heldCount === 1);
   mesh.has([endpointOf(a), endpointOf(b, { state: "draining", revision: 1 })]);
   expect(await client.tally(10)).toEqual({ a: 10 });
   expect(mesh.idle).toEqual([]);
   b.release();
   a.release();
   expect((await Promise.all(slow)).sort()).toEqual(["a", "b"]);
-  await waitUntil("b is reported idle", 20_000, () => mesh.idle.includes("b"));
+  await waitUntil("b is reported idle", () => mesh.idle.includes("b"));
   b.kill();
   expect(await client.tally(20)).toEqual({ a: 20 });
   mesh.has([endpointOf(a)]);
@@ -131,7 +131,7 @@ test("an instance that is killed costs only the calls that it had", async () => 
   const client = new EchoClient("weir:orders");
   await connected(client, [a, b, c]);
   const slow = [client.say("hold"), client.say("hold"), client.say("hold")];
-  await waitUntil("each holds one", 20_000, () => {
+  await waitUntil("each holds one", () => {
     return a.heldCount === 1 && b.heldCount === 1 && c.heldCount === 1;
   });
   b.kill();
@@ -155,9 +155,9 @@ test("with retries of UNAVAILABLE a kill costs nothing", async () => {
   const client = new EchoClient("weir:orders");
   await connected(client, [a, b]);
   const slow = [client.say("hold"), client.say("hold")];
-  await waitUntil("both hold one", 20_000, () => a.heldCount === 1 && b.heldCount === 1);
+  await waitUntil("both hold one", () => a.heldCount === 1 && b.heldCount === 1);
   b.kill();
-  await waitUntil("a has both", 20_000, () => a.heldCount === 2);
+  await waitUntil("a has both", () => a.heldCount === 2);
   a.release();
   expect(await Promise.all(slow)).toEqual(["a", "a"]);
   expect(mesh.inFlight()).toEqual({ a: 0, b: 0 });
@@ -198,5 +198,5 @@ test("no connection outlives its client, whatever came and went", async () => {
   mesh.has([endpointOf(a)]);
   expect(await client.say()).toBe("a");
   client.client.close();
-  await waitUntil("all are closed", 20_000, () => a.openCount + b.openCount === 0);
+  await waitUntil("all are closed", () => a.openCount + b.openCount === 0);
 });

@@ -5,8 +5,6 @@ import type { Mesh } from "../../../src/apps/library/main.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aMeshOf, echo, type SeenRequest } from "../../support/mesh/mesh-service.ts";
 
-const WITHIN_MS = 20_000;
-
 async function ask(mesh: Mesh, init: RequestInit): Promise<SeenRequest> {
   return (await (await mesh.fetch("http://echo.weir/a%20b?c=%2F#d", init)).json()) as SeenRequest;
 }
@@ -149,7 +147,7 @@ test("a request is aborted before, while and after it is answered, with the prog
   const during = new AbortController();
   const waiting = mesh.fetch("http://silent.weir/", { signal: during.signal });
   const failed = expect(waiting).rejects.toBe(reason);
-  await waitUntil("it has arrived", WITHIN_MS, () => begun === 1);
+  await waitUntil("it has arrived", () => begun === 1);
   during.abort(reason);
   await failed;
 
@@ -161,7 +159,7 @@ test("a request is aborted before, while and after it is answered, with the prog
 
   const stopped = await mesh.fetch(new Request("http://endless.weir/"));
   await stopped.body?.cancel();
-  await waitUntil("every connection is closed", WITHIN_MS, () => closed === 3);
+  await waitUntil("every connection is closed", () => closed === 3);
   expect(mesh.inFlight).toBe(0);
 });
 

@@ -12,6 +12,7 @@ import { request, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
 import type { ConnectOptions } from "../../../src/apps/library/main.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 const { NGHTTP2_CANCEL, NGHTTP2_REFUSED_STREAM } = constants;
@@ -157,7 +158,7 @@ test("a response that precedes the end of the upload is whole, and the upload is
   await closed.promise;
   await (await request(`${ORDERS}later`, { dispatcher })).body.dump();
   expect([statusCode, (await body.bytes()).length]).toEqual([413, 500_000]);
-  await expect.poll(() => endless.destroyed).toBe(true);
+  await waitUntil(() => expect(endless.destroyed).toBe(true));
 });
 
 test("a large upload does not fail the other requests of its connection", async () => {
@@ -234,7 +235,7 @@ test("cancelling a response cancels its stream", async () => {
     },
   ]);
   await (await mesh.fetch(ORDERS)).body?.cancel();
-  await expect.poll(() => served?.rstCode).toBe(NGHTTP2_CANCEL);
+  await waitUntil(() => expect(served?.rstCode).toBe(NGHTTP2_CANCEL));
 });
 
 const refuses: Serve = (stream) => stream.close(NGHTTP2_REFUSED_STREAM);
@@ -282,7 +283,7 @@ test("after a timeout, requests use a new connection", async () => {
   const silent = request(`${ORDERS}silent`, { dispatcher, method: "POST", headersTimeout: 50 });
   await expect(silent).rejects.toMatchObject({ code: "TIMEOUT" });
   expect((await mesh.fetch(ORDERS)).status).toBe(200);
-  await expect.poll(() => sockets[0]?.destroyed).toBe(true);
+  await waitUntil(() => expect(sockets[0]?.destroyed).toBe(true));
 });
 
 test("a server of HTTP/1.1 that is registered as http2 takes WebSockets, and fails requests", async () => {

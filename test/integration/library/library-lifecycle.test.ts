@@ -33,13 +33,9 @@ test("register keeps a lease, says how the instance is, and deregisters at the e
   const registration = await mesh.register({ service: "orders", id: "mine", port: 8_080 });
   expect(registration).toMatchObject({ id: "mine", status: "registered" });
   registration.setHealthy(false, "warming up");
-  await waitUntil("unhealthy", WITHIN_MS, async () =>
-    (await states(address)).includes("mine unhealthy"),
-  );
+  await waitUntil("unhealthy", async () => (await states(address)).includes("mine unhealthy"));
   registration.setHealthy(true);
-  await waitUntil("healthy", WITHIN_MS, async () =>
-    (await states(address)).includes("mine healthy"),
-  );
+  await waitUntil("healthy", async () => (await states(address)).includes("mine healthy"));
   expect(await registration.close()).toMatchObject({ outcome: "safe", pending: [] });
   expect(await states(address)).toEqual(["other healthy"]);
 });
@@ -56,7 +52,7 @@ test("close waits until a request of somebody else to its instance has ended", a
   const client = await aMesh(address);
   const server = await aMesh(address);
   const registration = await server.register({ service: "orders", id: "mine", port });
-  await waitUntil("both are known", WITHIN_MS, async () => {
+  await waitUntil("both are known", async () => {
     const pick = await client.pick("orders");
     pick.end("success");
     return pick.id === "mine";
@@ -73,9 +69,7 @@ test("close waits until a request of somebody else to its instance has ended", a
     isClosed = true;
     return report;
   });
-  await waitUntil("draining", WITHIN_MS, async () =>
-    (await states(address)).includes("mine draining"),
-  );
+  await waitUntil("draining", async () => (await states(address)).includes("mine draining"));
   expect(isClosed).toBe(false);
   finish();
   pick.end("success");
@@ -185,7 +179,7 @@ test("pick waits for an endpoint, counts it until its end, and goes elsewhere th
   });
   expect(first.load.inFlight).toBe(1);
   await registered(address, "b", 8_081);
-  await waitUntil("b is known", WITHIN_MS, async () => {
+  await waitUntil("b is known", async () => {
     using pick = await mesh.pick("orders", { tried: [first] });
     return pick.id === "b";
   });
@@ -207,7 +201,7 @@ test("pick: no endpoint in time, an unknown service, and an aborted wait", async
   const lease = { namespace: "default", service: "orders", instanceId: "a", registrationId: "" };
   (await mesh.pick("orders")).end("success");
   await api.registry.deregister({ lease });
-  await waitUntil("nobody is left", WITHIN_MS, () =>
+  await waitUntil("nobody is left", () =>
     mesh.pick("orders", { timeoutMs: 1 }).then(
       (pick) => pick.end("cancelled"),
       ({ code }: { code: string }) => code === "NO_ENDPOINT",
@@ -275,7 +269,6 @@ test("after close nothing keeps the process alive", async () => {
   const { address } = await aControlPlaneServer();
   const program = fileURLToPath(new URL("../../support/mesh/closing-program.ts", import.meta.url));
   const running = new RunningProcess(process.execPath, [program, address], {});
-  onTestFinished(() => void running.end("SIGKILL"));
   await running.line(/^closed$/m);
   // From here on, because the start takes as long as the machine likes. A handle that is left would hold the process.
   const patience = setTimeout(() => running.child.kill("SIGKILL"), 8_000);
@@ -298,7 +291,6 @@ test("a program that closes on signals leaves the mesh first, and ends its own s
       console.log("up");
     });`;
   const program = new RunningProcess(process.execPath, ["--input-type=module", "-e", script], {});
-  onTestFinished(() => void program.end("SIGKILL"));
   await program.line(/^up$/m);
   // Below npm one Ctrl-C comes twice.
   program.child.kill("SIGINT");

@@ -6,8 +6,6 @@ import { WebSocketServer } from "ws";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
-const WITHIN_MS = 20_000;
-
 /** Two servers of `orders` that answer with their name, and echo what they are sent. */
 async function twoServers(policy = "round_robin") {
   const { address } = await aControlPlaneServer();
@@ -225,11 +223,10 @@ test("a request is aborted while it waits for an answer, and while it waits for 
     const abort = new AbortController();
     const answer = mesh.fetch(`http://${host}/`, { signal: abort.signal });
     const failed = expect(answer).rejects.toThrow("enough");
-    if (host === "orders.weir")
-      await waitUntil("the request is sent", WITHIN_MS, () => mesh.inFlight === 1);
+    if (host === "orders.weir") await waitUntil("the request is sent", () => mesh.inFlight === 1);
     abort.abort(new Error("enough"));
     await failed;
-    await waitUntil("nothing is in flight", WITHIN_MS, () => mesh.inFlight === 0);
+    await waitUntil("nothing is in flight", () => mesh.inFlight === 0);
   }
 });
 
@@ -271,7 +268,7 @@ test.each([
   socket.send("hello");
   expect((await answered)[0]).toMatchObject({ data: "echo hello" });
   socket.close();
-  await waitUntil("nothing is in flight", WITHIN_MS, () => mesh.inFlight === 0);
+  await waitUntil("nothing is in flight", () => mesh.inFlight === 0);
 });
 
 test("whatever happens to many requests at once, nothing stays in flight and no connection leaks", async () => {
@@ -296,7 +293,7 @@ test("whatever happens to many requests at once, nothing stays in flight and no 
   expect(mesh.inFlight).toBe(0);
   await mesh.close();
   const open = () => new Promise<number>((resolve) => server.getConnections((_, n) => resolve(n)));
-  await waitUntil("every connection is closed", WITHIN_MS, async () => (await open()) === 0);
+  await waitUntil("every connection is closed", async () => (await open()) === 0);
 });
 
 test("open event streams do not take the connections of other requests", async () => {

@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
@@ -73,7 +74,9 @@ test("an inbound listener learns of its service's concurrency limit, and queues"
     await askHttp1(inbound, "/");
     return (await fetch(`http://${agent.adminAddress}/metrics`)).text();
   };
-  await expect.poll(metrics, { timeout: 20_000, interval: 200 }).toContain('limit="(concurrency)"');
+  await waitUntil(async () => expect(await metrics()).toContain('limit="(concurrency)"'), {
+    intervalMs: 200,
+  });
 
   const answers = [1, 2, 3].map(() => askHttp1(inbound, "/held"));
   expect(await Promise.race(answers)).toMatchObject({
@@ -81,7 +84,7 @@ test("an inbound listener learns of its service's concurrency limit, and queues"
     headers: { "x-weir-reason": "RL" },
   });
   for (const count of [1, 2]) {
-    await expect.poll(() => held.length, { timeout: 20_000 }).toBe(count);
+    await waitUntil(() => expect(held.length).toBe(count));
     held.at(-1)?.end();
   }
   expect((await Promise.all(answers)).map(({ status }) => status).sort()).toEqual([200, 200, 429]);
@@ -105,7 +108,7 @@ test("each visitor of a gateway has its own rate at the instances, and no refusa
     return `${status} ${body}`;
   };
   const refusal = "429 Error 429 (RL).\n";
-  await expect.poll(() => visit("192.0.2.1"), { timeout: 20_000 }).toBe(refusal);
+  await waitUntil(async () => expect(await visit("192.0.2.1")).toBe(refusal));
   expect(await visit("192.0.2.1", "/", askHttp2)).toBe(refusal);
   expect([await visit("192.0.2.2", "/a"), await visit("192.0.2.3", "/a")]).toEqual([
     "200 ",

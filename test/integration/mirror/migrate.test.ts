@@ -1,21 +1,12 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-
-/**
- * A mesh of its own is the registry that a team leaves: real clients take it for Consul and Eureka. `npm run test:clients --
- * migrate` has the real servers.
- */
-
-/** Only ends a wait for what never comes. */
-const WITHIN_MS = 20_000;
 
 const SHOP = { Name: "Shop_Users", ID: "users-1", Address: "127.0.0.1", Port: 7001, Tags: ["v1"] };
 
 function aMigration(args: readonly string[]): WeirProcess {
   const migration = new WeirProcess(["migrate", ...args]);
-  onTestFinished(async () => void (await migration.end("SIGKILL")));
   return migration;
 }
 
@@ -58,7 +49,7 @@ test("programs find each other while one moves from Consul to Weir and back", as
     consulAt(weir.compatListeners.consul),
   ];
   const both = (wanted: string, service = SHOP.Name) =>
-    waitUntil(`both list "${wanted}" of ${service}`, WITHIN_MS, async () => {
+    waitUntil(`both list "${wanted}" of ${service}`, async () => {
       return (await there.find(service)) === wanted && (await here.find(service)) === wanted;
     });
   await there.register();
@@ -101,7 +92,7 @@ test("Eureka's clients find the instances of both sides, under the names that th
   const command = ["eureka", "--from", there ?? "", "--server", weir.address];
   const migration = aMigration([...command, "--run"]);
   const all = ["order_service 7001", "orders 8081"];
-  await waitUntil("both sides list both services", WITHIN_MS, async () => {
+  await waitUntil("both sides list both services", async () => {
     const lists = [await listed(there), await listed(here)];
     return lists.every((list) => list.join() === all.join());
   });

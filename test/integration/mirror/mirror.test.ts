@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, registered } from "../../support/mesh/mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
@@ -8,11 +8,6 @@ import {
   hasEtcd,
   hasZookeeper,
 } from "../../support/third-party/other-registries.ts";
-
-/** Mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real programs. */
-
-/** Only ends a wait for what never comes. */
-const WITHIN_MS = 20_000;
 
 const REGISTRIES = [
   {
@@ -33,7 +28,6 @@ const REGISTRIES = [
 
 async function aMirror(args: readonly string[]): Promise<WeirProcess> {
   const mirror = new WeirProcess(["mirror", ...args]);
-  onTestFinished(async () => void (await mirror.end("SIGKILL")));
   await mirror.line(/connected to the other registry/);
   return mirror;
 }
@@ -59,7 +53,7 @@ for (const { kind, isInstalled, start, folder, theirs } of REGISTRIES) {
         .sort()
         .join(" ");
     const become = (weir: string, entries: string) =>
-      waitUntil(`Weir lists ${weir}, ${kind} lists ${entries}`, WITHIN_MS, async () => {
+      waitUntil(`Weir lists ${weir}, ${kind} lists ${entries}`, async () => {
         return (await inWeir()) === weir && (await inOther()) === entries;
       });
     const mark = "weir:default.orders:";

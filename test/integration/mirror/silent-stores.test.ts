@@ -12,9 +12,8 @@ import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { hasEtcd } from "../../support/third-party/other-registries.ts";
-
-const PATIENT = { timeout: 40_000 };
 
 /** Opens a session. @returns what it has reported so far */
 function follow(store: EntryStore): string[] {
@@ -43,7 +42,7 @@ test("a ZooKeeper that stops answering is noticed, although pings still leave", 
   const news = follow(
     zookeeperStore([`127.0.0.1:${(server.address() as AddressInfo).port}`], clock),
   );
-  await expect.poll(() => news, PATIENT).toEqual(["listed"]);
+  await waitUntil(() => expect(news).toEqual(["listed"]));
   clock.advance(7_000);
   expect(news).toEqual(["listed"]);
   clock.advance(2_000);
@@ -68,18 +67,15 @@ test.skipIf(!hasEtcd)(
         Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
         {},
       );
-      onTestFinished(async () => void (await etcd.end("SIGKILL")));
       return etcd;
     });
     await Promise.all(running.map((etcd) => etcd.line(/ready to serve client requests/)));
     const servers = members.map(({ client }) => new URL(client).host);
     const access = controlPlaneAccess({}, systemClock, quietLog);
     const news = follow(etcdStore({ servers, access, user: undefined, clock: systemClock }));
-    await expect.poll(() => news, PATIENT).toEqual(["listed"]);
+    await waitUntil(() => expect(news).toEqual(["listed"]));
     await running[1]?.end("SIGKILL");
-    await expect
-      .poll(() => news, PATIENT)
-      .toEqual(["listed", expect.stringContaining("no leader")]);
+    await waitUntil(() => expect(news).toEqual(["listed", expect.stringContaining("no leader")]));
   },
   180_000,
 );

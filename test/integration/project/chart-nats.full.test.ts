@@ -68,7 +68,6 @@ class NatsPod {
       env,
       detached: true,
     });
-    onTestFinished(async () => void (await server.end("SIGKILL")));
     return server;
   }
 

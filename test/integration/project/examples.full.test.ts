@@ -16,8 +16,6 @@ import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 /** A build and a start on a busy machine. */
 const BUILD_TIMEOUT_MS = 600_000;
 
-const JOINED_TIMEOUT_MS = 15_000;
-
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
 let folder: string;
@@ -77,14 +75,14 @@ async function endpointsOf(service: string): Promise<readonly { readonly state: 
 }
 
 async function joined(service: string, count = 1): Promise<void> {
-  await waitUntil(`${count} healthy of ${service}`, JOINED_TIMEOUT_MS, async () => {
+  await waitUntil(`${count} healthy of ${service}`, async () => {
     const endpoints = await endpointsOf(service);
     return endpoints.filter(({ state }) => state === "healthy").length === count;
   });
 }
 
 async function left(service: string): Promise<void> {
-  await waitUntil(`nothing left of ${service}`, JOINED_TIMEOUT_MS, async () => {
+  await waitUntil(`nothing left of ${service}`, async () => {
     return (await endpointsOf(service).catch(() => [])).length === 0;
   });
 }
@@ -144,7 +142,7 @@ test.skipIf(!hasPython)(
     const address = await addressOf(agent);
     const registered = startDocumented("register", port);
     await joined("greetings");
-    await waitUntil("the Python service listens", JOINED_TIMEOUT_MS, async () => {
+    await waitUntil("the Python service listens", async () => {
       return (await askThrough(address, "greetings")) === "200 greetings from Python\n";
     });
     await registered.end();

@@ -13,11 +13,6 @@ import { natsCredentials } from "../../support/nats/nats-credentials.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** docs/tasks/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
-
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 25_000;
-
 const DOC = "docs/tasks/nats.md";
 
 beforeEach(() => {
@@ -83,20 +78,20 @@ async function replicasWork(flags: Readonly<Record<string, string>>): Promise<vo
     one.close();
     two.close();
   });
-  await waitUntil("both see two members in sync", LIMIT_MS, async () => {
+  await waitUntil("both see two members in sync", async () => {
     const views = await Promise.all([one.admin.listMembers({}), two.admin.listMembers({})]);
     return views.every(({ members, isSynced }) => members.length === 2 && isSynced);
   });
   const policy = { namespace: "default", service: "orders", balancing: "peak_ewma" };
   const unset = { etag: "", revision: 0n, changedAt: undefined, changedBy: "" };
   const request = { policy: { ...policy, ...unset }, validateOnly: false, requestId: "once" };
-  await waitUntil("a policy is stored", LIMIT_MS, async () => {
+  await waitUntil("a policy is stored", async () => {
     return await one.policies.applyPolicy(request);
   });
-  await waitUntil("the other replica was told", LIMIT_MS, async () => {
+  await waitUntil("the other replica was told", async () => {
     return (await two.policies.listPolicies({ namespace: "" })).policies.length === 1;
   });
-  await waitUntil("one of them leads", LIMIT_MS, async () => {
+  await waitUntil("one of them leads", async () => {
     return (await one.admin.listMembers({})).leader !== "";
   });
   for (const api of [one, two]) {
@@ -185,7 +180,7 @@ describe.skipIf(findNatsServer() === undefined)("the configurations of docs/task
     const { grpcAddress } = await aReplica("one", flagsOf("password", files));
     const api = connectApi(grpcAddress);
     onTestFinished(() => api.close());
-    const denied = await waitUntil("it is told", LIMIT_MS, async () => {
+    const denied = await waitUntil("it is told", async () => {
       const { bus } = await api.admin.listMembers({});
       return bus?.denied.find(({ subject }) => subject.startsWith("weir.prod."));
     });

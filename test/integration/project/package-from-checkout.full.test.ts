@@ -1,6 +1,6 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { loadedFiles } from "../../support/control-plane/dashboard-files.ts";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -17,7 +17,6 @@ import { aCollector } from "../../support/telemetry/collector.ts";
 
 /** Installing and compiling on a busy machine. */
 const INSTALL_TIMEOUT_MS = 600_000;
-const WITHIN_MS = 60_000;
 
 const QUIET = ["--prefer-offline", "--no-audit", "--no-fund"];
 
@@ -41,7 +40,6 @@ async function installGlobally(what: string): Promise<string> {
 function start(weir: string, args: readonly string[]): RunningProcess {
   const options = { cwd: scratchFolder(), env: terminalEnvironment(), detached: true };
   const process = new RunningProcess(weir, args, options);
-  onTestFinished(async () => void (await process.end("SIGKILL")));
   return process;
 }
 
@@ -63,10 +61,10 @@ async function expectCommandWorks(weir: string): Promise<string> {
     ...["--listen", `127.0.0.1:${listen}`, "--admin", "127.0.0.1:0", "--traces", collector.url],
   ]);
   const headers = { host: "orders.weir", traceparent: `00-${TRACE}-b7ad6b7169203331-01` };
-  await waitUntil("the agent relays", WITHIN_MS, async () => {
+  await waitUntil("the agent relays", async () => {
     return (await ask({ port: listen }, { headers })).body === "served";
   });
-  await waitUntil("a span", WITHIN_MS, () => collector.spans.length > 0);
+  await waitUntil("a span", () => collector.spans.length > 0);
   expect(collector.spans[0]).toMatchObject({ traceId: TRACE, serviceName: "weir-agent" });
   return controlPlane;
 }
@@ -94,7 +92,7 @@ test(
     await expectLibraryWorks(project, await expectCommandWorks(weir));
     const global = await installGlobally(tarball);
     await expectCommandWorks(global);
-    await start(global, ["demo"]).line(/Three services are running/, WITHIN_MS);
+    await start(global, ["demo"]).line(/Three services are running/);
   },
   INSTALL_TIMEOUT_MS,
 );

@@ -125,7 +125,7 @@ test("a connection that times out fails no waiting request while another connect
   const stream = client.start({ path: "/stream" }).on("error", () => {});
   await once(stream.end(), "data");
   const first = client.ask();
-  await waitUntil("the second connection is open", 20_000, () => count >= 2);
+  await waitUntil("the second connection is open", () => count >= 2);
   proxy.service.setSettings({ ...proxy.service.settings, connectTimeoutMs: 20_000 });
   expect((await client.ask()).body).toBe("ok");
   await first;

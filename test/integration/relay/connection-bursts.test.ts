@@ -6,6 +6,7 @@ import { splitHostPort } from "../../../src/core/model/host-port.ts";
 import { Admission } from "../../../src/io/listener/admission.ts";
 import { CAN_SHARE_PORTS } from "../../../src/io/listener/bound-port.ts";
 import { listen } from "../../../src/io/listener/listen.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 
 const BURST = 80;
 
@@ -55,6 +56,6 @@ test.runIf(CAN_SHARE_PORTS)(
     // Node has connected by then, and not yet accepted.
     await new Promise((resolve) => process.nextTick(resolve));
     await former.stop();
-    await expect.poll(() => accepted).toEqual({ former: 0, next: BURST });
+    await waitUntil(() => expect(accepted).toEqual({ former: 0, next: BURST }));
   },
 );

@@ -14,7 +14,7 @@ import { clientOf, proxyToGrpc } from "../../support/proxy/relayed-grpc.ts";
 const PATIENCE_MS = 20_000;
 
 function nothingInFlight(proxy: TestProxy): Promise<unknown> {
-  return waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+  return waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
 }
 
 function sayOften(client: EchoClient, count: number, request = "hello"): Promise<string[]> {
@@ -41,7 +41,7 @@ test("a deadline that passes ends the call at the client and at the service", as
   const answer = clientOf(proxy).say("hello", { deadlineMs: 2_000 });
   expect(await answer).toMatch(/^4: /);
   await nothingInFlight(proxy);
-  await waitUntil("the service gives up", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await waitUntil("the service gives up", () => server.calls[0]?.cancelled);
   expect(proxy.service.stats).toMatchObject({ failed: 1, cancelled: 0 });
 });
 
@@ -60,12 +60,12 @@ test("a unary call that its client cancels ends at the service", async () => {
   const proxy = await proxyToGrpc([server]);
   const answer = new Promise<string>((resolve) => {
     const call = clientOf(proxy).start("hello", resolve);
-    void waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1).then(() =>
-      call.cancel(),
+    void waitUntil("it arrived", () => server.calls.length === 1, { timeoutMs: PATIENCE_MS }).then(
+      () => call.cancel(),
     );
   });
   expect(await answer).toMatch(/^1: /);
-  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await waitUntil("the service hears it", () => server.calls[0]?.cancelled);
   await nothingInFlight(proxy);
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
@@ -76,9 +76,9 @@ test("a stream that its client cancels ends at the service", async () => {
   const call = clientOf(proxy).bidi();
   call.on("error", () => undefined);
   call.write("hello");
-  await waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1);
+  await waitUntil("it arrived", () => server.calls.length === 1);
   call.cancel();
-  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await waitUntil("the service hears it", () => server.calls[0]?.cancelled);
   await nothingInFlight(proxy);
 });
 
@@ -89,10 +89,10 @@ test("a client that goes away takes its calls with it", async () => {
   const call = client.bidi();
   call.on("error", () => undefined);
   call.write("hello");
-  await waitUntil("it arrived", PATIENCE_MS, () => server.calls.length === 1);
+  await waitUntil("it arrived", () => server.calls.length === 1);
   call.cancel();
   client.client.close();
-  await waitUntil("the service hears it", PATIENCE_MS, () => server.calls[0]?.cancelled);
+  await waitUntil("the service hears it", () => server.calls[0]?.cancelled);
   await nothingInFlight(proxy);
 });
 
@@ -131,7 +131,7 @@ test("calls at once on one connection go to all endpoints alike", async () => {
   const proxy = await proxyToGrpc(servers);
   const answers = sayOften(clientOf(proxy), 100, "hold");
   const held = () => servers.map(({ heldCount }) => heldCount);
-  await waitUntil("all have arrived", PATIENCE_MS, () => held().reduce((a, b) => a + b) === 100);
+  await waitUntil("all have arrived", () => held().reduce((a, b) => a + b) === 100);
   expect(held()).toEqual([25, 25, 25, 25]);
   for (const server of servers) server.release();
   expect((await answers).toSorted()).toEqual(
@@ -152,7 +152,7 @@ test("a server that shuts down gracefully loses no call, before, while and after
   const proxy = await proxyToGrpc([leaving, staying]);
   const client = clientOf(proxy);
   const slow = sayOften(client, 10, "hold");
-  await waitUntil("calls are under way", PATIENCE_MS, () => held.length + staying.heldCount === 10);
+  await waitUntil("calls are under way", () => held.length + staying.heldCount === 10);
   const quick: Promise<string[]>[] = [];
   const gone = new Promise<unknown>((resolve) => leaving.server.tryShutdown(resolve));
   for (let round = 0; round < 20; round++) {
@@ -175,7 +175,7 @@ test("an endpoint that dies ends its calls, and the next ones go elsewhere", asy
   const proxy = await proxyToGrpc([a, b]);
   const client = clientOf(proxy);
   const held = sayOften(client, 2, "hold");
-  await waitUntil("both are asked", PATIENCE_MS, () => a.heldCount === 1 && b.heldCount === 1);
+  await waitUntil("both are asked", () => a.heldCount === 1 && b.heldCount === 1);
   a.kill();
   // Nobody knows whether it was carried out: only its client may repeat it.
   const { length } = await sayOften(client, 20).then((all) => all.filter((one) => one === "b"));

@@ -10,10 +10,6 @@ import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/ht
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
-/** Clients and services that speak different versions of HTTP. */
-
-const PATIENCE_MS = 20_000;
-
 async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)]);
   onTestFinished(() => proxy.stop());
@@ -108,7 +104,7 @@ test("HTTP/2 to HTTP/1.1: an answer before the end of its request ends it", asyn
   onTestFinished(() => proxy.stop());
   const upload = new Http2Client(proxy).start({ method: "POST" });
   expect(Buffer.concat(await upload.toArray()).toString()).toBe("too much");
-  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+  await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
 });
 
 test("HTTP/2 to HTTP/1.1: nothing is kept of requests that failed", async () => {
@@ -197,8 +193,8 @@ test("HTTP/1.1 to HTTP/2: a response before the end of its request keeps the con
     received += piece;
   });
   socket.write("POST /a HTTP/1.1\r\nhost: orders.weir\r\ncontent-length: 1\r\n\r\n");
-  await waitUntil("the first is answered", PATIENCE_MS, () => received.endsWith("0\r\n\r\n"));
+  await waitUntil("the first is answered", () => received.endsWith("0\r\n\r\n"));
   socket.write("xGET /b HTTP/1.1\r\nhost: orders.weir\r\n\r\n");
-  await waitUntil("the second is answered", PATIENCE_MS, () => received.includes("got /b"));
+  await waitUntil("the second is answered", () => received.includes("got /b"));
   expect(received.match(/200 OK/g)).toHaveLength(2);
 });

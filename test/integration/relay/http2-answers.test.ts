@@ -14,10 +14,6 @@ import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
-/** Answers of HTTP/2 that no program of good faith gives. */
-
-const PATIENCE_MS = 20_000;
-
 type Part = Omit<Frame, "id">;
 
 function headers(fields: Readonly<Record<string, string>>, isEnd = false): Part {
@@ -87,7 +83,7 @@ test.each([
   const isBroken = () => false;
   expect(await ask(proxy).then(isWhole, isBroken)).toBe(false);
   expect(await new Http2Client(proxy).ask().then(isWhole, isBroken)).toBe(false);
-  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+  await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
 });
 
 test.each([
@@ -98,7 +94,7 @@ test.each([
   const { proxy, endpoint } = await proxyTo(answer);
   await ask(proxy).catch(() => undefined);
   const isClosed = () => endpoint.received.includes(RESET_OF_FIRST);
-  await waitUntil("the endpoint is told", PATIENCE_MS, isClosed);
+  await waitUntil("the endpoint is told", isClosed);
   expect(proxy.path.inFlight).toBe(0);
 });
 

@@ -15,9 +15,6 @@ import { ask } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** Windows grow with the distance, and within bounds. */
-
-const PATIENCE_MS = 60_000;
 const MB = 1_000_000;
 const PIECE = Buffer.alloc(50_000, "x");
 
@@ -69,7 +66,7 @@ async function warmProxy() {
 
 /** Other clients are served, until nothing else moves. @returns what has arrived since the call. */
 async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, start: number) {
-  await waitUntil("nothing moves", PATIENCE_MS, async () => {
+  await waitUntil("nothing moves", async () => {
     const before = link.receivedBytes;
     for (let count = 0; count < 2; count++)
       expect((await ask(proxy, { path: "/0" })).status).toBe(200);
@@ -78,8 +75,7 @@ async function untilStalled(proxy: TestProxy, link: { receivedBytes: number }, s
   return link.receivedBytes - start;
 }
 
-const nothingIsHeld = () =>
-  waitUntil("nothing is held", PATIENCE_MS, () => agentBudget.usedBytes === 0);
+const nothingIsHeld = () => waitUntil("nothing is held", () => agentBudget.usedBytes === 0);
 
 test("an HTTP/2 client that stops reading holds no more than its budget", async () => {
   const { link, proxy } = await warmProxy();
@@ -127,7 +123,7 @@ test("an upload from a distant client gets a larger window, and frees it when it
   const upload = new Http2Client({ url: `http://127.0.0.1:${link.port}` }).start({ method: "PUT" });
   upload.on("error", () => {});
   Readable.from(Array.from({ length: 2_000 }, () => PIECE)).pipe(upload);
-  await waitUntil("the window has grown", PATIENCE_MS, () => agentBudget.usedBytes > 200_000);
+  await waitUntil("the window has grown", () => agentBudget.usedBytes > 200_000);
   upload.destroy(new Error("cancelled"));
   await nothingIsHeld();
 });

@@ -12,10 +12,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 
-/** HTTP/2 that is not gRPC, between programs that speak it. */
-
-const PATIENCE_MS = 20_000;
-
 type Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
 async function proxyTo(...listeners: readonly Listener[]): Promise<TestProxy> {
@@ -151,11 +147,11 @@ test("a request that its client gives up ends at the service", async () => {
   const stream = new Http2Client(proxy).start({ method: "POST" });
   stream.on("error", () => undefined);
   stream.write("the beginning");
-  await waitUntil("it is under way", PATIENCE_MS, () => proxy.path.inFlight === 1);
-  await waitUntil("the endpoint has it", PATIENCE_MS, () => hasArrived);
+  await waitUntil("it is under way", () => proxy.path.inFlight === 1);
+  await waitUntil("the endpoint has it", () => hasArrived);
   stream.close(8);
-  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
-  await waitUntil("the service hears it", PATIENCE_MS, () => isAborted);
+  await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
+  await waitUntil("the service hears it", () => isAborted);
 });
 
 test("clients and services may remember as few headers as they like", async () => {
@@ -194,7 +190,7 @@ test("an answer that its client does not read ends, and is not the endpoint's fa
   const stream = new Http2Client(proxy).start();
   stream.on("error", () => undefined);
   stream.end();
-  await waitUntil("it is given up", PATIENCE_MS, () => proxy.service.stats.cancelled === 1);
+  await waitUntil("it is given up", () => proxy.service.stats.cancelled === 1);
   expect(proxy.service.stats).toMatchObject({ failed: 0, inFlight: 0 });
 });
 

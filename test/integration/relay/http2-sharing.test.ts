@@ -59,7 +59,7 @@ test("a body that its service does not read holds back no other one", async () =
   const slow = Array.from({ length: 10 }, () =>
     new Http2Client(proxy).ask({ method: "POST", path: "/long", body: LONG }),
   );
-  await waitUntil("all have begun", PATIENCE_MS, () => waiting.length === slow.length);
+  await waitUntil("all have begun", () => waiting.length === slow.length);
   const client = new Http2Client(proxy);
   for (let count = 0; count < 20; count++) {
     const answer = await client.ask({ method: "POST", body: LONG.slice(0, 300_000) });
@@ -82,7 +82,7 @@ test("a client that leaves in the middle of its answer takes nothing from the ot
     else client.session.destroy();
   }
   expect((await new Http2Client(proxy).ask()).body.length).toBe(LONG.length);
-  await waitUntil("nothing is in flight", PATIENCE_MS, () => proxy.path.inFlight === 0);
+  await waitUntil("nothing is in flight", () => proxy.path.inFlight === 0);
 });
 
 test.each([
@@ -105,7 +105,7 @@ test.each([
   const answers = Promise.all(Array.from({ length: 20 }, () => client.say("hold"))).finally(() => {
     isOver = true;
   });
-  await waitUntil("all are answered", PATIENCE_MS, () => {
+  await waitUntil("all are answered", () => {
     for (const answer of held.splice(0)) answer();
     return isOver;
   });
@@ -155,7 +155,7 @@ test.runIf(IS_LINUX)("an agent that hands its port over fails no call", async ()
   const old = await proxyToGrpc([a], listen);
   const client = clientOf(old);
   const held = Array.from({ length: 5 }, () => client.say("hold"));
-  await waitUntil("calls are under way", PATIENCE_MS, () => a.heldCount === 5);
+  await waitUntil("calls are under way", () => a.heldCount === 5);
   await proxyToGrpc([a], { ...listen, listen: old.address });
   const stopped = old.listener.stop(PATIENCE_MS);
   const answers: string[] = [];
@@ -221,7 +221,7 @@ test("a client that cancels thousands of requests ends no stream of another one"
   for (let round = 0; round < 25; round++) {
     const client = new Http2Client(proxy);
     for (let at = 0; at < 50; at++) client.start().on("error", () => undefined);
-    await waitUntil("all have arrived", PATIENCE_MS, () => count === 1 + 50 * (round + 1));
+    await waitUntil("all have arrived", () => count === 1 + 50 * (round + 1));
     client.session.destroy();
   }
   other.end("here");
@@ -235,11 +235,11 @@ test("a frozen instance ends the calls of a client with keepalive, and no others
   onTestFinished(() => proxy.stop());
   const patient = clientOf(proxy).say();
   const pinging = clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
-  await waitUntil("both have arrived", PATIENCE_MS, () => proxy.service.stats.inFlight === 2);
+  await waitUntil("both have arrived", () => proxy.service.stats.inFlight === 2);
   const target = proxy.service.targetOf(orders, "grpc");
   const pool = target && proxy.pools.http2.poolFor(target);
   // Each sweep is a second.
-  await waitUntil("one has ended", PATIENCE_MS, () => {
+  await waitUntil("one has ended", () => {
     pool?.sweep();
     return proxy.service.stats.inFlight < 2;
   });
@@ -255,11 +255,11 @@ test("a silent instance that answers probes keeps its calls", async () => {
   const proxy = await startProxy([orders]);
   onTestFinished(() => proxy.stop());
   void clientOf(proxy, { "grpc.keepalive_time_ms": 20 }).say();
-  await waitUntil("it is connected", PATIENCE_MS, () => sessions.size === 1);
+  await waitUntil("it is connected", () => sessions.size === 1);
   let probeCount = 0;
   for (const session of sessions) session.on("remoteSettings", () => probeCount++);
   const target = proxy.service.targetOf(orders, "grpc");
-  await waitUntil("a minute has passed", PATIENCE_MS, () => {
+  await waitUntil("a minute has passed", () => {
     if (target !== undefined) proxy.pools.http2.poolFor(target).sweep();
     return probeCount >= 10;
   });

@@ -4,6 +4,7 @@ import { openListenerSecurity } from "../../../src/io/listener-security.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   endpointAt,
   sendRaw,
@@ -44,7 +45,7 @@ test("a client that leaves while it waits leaves no connection behind", async ()
   socket.end(GET);
   // Its half of the connection is still open: only the agent can end this.
   await closed(socket.resume().once("end", () => socket.destroy()));
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
 test("requests that a client sent before it closed its side are all answered", async () => {
@@ -81,7 +82,7 @@ test("an endpoint that refuses an upload and closes is heard", async () => {
     const { socket, received } = client(proxy.port);
     socket.write(`POST / HTTP/1.1\r\n${HOST}Content-Length: 20000000\r\n\r\n`);
     const sending = setInterval(() => socket.writable && socket.write("x".repeat(200_000)), 1);
-    await expect.poll(received).toMatch(/^HTTP\/1\.1 413 Too Large[\s\S]*big$/);
+    await waitUntil(() => expect(received()).toMatch(/^HTTP\/1\.1 413 Too Large[\s\S]*big$/));
     clearInterval(sending);
     socket.destroy();
   }
@@ -118,7 +119,7 @@ test("a connection that waited for a slow client serves the next one", async () 
   slow.socket.pause();
   slow.socket.write("rest");
   setTimeout(() => slow.socket.resume(), 50);
-  await expect.poll(() => slow.received().endsWith(body)).toBe(true);
+  await waitUntil(() => expect(slow.received().endsWith(body)).toBe(true));
   const answer = await sendRaw(
     proxy.port,
     GET.replace("\r\n\r\n", "\r\nConnection: close\r\n\r\n"),
@@ -141,10 +142,10 @@ test("a tunnel goes on when its client reads again, and breaks when its endpoint
   await new Promise((resolve) => socket.once("data", resolve));
   socket.pause();
   setTimeout(() => socket.resume(), 300);
-  await expect.poll(() => received().length).toBeGreaterThan(bytes);
+  await waitUntil(() => expect(received().length).toBeGreaterThan(bytes));
   socket.write("break");
   expect((await broke).message).toContain("ECONNRESET");
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
 test("a listener with TLS ends although a client never shook hands", async () => {
@@ -196,7 +197,7 @@ test("a POST that meets the end of a kept connection is asked again by its clien
   const { socket, received } = client(proxy.port);
   const post = `POST / HTTP/1.1\r\n${HOST}Content-Length: 5\r\n\r\n`;
   socket.write(`${post}first`);
-  await expect.poll(received).toMatch(/ok$/);
+  await waitUntil(() => expect(received()).toMatch(/ok$/));
   socket.write(`${post}again`);
   await closed(socket);
   expect(received().match(/HTTP\/1\.1/g)).toHaveLength(1);

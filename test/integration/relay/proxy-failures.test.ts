@@ -1,5 +1,6 @@
 import { request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
 import {
   closedPort,
@@ -163,6 +164,6 @@ test("a client that leaves takes its request along", async () => {
   await arrived;
   request.destroy();
   await upstreamClosed;
-  await expect.poll(() => proxy.service.stats).toMatchObject({ cancelled: 1, failed: 0 });
+  await waitUntil(() => expect(proxy.service.stats).toMatchObject({ cancelled: 1, failed: 0 }));
   expect(proxy.accessLines).toContainEqual(expect.objectContaining({ flags: "DC", status: 0 }));
 });

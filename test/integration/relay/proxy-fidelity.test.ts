@@ -1,5 +1,6 @@
 import { connect } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, sendRaw, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { always, rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
@@ -131,7 +132,7 @@ test("an upload is passed on piece by piece, as it comes", async () => {
   socket.write(`POST / HTTP/1.1\r\n${HOST}Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n`);
   for (const piece of ["2\r\nab\r\n", "1\r\nc\r\n"]) {
     socket.write(piece);
-    await expect.poll(() => endpoint.received.endsWith(piece)).toBe(true);
+    await waitUntil(() => expect(endpoint.received.endsWith(piece)).toBe(true));
   }
   socket.write("0\r\n\r\n");
   await new Promise((resolve) => socket.on("close", resolve));

@@ -3,13 +3,11 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect, type Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { IS_LINUX } from "../../support/harness/requirements.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 /** Long against the requests of these tests: nothing should wait for it. */
 const GRACE_MS = 20_000;
-
-/** A busy machine may serve few of them in a second. */
-const PATIENCE_MS = 20_000;
 
 /** Clients that ask without a pause, each on a connection that it keeps. */
 const CLIENT_COUNT = 8;
@@ -64,8 +62,7 @@ test.runIf(IS_LINUX)(
       agent.destroy();
     };
     const clients = Array.from({ length: CLIENT_COUNT }, client);
-    const reach = (total: number) =>
-      expect.poll(() => count.total, { timeout: PATIENCE_MS }).toBeGreaterThan(total);
+    const reach = (total: number) => waitUntil(() => expect(count.total).toBeGreaterThan(total));
     await reach(200);
     const successor = await proxyTo(endpoint, former.address, true);
     cleanups.push(() => successor.listener.stop(0));
@@ -161,12 +158,12 @@ test("a client whose answer ends during the stop can ask once more", async () =>
   });
   const get = (path: string) => socket.write(`GET ${path} HTTP/1.1\r\nHost: orders.weir\r\n\r\n`);
   get("/");
-  await expect.poll(() => received).toContain("begun");
+  await waitUntil(() => expect(received).toContain("begun"));
   const stopped = proxy.listener.stop(GRACE_MS, 10);
   await new Promise((resolve) => setTimeout(resolve, 100));
   for (const finish of waiting) finish();
-  await expect.poll(() => received).toContain("0\r\n\r\n");
+  await waitUntil(() => expect(received).toContain("0\r\n\r\n"));
   get("/next");
-  await expect.poll(() => received).toContain("next");
+  await waitUntil(() => expect(received).toContain("next"));
   await stopped;
 });

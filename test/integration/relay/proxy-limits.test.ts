@@ -1,6 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { ServiceSettings } from "../../../src/data-plane/upstream/upstream-service.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
@@ -65,7 +66,7 @@ test("a request that finds all connections in use is told so, and others wait fo
     retryAttempts: 0,
   });
   const first = ask(proxy);
-  await expect.poll(() => waiting.length).toBe(1);
+  await waitUntil(() => expect(waiting.length).toBe(1));
   const { status, headers, body } = await ask(proxy);
   expect(status).toBe(503);
   expect(headers["x-weir-reason"]).toBe("UO");
@@ -73,7 +74,7 @@ test("a request that finds all connections in use is told so, and others wait fo
   const third = ask(proxy);
   for (const answer of waiting.splice(0)) answer();
   expect((await first).body).toBe("late");
-  await expect.poll(() => waiting.length).toBe(1);
+  await waitUntil(() => expect(waiting.length).toBe(1));
   for (const answer of waiting.splice(0)) answer();
   expect((await third).body).toBe("late");
 });
@@ -88,7 +89,7 @@ test("an answer that stops in the middle breaks off", async () => {
   );
   await expect(ask(proxy)).rejects.toThrow("aborted");
   expect(proxy.accessLines).toContainEqual(expect.objectContaining({ flags: "UR", status: 200 }));
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
 test("a short answer that comes slowly comes whole", async () => {
@@ -119,6 +120,6 @@ test("open event streams do not take the connections of other requests", async (
     onTestFinished(() => void socket.resetAndDestroy());
     socket.write("GET /events HTTP/1.1\r\nHost: orders.weir\r\n\r\n");
   }
-  await expect.poll(() => streamCount).toBe(6);
+  await waitUntil(() => expect(streamCount).toBe(6));
   expect((await ask(proxy)).body).toBe("page");
 });

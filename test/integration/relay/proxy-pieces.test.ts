@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { Random } from "../../../src/core/model/random.ts";
 import { mutatedRequests } from "../../fuzz/mutations.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy, startServer } from "../../support/proxy/proxy.ts";
 
 const CLIENTS = 600;
@@ -78,7 +79,7 @@ test("whatever clients and endpoints do, nothing stays in flight and no connecti
       await misbehave(proxy.port, random);
   };
   await Promise.all(Array.from({ length: AT_ONCE }, one));
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
   expect(proxy.service.stats.inFlight).toBe(0);
   for (const load of proxy.service.loads) expect(load.inFlight).toBe(0);
   // Requests got through, or this would show nothing.

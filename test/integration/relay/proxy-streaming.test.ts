@@ -3,6 +3,7 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { afterEach, expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
 const MIB = 1024 * 1024;
@@ -160,7 +161,7 @@ test("a response before the upload's end leaves the connection usable", async ()
   });
   const head = `POST / HTTP/1.1\r\nHost: orders.weir\r\nContent-Length: ${2 * MIB}\r\n\r\n`;
   socket.write(head + "x".repeat(MIB));
-  await expect.poll(() => received).toContain("too large");
+  await waitUntil(() => expect(received).toContain("too large"));
   socket.write("x".repeat(MIB));
   socket.write("GET / HTTP/1.1\r\nHost: orders.weir\r\nConnection: close\r\n\r\n");
   await new Promise((resolve) => socket.on("close", resolve));
@@ -192,5 +193,5 @@ test("an upload that is cut reaches the endpoint as a cut, not as a whole reques
   await begun;
   request.destroy();
   expect(await outcome).toBe("cut");
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   endpointAt,
   sendRaw,
@@ -141,7 +142,7 @@ test.each([
   // One answer, and nothing that an endpoint took for a request.
   expect(received.match(/HTTP\/1\.1 \d/g)).toHaveLength(1);
   expect(asked).toEqual([]);
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
 test("a head beyond the limit is a 431", async () => {

@@ -1,6 +1,7 @@
 import { request as httpRequest } from "node:http";
 import { afterEach, expect, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   closedPort,
   endpointAt,
@@ -64,7 +65,7 @@ test("a WebSocket carries messages both ways and counts as in flight until it cl
   const closed = once(socket, "close");
   socket.close();
   await closed;
-  await expect.poll(inFlight).toBe(0);
+  await waitUntil(() => expect(inFlight()).toBe(0));
   expect(proxy.path.inFlight).toBe(0);
   expect(proxy.accessLines).toContainEqual(
     expect.objectContaining({ status: 101, path: "/chat", endpoint: "orders-0", flags: "" }),
@@ -155,7 +156,7 @@ test("the end of an endpoint ends the client's side", async () => {
   const proxy = await proxyTo([port]);
   const socket = open(proxy);
   await once(socket, "close");
-  await expect.poll(() => proxy.path.inFlight).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });
 
 test("WebSockets leave the connections for requests free", async () => {
@@ -167,5 +168,5 @@ test("WebSockets leave the connections for requests free", async () => {
   const request = "GET / HTTP/1.1\r\nhost: orders.weir\r\nconnection: close\r\n\r\n";
   expect(await sendRaw(proxy.port, request)).toMatch(/^HTTP\/1.1 200 .*plain$/s);
   for (const socket of sockets) socket.close();
-  await expect.poll(() => proxy.path.inFlight, { timeout: 20_000 }).toBe(0);
+  await waitUntil(() => expect(proxy.path.inFlight).toBe(0));
 });

@@ -16,10 +16,6 @@ import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/r
 import { echoOnce, type Upgrades, webSocketInstance } from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
-/** Each client protocol to each instance protocol, through one agent and through two, with each event. */
-
-const PATIENCE_MS = 20_000;
-
 const WAYS = ([1, 2, "2 joined"] as const).flatMap((agents) =>
   (
     [
@@ -72,7 +68,7 @@ async function meshOf(way: Way, listener: Listener, options?: TestProxyOptions) 
     counts,
     call: (callOptions?: CallOptions) => startCall(way.client, proxy, callOptions),
     allEnded: () =>
-      waitUntil("agent and instance have ended all requests", PATIENCE_MS, () => {
+      waitUntil("agent and instance have ended all requests", () => {
         return counts.closed === counts.begun && proxy.path.inFlight === 0;
       }),
   };
@@ -115,7 +111,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
       if (headers["x-begin"] !== undefined) response.write("first");
     });
     const calls = [mesh.call(), mesh.call({ headers: { "x-begin": "yes" } })];
-    await waitUntil("both have begun", PATIENCE_MS, () => {
+    await waitUntil("both have begun", () => {
       return mesh.counts.begun === 2 && calls[1]?.seen.body === "first";
     });
     for (const call of calls) call.cancel();
@@ -148,7 +144,7 @@ describe.each(WAYS)("$client to $instance through $agents agents", (way) => {
     });
     for (const { code, passed, status } of resets) {
       const { seen, result } = mesh.call();
-      await waitUntil("it has begun", PATIENCE_MS, () => seen.body === "first");
+      await waitUntil("it has begun", () => seen.body === "first");
       for (const response of responses.splice(0)) reset(response, code);
       await result;
       if (isGrpc) expect([code, grpcStatusOf(seen)]).toEqual([code, status]);
@@ -264,7 +260,7 @@ describe.each(WAYS.filter(({ client }) => client === "http1"))(
       const proxy = await proxyTo(way, await webSocketInstance(upgrades));
       const text = "x".repeat(500_000);
       expect((await echoOnce(proxy, text)) === text).toBe(true);
-      await waitUntil("it has ended", PATIENCE_MS, () => proxy.path.inFlight === 0);
+      await waitUntil("it has ended", () => proxy.path.inFlight === 0);
       expect(proxy.service.stats).toMatchObject({ succeeded: 1, failed: 0 });
     });
 

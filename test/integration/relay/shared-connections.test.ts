@@ -9,7 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { MUX_PROTOCOL } from "../../../src/io/proxy/mux/frames.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aJoinedMesh, closed, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, closed } from "../../support/mesh/joined-mesh.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { inboundTo } from "../../support/proxy/inbound.ts";
@@ -85,7 +85,7 @@ test("a client that does not read stops its program, and no other request", asyn
   const call = request(`${proxy.url}/endless`, { headers: { host: "orders.weir" } }).end();
   onTestFinished(() => void call.on("error", () => {}).destroy());
   await once(call, "response");
-  await waitUntil("the program is stopped", WITHIN_MS, async () => {
+  await waitUntil("the program is stopped", async () => {
     const before = sentBytes;
     expect((await ask(proxy)).body).toBe("ok");
     await delay(100);
@@ -104,7 +104,7 @@ test("a connection that has gone silent is left for a new one", async () => {
   onTestFinished(() => void call.on("error", () => {}).destroy());
   (await once(call, "response"))[0].on("error", () => {});
   freeze();
-  await waitUntil("a response", WITHIN_MS, async () => (await ask(proxy)).body === "ok");
+  await waitUntil("a response", async () => (await ask(proxy)).body === "ok");
 }, 30_000);
 
 test("a program that takes mutual TLS itself gets ordinary connections", async () => {

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { nothingIsLeft } from "../../support/proxy/nothing-left.ts";
 import {
   closedPort,
@@ -66,7 +67,7 @@ test("each side may end first, and hears the rest of the other", async () => {
   const second = (await openListener(proxy)).open();
   expect(String(await allOf(second))).toBe("bye");
   second.end("late");
-  await expect.poll(() => heard).toEqual(["late"]);
+  await waitUntil(() => expect(heard).toEqual(["late"]));
   await nothingIsLeft(proxy);
 });
 
@@ -93,7 +94,7 @@ test("an instance hears that its client broke off", async () => {
   const socket = (await openListener(proxy)).open();
   await textOf(socket, "ready");
   socket.resetAndDestroy();
-  await expect.poll(() => endings).toEqual([expect.stringContaining("ECONNRESET")]);
+  await waitUntil(() => expect(endings).toEqual([expect.stringContaining("ECONNRESET")]));
   await nothingIsLeft(proxy);
 });
 
@@ -108,7 +109,7 @@ test("10 MB each way wait for slow readers", async () => {
   const socket = (await openListener(proxy)).open();
   socket.end(bytes);
   const answer = await readSlowly(socket);
-  await expect.poll(() => received.length).toBe(1);
+  await waitUntil(() => expect(received.length).toBe(1));
   for (const all of [answer, ...received]) expect(all.equals(bytes)).toBe(true);
   await nothingIsLeft(proxy);
 });
@@ -137,7 +138,7 @@ test("a connection that its instance has closed completely is released, although
   expect(proxy.service.stats.inFlight).toBe(1);
   // The kernel answers a keep-alive probe like this a minute after a server has closed its socket.
   for (const one of service.sockets) one.resetAndDestroy();
-  await expect.poll(() => proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 });
+  await waitUntil(() => expect(proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 }));
 });
 
 test("an instance gets no more connections than it may have", async () => {

@@ -14,8 +14,6 @@ import { allOf, echo, tcpService, textOf } from "../../support/tcp/tcp-service.t
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 import { findNginx } from "../../support/third-party/nginx.ts";
 
-const START_TIMEOUT_MS = 10_000;
-
 /** Some proxy's header for a client. */
 function headerOf(client: string, port = 4_711): Buffer {
   return proxyHeader({
@@ -66,7 +64,7 @@ test.each([
   },
 );
 
-test.skipIf(findNginx() === undefined)("nginx hears who the client is", async () => {
+test.skipIf(findNginx() === undefined)("nginx hears who the client is [full]", async () => {
   const proxy = await proxyTo([await nginxThatTells()]);
   const direct = await openListener(proxy, { sendProxyProtocol: true });
   const behind = await openListener(proxy, { acceptProxyProtocol: true, sendProxyProtocol: true });
@@ -109,9 +107,8 @@ async function nginxThatTells(): Promise<number> {
     }`,
   );
   const args = ["-p", folder, "-e", "stderr", "-c", "nginx.conf"];
-  const nginx = new RunningProcess(findNginx() ?? "", args, {});
-  onTestFinished(async () => void (await nginx.end("SIGKILL")));
-  await waitUntil("nginx accepts", START_TIMEOUT_MS, async () => {
+  new RunningProcess(findNginx() ?? "", args, {});
+  await waitUntil("nginx accepts", async () => {
     const socket = connect(port, "127.0.0.1");
     await once(socket, "connect");
     socket.destroy();

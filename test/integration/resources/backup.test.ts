@@ -7,9 +7,6 @@ import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 60_000;
-
 const policy = (balancing: string) =>
   `kind: Policy\nname: orders\nspec: { balancing: ${balancing} }\n`;
 
@@ -61,8 +58,7 @@ describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
         await terminal.server(...flags("a", a)),
       ];
     };
-    const succeeds = (line: string) =>
-      waitUntil(line, LIMIT_MS, async () => (await run(line)).exit === 0);
+    const succeeds = (line: string) => waitUntil(line, async () => (await run(line)).exit === 0);
     const replicas = await startBoth();
     for (const [ID, Port] of [
       ["one", 81],
@@ -86,7 +82,7 @@ describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
       ...any,
     );
     write("p.yaml", policy("random"));
-    await waitUntil("the agent has it", LIMIT_MS, async () =>
+    await waitUntil("the agent has it", async () =>
       (await run("apply -f p.yaml --wait")).out.includes("(1 agent)"),
     );
     agent.child.kill("SIGSTOP");
@@ -124,14 +120,14 @@ describe.skipIf(findNatsServer() === undefined)("a cluster", () => {
     onTestFinished(() => empty.stop());
     await startBoth();
     write("p.yaml", policy("round_robin"));
-    await waitUntil("it says what to run", LIMIT_MS, async () =>
+    await waitUntil("it says what to run", async () =>
       (await run("apply -f p.yaml")).err.includes("weir restore --to-nats"),
     );
     await succeeds(`restore --to-nats --server ${a}`);
     expect(await history(a)).toEqual(before);
     await succeeds(`apply -f p.yaml --server ${b}`);
     expect((await history(b)).slice(1)).toEqual(before);
-    await waitUntil("instances and drain are back", LIMIT_MS, async () =>
+    await waitUntil("instances and drain are back", async () =>
       /one .*draining.*\ntwo .*healthy/.test((await run("endpoints orders")).out),
     );
     expect(

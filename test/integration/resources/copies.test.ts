@@ -11,19 +11,11 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** A replica's copy of the policies that is damaged, and a stream that was restored from an old backup. */
-
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
-/** Servers that lost each other take their time to elect a leader. */
-const ELECTION_LIMIT_MS = 60_000;
-
 const orders = serviceKey("default", "orders");
 const balancing = (store: NatsStore): string | undefined => balancingIn(store, orders);
 
 async function write(store: NatsStore, wanted: string): Promise<void> {
-  await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
+  await waitUntil("policies can be written", () => store.state.isWritable);
   await store.write(policyChange(orders, wanted));
 }
 
@@ -59,7 +51,7 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
       // Nothing is known, which is said and not filled with half of what was there.
       expect(balancing(second)).toBeUndefined();
       await server.start();
-      await waitUntil("NATS told", LIMIT_MS, () => balancing(second) === "random");
+      await waitUntil("NATS told", () => balancing(second) === "random");
       await second.close();
       expect(lastGoodFile(path, () => undefined).load()?.revisions).toHaveLength(1);
     },
@@ -80,15 +72,13 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     for (const wanted of ["peak_ewma", "round_robin"]) {
       for (const server of servers) await server.kill();
       for (const server of servers) await server.start();
-      await waitUntil("a majority writes again", ELECTION_LIMIT_MS, async () => {
+      await waitUntil("a majority writes again", async () => {
         await write(first, wanted);
         return true;
       });
-      await waitUntil("all were told", LIMIT_MS, () =>
-        stores.every((store) => balancing(store) === wanted),
-      );
+      await waitUntil("all were told", () => stores.every((store) => balancing(store) === wanted));
       for (const store of stores) {
-        await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
+        await waitUntil("policies can be written", () => store.state.isWritable);
       }
     }
   });
@@ -108,14 +98,14 @@ describe.skipIf(findNatsServer() === undefined)("copies of policies", () => {
     rmSync(streams, { recursive: true });
     cpSync(join(folder, "backup"), streams, { recursive: true });
     await server.start();
-    await waitUntil("the alarm", LIMIT_MS, () =>
+    await waitUntil("the alarm", () =>
       /is at revision 1, but this server has seen 2/.test(store.state.problem),
     );
     expect(balancing(store)).toBe("peak_ewma");
     expect(store.state.isWritable).toBe(false);
     await store.close();
     const restarted = policyKv({ server, path });
-    await waitUntil("the alarm again", LIMIT_MS, () => /has seen 2/.test(restarted.state.problem));
+    await waitUntil("the alarm again", () => /has seen 2/.test(restarted.state.problem));
     expect(balancing(restarted)).toBe("peak_ewma");
   });
 });

@@ -18,14 +18,11 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 const BUCKET = "weir-policies-test";
 const STREAM = `KV_${BUCKET}`;
 const [orders, carts] = [serviceKey("default", "orders"), serviceKey("default", "carts")];
 
-const until = (what: string, check: () => unknown) => waitUntil(what, LIMIT_MS, check);
+const until = (what: string, check: () => unknown) => waitUntil(what, check);
 const isWell = ({ state }: NatsStore) => state.isWritable && state.problem === "";
 
 async function stage() {

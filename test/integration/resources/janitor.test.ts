@@ -26,9 +26,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { INBOX_PREFIX, natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 const TTL_MS = 600;
 const INTERVAL_MS = 50;
 
@@ -163,7 +160,7 @@ async function storedIn(bucket: NatsBucket): Promise<Revision[]> {
     told = revision;
     if (content !== undefined) all.push(content);
   });
-  await waitUntil("everything is told", LIMIT_MS, () => told >= lastRevision);
+  await waitUntil("everything is told", () => told >= lastRevision);
   stop();
   return all;
 }
@@ -176,7 +173,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     await write(store, carts, "peak_ewma");
     const replicas = [await Replica.start("a", server), await Replica.start("b", server)];
     for (const one of [store, ...replicas.map((replica) => replica.store)]) {
-      await waitUntil("it is cleared", LIMIT_MS, () => isCleared(one, orders));
+      await waitUntil("it is cleared", () => isCleared(one, orders));
       expect(await historyOf(one, carts)).toEqual(["peak_ewma"]);
       expect(one.state.problem).toBe("");
     }
@@ -199,30 +196,28 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     await away.close();
     const replica = await Replica.start("a", server);
     await write(replica.store, orders);
-    await waitUntil("it is cleared", LIMIT_MS, () => isCleared(replica.store, orders));
+    await waitUntil("it is cleared", () => isCleared(replica.store, orders));
     const back = await writableKv({ server, path });
     expect(balancingIn(back, orders)).toBeUndefined();
     expect(await historyOf(back, orders)).toEqual([]);
     await write(back, orders, "peak_ewma");
-    await waitUntil("it is told", LIMIT_MS, () => balancingIn(replica.store, orders) !== undefined);
+    await waitUntil("it is told", () => balancingIn(replica.store, orders) !== undefined);
     expect(await historyOf(replica.store, orders)).toEqual(["peak_ewma"]);
   });
 
   test("a leader that froze before its write does no harm when it wakes", async () => {
     const server = await natsServer({ hasJetStream: true });
     const a = await Replica.start("a", server);
-    await waitUntil("a leads", LIMIT_MS, () => a.lease.term());
+    await waitUntil("a leads", () => a.lease.term());
     a.isHeld = true;
     await removed(a.store, orders);
-    const [stuck] = await waitUntil("a decided", LIMIT_MS, () =>
-      a.held.length > 0 ? a.held : undefined,
-    );
+    const [stuck] = await waitUntil("a decided", () => (a.held.length > 0 ? a.held : undefined));
     if (stuck === undefined) throw new Error("nothing is held");
     a.clock.freeze();
     const b = await Replica.start("b", server);
-    const later = await waitUntil("b leads", LIMIT_MS, () => b.lease.term());
+    const later = await waitUntil("b leads", () => b.lease.term());
     expect(later).toBeGreaterThan(stuck.term);
-    await waitUntil("b cleared it", LIMIT_MS, () => isCleared(b.store, orders));
+    await waitUntil("b cleared it", () => isCleared(b.store, orders));
     await write(b.store, orders, "peak_ewma");
     a.isHeld = false;
     a.clock.wake();
@@ -231,7 +226,7 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     const bucket = await bucketAt(server);
     const late = { ...stuck.over, changeId: "", clearedInTerm: stuck.term };
     expect(await bucket.put(late, stuck.over.revision, true)).toBeUndefined();
-    await waitUntil("a knows that it leads no more", LIMIT_MS, () => a.lease.leader === "b");
+    await waitUntil("a knows that it leads no more", () => a.lease.leader === "b");
     expect(a.lease.term()).toBeUndefined();
     for (const { store } of [a, b]) expect(await historyOf(store, orders)).toEqual(["peak_ewma"]);
   });
@@ -249,13 +244,13 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     ];
     if (overOrders === undefined || overCarts === undefined) throw new Error("nothing was removed");
     expect(await b.clear(overCarts, 9)).toBe(true);
-    await waitUntil("a heard of term 9", LIMIT_MS, () => isCleared(a, carts));
+    await waitUntil("a heard of term 9", () => isCleared(a, carts));
     expect(await a.clear(overOrders, 5)).toBe(false);
     expect((await bucket.head(policyOf(orders))).newest?.revision).toBe(overOrders.revision);
     const late = { ...overOrders, changeId: "", clearedInTerm: 5 };
     const stored = await bucket.put(late, overOrders.revision, true);
     await write(a, carts, "random");
-    await waitUntil("b heard of all", LIMIT_MS, () => balancingIn(b, carts) !== undefined);
+    await waitUntil("b heard of all", () => balancingIn(b, carts) !== undefined);
     for (const store of [a, b]) {
       expect(await historyOf(store, orders)).toEqual([undefined, undefined, "random"]);
       expect(store.state.problem).toBe("");
@@ -263,6 +258,6 @@ describe.skipIf(findNatsServer() === undefined)("policies that are over", () => 
     const found = a.history.newest(policyOf(orders));
     expect(found).toMatchObject({ revision: stored?.revision });
     if (found !== undefined) expect(await b.clear(found, 9)).toBe(true);
-    await waitUntil("a cleared it too", LIMIT_MS, () => isCleared(a, orders));
+    await waitUntil("a cleared it too", () => isCleared(a, orders));
   });
 });

@@ -24,7 +24,7 @@ async function clientOf(servers: readonly NatsServerProcess[]) {
 async function storeAt(server: NatsServerProcess) {
   const path = join(scratchFolder(), "copy");
   const store = policyKv({ server, path }, { bucket: BUCKET, replicas: 3 });
-  await waitUntil("the store is writable", LIMIT_MS, () => store.state.isWritable);
+  await waitUntil("the store is writable", () => store.state.isWritable, { timeoutMs: LIMIT_MS });
   return store;
 }
 
@@ -74,13 +74,21 @@ describe.skipIf(findNatsServer() === undefined)("a NATS cluster that loses its q
       );
       return response.json<{ error?: object; consumers?: string[] }>();
     };
-    await waitUntil("the creation is repeated", LIMIT_MS, async () => {
-      const config = { ...watch.config, name: watch.name };
-      return (await request("CREATE", { stream_name: STREAM, config })).error === undefined;
-    });
-    await waitUntil("the assignment is removed", LIMIT_MS, async () => {
-      const { error, consumers: names } = await request("NAMES", {});
-      return error === undefined && !names?.includes(watch.name);
-    });
+    await waitUntil(
+      "the creation is repeated",
+      async () => {
+        const config = { ...watch.config, name: watch.name };
+        return (await request("CREATE", { stream_name: STREAM, config })).error === undefined;
+      },
+      { timeoutMs: LIMIT_MS },
+    );
+    await waitUntil(
+      "the assignment is removed",
+      async () => {
+        const { error, consumers: names } = await request("NAMES", {});
+        return error === undefined && !names?.includes(watch.name);
+      },
+      { timeoutMs: LIMIT_MS },
+    );
   });
 });

@@ -12,9 +12,6 @@ import { natsServer } from "../../support/nats/nats-bus.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 /** Servers that lost each other take their time to elect a leader. */
 const ELECTION_LIMIT_MS = 120_000;
 
@@ -32,7 +29,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const told: (string | undefined)[] = [];
     b.watch(() => told.push(balancing(b)));
     const { etag } = await write(a, "random");
-    await waitUntil("b was told", LIMIT_MS, () => told.length > 0);
+    await waitUntil("b was told", () => told.length > 0);
     expect(told).toEqual(["random"]);
     await write(b, "peak_ewma", etag);
     await expect(write(a, "round_robin", etag)).rejects.toMatchObject({ code: "ETAG_MISMATCH" });
@@ -50,7 +47,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     await expect(write(second, "peak_ewma")).rejects.toMatchObject({ code: "STORAGE_FAILED" });
     expect(second.state.problem).toMatch(/cannot be changed now: /);
     await server.start();
-    await waitUntil("policies can be written", LIMIT_MS, () => second.state.isWritable);
+    await waitUntil("policies can be written", () => second.state.isWritable);
     await write(second, "peak_ewma");
     expect(second.state.problem).toBe("");
   });
@@ -59,7 +56,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const server = await natsServer({ hasJetStream: true });
     const path = copy();
     const store = policyKv({ server, path }, { verifyIntervalMs: 50 });
-    await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
+    await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");
     const told: unknown[] = [];
     store.watch((key) => told.push(key));
@@ -68,7 +65,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     onTestFinished(() => wiped.stop());
     const other = await writableKv({ server: wiped, path: copy() });
     await write(other, "peak_ewma");
-    await waitUntil("the alarm", LIMIT_MS, () => /was recreated/.test(store.state.problem));
+    await waitUntil("the alarm", () => /was recreated/.test(store.state.problem));
     expect(balancing(store)).toBe("random");
     expect(told).toEqual([]);
     await expect(write(store, "round_robin")).rejects.toThrow(
@@ -76,22 +73,20 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     );
     await store.close();
     const restarted = policyKv({ server: wiped, path });
-    await waitUntil("the alarm again", LIMIT_MS, () =>
-      /was recreated/.test(restarted.state.problem),
-    );
+    await waitUntil("the alarm again", () => /was recreated/.test(restarted.state.problem));
     expect(balancing(restarted)).toBe("random");
   });
 
   test("without storage the error says so, and changes work again when there is some", async () => {
     const { server, fill, free } = await smallJetStream();
     const store = policyKv({ server, path: copy() }, { verifyIntervalMs: 50 });
-    await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
+    await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");
     await fill();
     await expect(write(store, "peak_ewma")).rejects.toThrow(/storage is used up.*max_file_store/);
     expect(store.state).toMatchObject({ isWritable: false, problemKind: "storage-full" });
     await free();
-    await waitUntil("it is noticed", LIMIT_MS, () => store.state.isWritable);
+    await waitUntil("it is noticed", () => store.state.isWritable);
     expect(store.history.list()).toHaveLength(1);
     expect(balancing(store)).toBe("random");
     await write(store, "peak_ewma");
@@ -104,7 +99,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const server = await natsServer({ hasJetStream: true, config });
     const servers = [server.url.replace("//", "//a:b@")];
     const first = policyKv({ server, path: copy() }, { servers });
-    await waitUntil("policies can be written", LIMIT_MS, () => first.state.isWritable);
+    await waitUntil("policies can be written", () => first.state.isWritable);
     const connection = await connect({ servers: server.url, user: "a", pass: "b" });
     // NATS stops after some megabytes, until the reader confirms them.
     for (let n = 0; n < 1_500; n++) {
@@ -112,7 +107,7 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     }
     await connection.drain();
     const second = policyKv({ server, path: copy() }, { servers });
-    await waitUntil("it is named", LIMIT_MS, () => second.state.problemKind === "forbidden");
+    await waitUntil("it is named", () => second.state.problemKind === "forbidden");
     expect(second.state.problem).toMatch(/forbids publishing to \$JS\.FC\.KV_weir-policies-test/);
   });
 
@@ -120,12 +115,10 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
     const off = await natsServer();
     const on = await natsServer({ hasJetStream: true });
     const without = policyKv({ server: off, path: copy() });
-    await waitUntil("it is off", LIMIT_MS, () => without.state.problemKind === "no-jetstream");
+    await waitUntil("it is off", () => without.state.problemKind === "no-jetstream");
     expect(without.state.problem).toMatch(/JetStream is off: add `jetstream/);
     const many = policyKv({ server: on, path: copy() }, { replicas: 3, bucket: "many" });
-    await waitUntil("one is no three", LIMIT_MS, () =>
-      /--policy-copies 1/.test(many.state.problem),
-    );
+    await waitUntil("one is no three", () => /--policy-copies 1/.test(many.state.problem));
     const well = await writableKv({ server: on, path: copy() });
     expect(well.state).toMatchObject({
       problem: "",
@@ -143,22 +136,24 @@ describe.skipIf(findNatsServer() === undefined)("policies in JetStream", () => {
       { server: one, path: copy() },
       { replicas: 3, servers: urls, verifyIntervalMs: 500 },
     );
-    await waitUntil("policies can be written", LIMIT_MS, () => store.state.isWritable);
+    await waitUntil("policies can be written", () => store.state.isWritable);
     await write(store, "random");
     await two.kill();
-    await waitUntil("a majority writes", LIMIT_MS, async () => {
+    await waitUntil("a majority writes", async () => {
       const stored = await write(store, "peak_ewma").catch(() => undefined);
       return stored !== undefined;
     });
     await three.kill();
     // A leader that is alone goes on as one for some ten seconds.
-    await waitUntil("it is said", ELECTION_LIMIT_MS, () => store.state.problemKind === "no-quorum");
+    await waitUntil("it is said", () => store.state.problemKind === "no-quorum", {
+      timeoutMs: ELECTION_LIMIT_MS,
+    });
     await expect(write(store, "round_robin")).rejects.toMatchObject({ code: "STORAGE_FAILED" });
     expect(balancing(store)).toBe("peak_ewma");
     await two.start();
-    await waitUntil("a majority writes again", ELECTION_LIMIT_MS, () =>
-      write(store, "round_robin"),
-    );
+    await waitUntil("a majority writes again", () => write(store, "round_robin"), {
+      timeoutMs: ELECTION_LIMIT_MS,
+    });
     expect(balancing(store)).toBe("round_robin");
   });
 });

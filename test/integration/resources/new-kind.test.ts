@@ -45,7 +45,6 @@ test("a new kind is applied, reaches the agents that use it, and outlasts their 
   const agent = await anAgent(terminal.address, "subscribe: [orders]", { stateDir });
   await waitUntil(
     "the agent watches",
-    20_000,
     async () => (await fetch(`http://${agent.adminAddress}/ready`)).ok,
   );
 

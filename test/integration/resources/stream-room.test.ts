@@ -17,9 +17,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsServer } from "../../support/nats/nats-bus.ts";
 import { findNatsServer } from "../../support/nats/nats-server.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 const BUCKET = "weir-policies-test";
 const SPEC_BYTES = 10_000;
 const SMALL = 30 * SPEC_BYTES;
@@ -49,8 +46,8 @@ async function stage(config?: string) {
     path = join(scratchFolder(), "copy"),
   ): Promise<NatsStore> => {
     const store = policyKv({ server, path }, more);
-    await waitUntil("it has read", LIMIT_MS, () => store.state.copies);
-    await waitUntil("it is connected", LIMIT_MS, () => store.state.problemKind !== "disconnected");
+    await waitUntil("it has read", () => store.state.copies);
+    await waitUntil("it is connected", () => store.state.problemKind !== "disconnected");
     return store;
   };
   /** As earlier releases create the stream and write to it, until NATS refuses. */
@@ -102,7 +99,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     await first.close();
     await replica({ verifyIntervalMs: 10, clock: { ...clock, after: systemClock.after } });
     const isWhole = async () => (await info()).config.max_msgs_per_subject === 20;
-    await waitUntil("20 are kept", LIMIT_MS, isWhole);
+    await waitUntil("20 are kept", isWhole);
   });
 
   describe.each(["a server", "an account"] as const)("at %s with little storage", (limited) => {
@@ -145,7 +142,7 @@ describe.skipIf(findNatsServer() === undefined)("old revisions in JetStream", ()
     await fillAsBefore();
     const leaseTrouble = () => ({ kind: "storage-full", message: "" }) as const;
     await replica({ verifyIntervalMs: 10, leaseTrouble });
-    await waitUntil("there is room", LIMIT_MS, async () => (await info()).state.bytes < SMALL / 2);
+    await waitUntil("there is room", async () => (await info()).state.bytes < SMALL / 2);
   });
 
   test("never take a server over its limit, where a cluster could not elect a leader", async () => {

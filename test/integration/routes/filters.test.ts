@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../../support/harness/free-port.ts";
 import { HAS_IPV6 } from "../../support/harness/requirements.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { aPlainGateway } from "../../support/mesh/routed-gateway.ts";
 import { type Asked, aRoutedMesh, askHttp1, askHttp2 } from "../../support/mesh/routed-mesh.ts";
@@ -68,7 +69,9 @@ test("a token admits a request, gives its claims, counts for a limit, and holds 
     200, 429, 200, 200, 200,
   ]);
 
-  await expect.poll(() => readdirSync(join(stateDir, "signing-keys")).join()).toMatch(/^\w+$/);
+  await waitUntil(() =>
+    expect(readdirSync(join(stateDir, "signing-keys")).join()).toMatch(/^\w+$/),
+  );
   await gateway.stop();
   keys.stop();
   const { address } = await aPlainGateway(`127.0.0.1:${await freePort()}`, { stateDir });

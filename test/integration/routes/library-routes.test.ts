@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, tally } from "../../support/mesh/routed-mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -52,9 +53,12 @@ describe.each(["http1", "http2"] as const)("fetch, to instances that speak %s", 
     expect(mesh.seen.map(({ body }) => body)).toEqual(["one", "one", "one"]);
 
     expect(await (await ask("/copied", { method: "POST", body: "two" })).text()).toBe("v1");
-    await expect
-      .poll(() => mesh.seen.find(({ id }) => id === "v2"))
-      .toMatchObject({ body: "two", headers: { "x-weir-shadow": "true" } });
+    await waitUntil(() =>
+      expect(mesh.seen.find(({ id }) => id === "v2")).toMatchObject({
+        body: "two",
+        headers: { "x-weir-shadow": "true" },
+      }),
+    );
   });
 });
 
@@ -116,5 +120,5 @@ test("gRPC calls follow subsets, other services, retries, timeouts and faults", 
   expect(await tally(150, () => say("flaky"))).toEqual({ v1: 150 });
   expect(await say("hang", "hold")).toBe("4: the attempt timed out");
   servers[1].kill();
-  await expect.poll(() => client.say("hello", beta)).toBe("v1");
+  await waitUntil(async () => expect(await client.say("hello", beta)).toBe("v1"));
 });

@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aMesh } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
@@ -65,7 +66,9 @@ test("apply warns of what is not meant, explain names a request's rule, and a ba
   const series =
     'route_requests_total{service="default/orders",rule="beta",backend="version=v2",code_class="success"} 1';
   expect(await page(agent.adminAddress, "/metrics")).toContain(`weir_agent_${series}`);
-  await expect.poll(() => page(mesh.adminAddress, "/metrics")).toContain(`weir_${series}`);
+  await waitUntil(async () =>
+    expect(await page(mesh.adminAddress, "/metrics")).toContain(`weir_${series}`),
+  );
   expect(JSON.parse(await page(mesh.adminAddress, "/routes?service=orders")).routes).toMatchObject([
     { rule: "beta", backend: "version=v2", failedShare: 0 },
   ]);

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { DEFAULT_PLAN } from "../../../src/apps/control-plane/rollouts/core/rollout-spec.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import {
   type Asked,
@@ -86,14 +87,14 @@ describe.each(WAYS)("%s, to instances that speak %s", (client, protocol) => {
     await mesh.route({ rules: [{ backends: [v("v1")], mirror: { subset: { version: "v2" } } }] });
     expect((await ask("/x", { method: "POST", body: "one" })).body).toBe("v1");
     const copies = () => mesh.seen.filter(({ id }) => id === "v2");
-    await expect
-      .poll(copies)
-      .toMatchObject([
+    await waitUntil(() =>
+      expect(copies()).toMatchObject([
         { method: "POST", path: "/x", body: "one", headers: { "x-weir-shadow": "true" } },
-      ]);
+      ]),
+    );
     expect((await ask("/long", { method: "POST", body: "x".repeat(200_000) })).body).toBe("v1");
     await ask("/y");
-    await expect.poll(() => copies().map(({ path }) => path)).toEqual(["/x", "/y"]);
+    await waitUntil(() => expect(copies().map(({ path }) => path)).toEqual(["/x", "/y"]));
   });
 
   test("injected faults meet the rule's retries and timeouts", async () => {
@@ -226,7 +227,7 @@ test("a session stays at a replaced version for sessionDrain, unless a rule sele
     (await askHttp1(listenAddress, path, asked)).body;
   await mesh.instance("v2");
   await mesh.route({ rules: [{ matches: [{ path: { prefix: "/beta" } }], backends: [v("v2")] }] });
-  await expect.poll(() => bodyOf("/beta")).toBe("v2");
+  await waitUntil(async () => expect(await bodyOf("/beta")).toBe("v2"));
   const versions = { to: { version: "v2" }, retired: [{ version: "v1" }] };
   const progress = { state: "promoted", step: 3, startedAtMs: 0, changedAtMs: Date.now() };
   await mesh.route({ ...DEFAULT_PLAN, ...versions, ...progress }, "orders", "Rollout");

@@ -132,7 +132,7 @@ test.each(XDS)("%s needs the right to watch, and tells nothing without", async (
   const answered = new Promise<object>((resolve) => stream.once("data", resolve));
   for (const message of messages) stream.write(message);
   expect(JSON.stringify(await answered)).not.toContain("127.0.0.1");
-  await waitUntil("the right is checked", 20_000, async () => asked.length > 0);
+  await waitUntil("the right is checked", async () => asked.length > 0);
   expect(new Set(asked)).toEqual(new Set(["watch"]));
   stream.cancel();
 });

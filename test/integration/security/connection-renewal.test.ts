@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { VerifiedPeer } from "../../../src/io/identity/verified-peer.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import {
   AS_TCP,
   aJoinedMesh,
@@ -51,9 +52,11 @@ async function aConnection(kind: string) {
       identities.orders.change({ svids: await next("orders") });
       identities.web.change({ svids: await next("web") });
       // A renewal is invisible to applications. Its last step is that the caller compares the instance's certificates.
-      await expect
-        .poll(() => judged.mock.contexts.map((peer) => (peer as VerifiedPeer).identity.holder))
-        .toContain("orders.1");
+      await waitUntil(() =>
+        expect(
+          judged.mock.contexts.map((peer) => (peer as VerifiedPeer).identity.holder),
+        ).toContain("orders.1"),
+      );
     },
     /** Has both agents judge their connections at a later time, and again after the grace period. */
     judgeAfter(hours: number) {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { joinedIdentity } from "../../../src/io/joined-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { idOf } from "../../support/mesh/joined-mesh.ts";
 import { aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { echoServers } from "../../support/proxy/echo-server.ts";
@@ -31,7 +31,7 @@ test("a library program serves and fetches with its identity", async () => {
   expect(await response.json()).toMatchObject({ headers: { "x-weir-caller": idOf("web") } });
   const inbound = registration.local.instance.ports[0]?.port ?? 0;
   expect((await ask({ port: inbound })).status).toBe(403);
-  await waitUntil("the caller is reported", WITHIN_MS, async () => {
+  await waitUntil("the caller is reported", async () => {
     const [seen] = (
       await cluster.api().admin.listCallers({ namespace: "default", service: "orders" })
     ).services;

@@ -10,7 +10,6 @@ import {
   clientSocket,
   closed,
   TCP_LISTENER_SPEC,
-  WITHIN_MS,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -38,7 +37,7 @@ function underLoad(send: () => Promise<string>) {
   onTestFinished(async () => void (await stop()));
   const goesOn = () => {
     const wanted = count + 50;
-    return waitUntil("further requests", WITHIN_MS, () => count >= wanted);
+    return waitUntil("further requests", () => count >= wanted);
   };
   return { stop, goesOn };
 }
@@ -100,13 +99,13 @@ test("a connection is asked to close before its certificate expires, and is refu
   };
   const [busy, idle] = [open(), open()];
   expect(await get(idle)).toContain("200 OK");
-  const last = await waitUntil("the last response", WITHIN_MS, async () => {
+  const last = await waitUntil("the last response", async () => {
     const response = await get(busy);
     return response.includes("connection: close") && { response, atMs: Date.now() };
   });
   // A machine that stalls may pass the expiry first.
   if (last.atMs < svid.expiresAtMs) expect(last.response).toContain("200 OK");
-  await waitUntil("the expiry", WITHIN_MS, () => Date.now() > svid.expiresAtMs);
+  await waitUntil("the expiry", () => Date.now() > svid.expiresAtMs);
   expect(await get(idle)).toMatch(/403.*expired/s);
 }, 30_000);
 

@@ -13,7 +13,6 @@ import {
   clientSocket,
   idOf,
   TCP_LISTENER_SPEC,
-  WITHIN_MS,
 } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
@@ -242,9 +241,9 @@ test("probes go to the program itself, so they pass in strict mode", async () =>
     `instances: [{ service: orders, id: o, port: ${port}, probe: ${probe} }]`,
   );
   const web = await mesh.agent(await ca.identity("web"));
-  await waitUntil("it is healthy", WITHIN_MS, async () => (await web.ask()).status === 200);
+  await waitUntil("it is healthy", async () => (await web.ask()).status === 200);
   isHealthy = false;
-  await waitUntil("it is unhealthy", WITHIN_MS, async () =>
+  await waitUntil("it is unhealthy", async () =>
     (await (await fetch(`http://${web.adminAddress}/endpoints`)).text()).includes('"unhealthy"'),
   );
 });

@@ -3,7 +3,7 @@ import { strictObstacles } from "../../../src/apps/cli/access/strict-obstacles.t
 import type { ServiceKey } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
-import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
 import { aServer, registered } from "../../support/mesh/mesh.ts";
 import { aTerminal } from "../../support/programs/commands.ts";
 import { ask, echo } from "../../support/proxy/http-client.ts";
@@ -25,7 +25,7 @@ test("callers are listed before strict mode, and suggested rules allow those wit
   const api = connectApi(mesh.address);
   onTestFinished(() => api.close());
   const seen = (what: string, wanted: object[]) =>
-    waitUntil(what, WITHIN_MS, async () => {
+    waitUntil(what, async () => {
       const [orders] = (await api.admin.listCallers({ namespace: "default", service: "orders" }))
         .services;
       expect(orders?.callers).toMatchObject(wanted);
@@ -61,7 +61,7 @@ test("an edge is encrypted while its source reaches all endpoints by TLS", async
   const instance = "instances: [{ service: web, id: w, port: 1, probe: { none: true } }]";
   const web = await mesh.agent(identity, instance);
   const edgeIs = (isEncrypted: boolean) =>
-    waitUntil("the edge", WITHIN_MS, async () => {
+    waitUntil("the edge", async () => {
       await web.ask();
       const { traffic } = mesh.plane;
       const callers =

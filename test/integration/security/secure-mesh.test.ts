@@ -141,7 +141,7 @@ test("an agent registers, watches and relays with certificates and tokens on eve
   const [, admin = ""] = await agent.line(/readiness, metrics +https:\/\/(\S+)/);
 
   const shown = { host: "orders.weir", "proxy-authorization": `Bearer ${APP_TOKEN}` };
-  const answer = await waitUntil("a relayed request", 20_000, async () => {
+  const answer = await waitUntil("a relayed request", async () => {
     const got = await ask(listen, "/x", shown);
     return got.status === 200 && got;
   });

@@ -105,7 +105,9 @@ test("a swap, half done for a while, refuses none of hundreds of connections and
   const server = await aSecureServer({ tls: live });
   const stream = await openStream(server);
   const clients = connecting(server.address);
-  await waitUntil("some connections before", NOTICED_WITHIN_MS, () => clients.count() > 50);
+  await waitUntil("some connections before", () => clients.count() > 50, {
+    timeoutMs: NOTICED_WITHIN_MS,
+  });
 
   const next = ca.issue();
   const before = await newConnection(server.address);
@@ -116,14 +118,22 @@ test("a swap, half done for a while, refuses none of hundreds of connections and
   rmSync(live.key);
   expect(() => server.security.reload()).toThrow("there is no such file");
   const since = clients.count();
-  await waitUntil("connections in between", NOTICED_WITHIN_MS, () => clients.count() > since + 100);
-  copyFileSync(next.key, live.key);
-  const after = await waitUntil("the new certificate", NOTICED_WITHIN_MS, async () => {
-    const serial = await newConnection(server.address);
-    return serial !== before && serial;
+  await waitUntil("connections in between", () => clients.count() > since + 100, {
+    timeoutMs: NOTICED_WITHIN_MS,
   });
+  copyFileSync(next.key, live.key);
+  const after = await waitUntil(
+    "the new certificate",
+    async () => {
+      const serial = await newConnection(server.address);
+      return serial !== before && serial;
+    },
+    { timeoutMs: NOTICED_WITHIN_MS },
+  );
   const until = clients.count();
-  await waitUntil("connections after", NOTICED_WITHIN_MS, () => clients.count() > until + 50);
+  await waitUntil("connections after", () => clients.count() > until + 50, {
+    timeoutMs: NOTICED_WITHIN_MS,
+  });
   await clients.stop();
 
   expect(clients.failures).toEqual([]);

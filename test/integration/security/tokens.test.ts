@@ -198,7 +198,7 @@ describe("the gRPC port", () => {
       const ended = new Promise((resolve) => {
         client.drain({ lease, deadline }, metadata, resolve);
       });
-      await waitUntil("the drain", 20_000, () => server.principals.length === 2);
+      await waitUntil("the drain", () => server.principals.length === 2);
       remove();
       expect(await ended).toMatchObject(revoked);
     });

@@ -13,6 +13,7 @@ import { SpiffeWorkloadAPIClient } from "../../../src/gen/spiffe/workload.ts";
 import { quietLog } from "../../support/control-plane/control-plane.ts";
 import { connectForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
 const authority = await testAuthority();
@@ -107,9 +108,7 @@ test("xDS is relayed as the socket's identity to a replica only, and a stop is n
     expect(String(text)).toBe(`spiffe://weir/replica/a sees URI:${CART}`);
   }
   stop();
-  await expect
-    .poll(() => replica.errors, { timeout: 20_000 })
-    .toEqual(["ECONNRESET", "ECONNRESET"]);
+  await waitUntil(() => expect(replica.errors).toEqual(["ECONNRESET", "ECONNRESET"]));
 });
 
 test("an agent takes the sockets over from one that is still stopping", async () => {

@@ -8,6 +8,7 @@ import { aControlPlane } from "../../support/control-plane/control-plane.ts";
 import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { RunningProcess } from "../../support/harness/running-process.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 
 const AGENTS = 40;
 
@@ -39,6 +40,6 @@ test.each([
     {},
   );
   expect(await client.exited, client.stderr).toBe(0);
-  await expect.poll(() => watches.size).toBe(0);
+  await waitUntil(() => expect(watches.size).toBe(0));
   expect(watches.lostAgents()).toHaveLength(count);
 });

@@ -6,9 +6,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { canMount, SmallDisk } from "../../support/programs/small-disk.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 20_000;
-
 async function weir(...args: string[]): Promise<{ code: number | string; said: string }> {
   const process = new WeirProcess(args);
   const code = await process.exited;
@@ -55,7 +52,7 @@ test.skipIf(!canMount())(
     await register("b", "8082");
     expect((await weir("evict", "orders", "b", ...at)).code).toBe(0);
     // The journal's last page has room for a few entries even on a full disk: the next one needs a page of its own.
-    await waitUntil("a snapshot has all of the journal", LIMIT_MS, () =>
+    await waitUntil("a snapshot has all of the journal", () =>
       readdirSync(stateDir).every((name) => !name.startsWith("journal-")),
     );
     small.fill();
@@ -69,7 +66,7 @@ test.skipIf(!canMount())(
     const refused = await weir("evict", "orders", "a", ...at);
     expect(refused.said).toMatch(/disk is full/);
     expect(refused.code).not.toBe(0);
-    await waitUntil("it says that it is degraded", LIMIT_MS, async () => {
+    await waitUntil("it says that it is degraded", async () => {
       const { code, said } = await weir("health", ...at);
       return code !== 0 && /disk is full/.test(said);
     });
@@ -78,7 +75,7 @@ test.skipIf(!canMount())(
     expect(process.child.exitCode).toBeNull();
 
     small.free();
-    await waitUntil("it is well again", LIMIT_MS, async () => {
+    await waitUntil("it is well again", async () => {
       return (await weir("health", ...at)).code === 0;
     });
     await process.end("SIGKILL");

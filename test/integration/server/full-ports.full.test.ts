@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { encode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { exchange, get, limitedMesh, open } from "./limited-mesh.ts";
 
 async function aMesh() {
@@ -30,8 +31,6 @@ async function crowd(address: string, count: number, bytes: string): Promise<str
   return received;
 }
 
-const PATIENT = { timeout: 60_000 };
-
 test("followers beyond the admin port's limit are refused, and probes get through a full port", async () => {
   const mesh = await aMesh();
   const { admin } = mesh.at;
@@ -43,21 +42,21 @@ test("followers beyond the admin port's limit are refused, and probes get throug
     1_025,
     get(`/endpoints?service=a&after=${version}&wait=300`, ""),
   );
-  await expect
-    .poll(() => received.join(""), PATIENT)
-    .toMatch(/^HTTP\/1.1 503.*limit of 1024 waiting queries/s);
+  await waitUntil(() =>
+    expect(received.join("")).toMatch(/^HTTP\/1.1 503.*limit of 1024 waiting queries/s),
+  );
   expect(await exchange(admin, get("/services"))).toContain("200 OK");
   // Silent connections end after some seconds, so each attempt brings new ones.
   const whenFull = async () => {
     await crowd(admin, 1_024, "");
     return Promise.all(["/services", "/healthz"].map((path) => exchange(admin, get(path))));
   };
-  await expect
-    .poll(whenFull, PATIENT)
-    .toEqual([
+  await waitUntil(async () =>
+    expect(await whenFull()).toEqual([
       expect.stringContaining("limit of 2048 connections"),
       expect.stringContaining("200 OK"),
-    ]);
+    ]),
+  );
 }, 180_000);
 
 test("blocking queries leave room for Consul's heartbeats, and a full port says so", async () => {
@@ -65,16 +64,16 @@ test("blocking queries leave room for Consul's heartbeats, and a full port says 
   const { consul } = mesh.at;
   const index = (await fetch(`http://${consul}/v1/health/service/b`)).headers.get("x-consul-index");
   const received = await crowd(consul, 4_097, get(`/v1/health/service/b?index=${index}`, ""));
-  await expect
-    .poll(() => received.join(""), PATIENT)
-    .toMatch(/^HTTP\/1.1 503.*limit of 4096 waiting queries/s);
+  await waitUntil(() =>
+    expect(received.join("")).toMatch(/^HTTP\/1.1 503.*limit of 4096 waiting queries/s),
+  );
   expect(
     await exchange(consul, get("/v1/agent/check/pass/service:a").replace("GET", "PUT")),
   ).toContain("200 OK");
   await crowd(consul, 4_096, "");
-  await expect
-    .poll(() => exchange(consul, get("/v1/status/leader")), PATIENT)
-    .toContain("limit of 8192 connections");
+  await waitUntil(async () =>
+    expect(await exchange(consul, get("/v1/status/leader"))).toContain("limit of 8192 connections"),
+  );
   expect(await mesh.isWell()).toBe(true);
 }, 180_000);
 

@@ -35,7 +35,6 @@ export async function limitedMesh(folder: string) {
   await Promise.all([server.line(/the control plane is up/), agent.line(/the agent is up/)]);
   await waitUntil(
     "the server has settled",
-    30_000,
     async () => (await fetch(`http://${at.admin}/readyz`)).ok,
   );
   return {

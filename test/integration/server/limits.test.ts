@@ -12,6 +12,7 @@ import {
 } from "../../../src/gen/nacos/nacos_grpc_service.ts";
 import { RegisterRequest } from "../../../src/gen/weir/v1/registry.ts";
 import { instanceToWire } from "../../../src/io/wire/instance.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { call, exchange, get, type LimitedMesh, limitedMesh, SMALL_HEAP } from "./limited-mesh.ts";
@@ -88,9 +89,9 @@ const nacos = (body: string) => async (): Promise<string> => {
         resolve(error?.details ?? Buffer.from(answer.body?.value ?? []).toString()),
       );
     });
-  await expect
-    .poll(() => ask("HealthCheckRequest", "{}"), { timeout: 30_000 })
-    .toContain('"success":true');
+  await waitUntil(async () =>
+    expect(await ask("HealthCheckRequest", "{}")).toContain('"success":true'),
+  );
   const answer = await ask("BatchInstanceRequest", `{"serviceName":"a","instances":${body}}`);
   stream.cancel();
   requests.close();

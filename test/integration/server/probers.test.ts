@@ -105,17 +105,17 @@ describe.each(Object.entries(askPort).filter(([kind]) => kind !== "tcp"))(
       const { port, sockets } = await listen(silentServer());
       const result = await ask(port, BRIEF_MS, never());
       expect(result).toEqual({ ok: false, detail: `no answer within ${BRIEF_MS} ms` });
-      await waitUntil("the probe hung up", PATIENT_MS, () => sockets.size === 0);
+      await waitUntil("the probe hung up", () => sockets.size === 0);
     });
 
     test("ends when it is cancelled and closes its connection", async () => {
       const { port, sockets } = await listen(silentServer());
       const abort = new AbortController();
       const pending = ask(port, PATIENT_MS, abort.signal);
-      await waitUntil("the probe connected", PATIENT_MS, () => sockets.size === 1);
+      await waitUntil("the probe connected", () => sockets.size === 1);
       abort.abort();
       expect(await pending).toEqual({ ok: false, detail: "the probe was cancelled" });
-      await waitUntil("the probe hung up", PATIENT_MS, () => sockets.size === 0);
+      await waitUntil("the probe hung up", () => sockets.size === 0);
     });
   },
 );
@@ -124,7 +124,7 @@ describe("http prober", () => {
   async function answered(listener: RequestListener, path = "/healthz"): Promise<ProbeResult> {
     const { port, sockets } = await listen(createHttpServer(listener));
     const result = await httpProber.probe({ kind: "http", host, port, path }, PATIENT_MS, never());
-    await waitUntil("the probe hung up", PATIENT_MS, () => sockets.size === 0);
+    await waitUntil("the probe hung up", () => sockets.size === 0);
     return result;
   }
 
@@ -191,7 +191,7 @@ test("tcp prober takes an accepted connection as healthy and closes it", async (
   const { port, sockets } = await listen(silentServer());
   const result = await tcpProber.probe({ kind: "tcp", host, port }, PATIENT_MS, never());
   expect(result).toEqual({ ok: true, detail: "connection accepted" });
-  await waitUntil("the probe hung up", PATIENT_MS, () => sockets.size === 0);
+  await waitUntil("the probe hung up", () => sockets.size === 0);
 });
 
 describe("grpc prober", () => {

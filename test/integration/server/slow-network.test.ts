@@ -50,10 +50,14 @@ test.skipIf(findNatsServer() === undefined)(
     const far = ["--state-dir", scratchFolder(), "--listen", ANY, "--admin", ANY];
     const other = weir("agent", ...far, "--control-plane", one);
     const [, proxy = ""] = await other.line(/requests to services +(\S+)/);
-    const answer = await waitUntil("a request is served", LIMIT_MS, async () => {
-      const { status, body } = await ask({ port: portOf(proxy) });
-      return status === 200 && body;
-    });
+    const answer = await waitUntil(
+      "a request is served",
+      async () => {
+        const { status, body } = await ask({ port: portOf(proxy) });
+        return status === 200 && body;
+      },
+      { timeoutMs: LIMIT_MS },
+    );
     expect(answer).toBe("served");
   },
 );

@@ -21,8 +21,6 @@ import { WATCHES_NOTHING } from "../../support/client/watches-nothing.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 
-const WITHIN_MS = 20_000;
-
 beforeEach(() => {
   vi.stubEnv("WEIR_LOG_LEVEL", "silent");
   onTestFinished(() => {
@@ -113,18 +111,18 @@ function registration(i: number, port = 8_080) {
 test("5,000 instances travel in chunks, each batch has its results, and the digest fits", async () => {
   const { grpcAddress } = await aServer();
   const { session, results, isWelcome } = attached(grpcAddress);
-  await waitUntil("the welcome", WITHIN_MS, isWelcome);
+  await waitUntil("the welcome", isWelcome);
   for (let batch = 0; batch < 5; batch++) {
     session.register(
       batch,
       Array.from({ length: 1_000 }, (_, i) => registration(batch * 1_000 + i)),
     );
   }
-  await waitUntil("the results", WITHIN_MS, () => results.length === 5_000);
+  await waitUntil("the results", () => results.length === 5_000);
   expect(results.every(({ kind }) => kind === "accepted")).toBe(true);
   const { stream, updates, epoch } = watched(grpcAddress);
   stream.subscribe(false, [{ namespace: "default", service: "orders", resume: undefined }]);
-  await waitUntil("the last chunk", WITHIN_MS, () =>
+  await waitUntil("the last chunk", () =>
     updates.some((update) => update.type === "endpoints" && update.isLastChunk),
   );
   const set = new EndpointSet();
@@ -150,12 +148,12 @@ test("of too many subscriptions some are refused with a reason, and the stream g
       Array.from({ length: 1_000 }, (_, n) => name(i + n)),
     );
   }
-  await waitUntil("the refusal", WITHIN_MS, () => refusals.length > 0);
+  await waitUntil("the refusal", () => refusals.length > 0);
   expect(refusals).toEqual([
     "1000 from s-10000: a stream may subscribe to 10000 services; subscribe to all instead",
   ]);
   const answered = () => new Set(updates.map(({ service }) => service)).size;
-  await waitUntil("answers to the others", 150_000, () => answered() >= 10_000);
+  await waitUntil("answers to the others", () => answered() >= 10_000, { timeoutMs: 150_000 });
   expect(answered()).toBe(10_000);
   expect(ends).toEqual([]);
 }, 180_000);
@@ -163,9 +161,9 @@ test("of too many subscriptions some are refused with a reason, and the stream g
 test("a refused instance of a batch says why, and the others are registered", async () => {
   const { grpcAddress } = await aServer();
   const { session, results, isWelcome } = attached(grpcAddress);
-  await waitUntil("the welcome", WITHIN_MS, isWelcome);
+  await waitUntil("the welcome", isWelcome);
   session.register(1, [registration(1), registration(2, 99_999)]);
-  await waitUntil("the results", WITHIN_MS, () => results.length === 2);
+  await waitUntil("the results", () => results.length === 2);
   const [accepted, refused] = results;
   expect(accepted).toMatchObject({ kind: "accepted", registrationId: "process-1", generation: 1 });
   expect(refused).toMatchObject({ kind: "refused", code: 3, reason: "INVALID_ARGUMENT" });
@@ -174,22 +172,22 @@ test("a refused instance of a batch says why, and the others are registered", as
 test("a stream that the server refuses ends once, with the server's reason", async () => {
   const { grpcAddress } = await aServer();
   const { ends } = watched(grpcAddress, "not an id!");
-  await waitUntil("the end", WITHIN_MS, () => ends.length > 0);
+  await waitUntil("the end", () => ends.length > 0);
   expect(ends).toMatchObject([{ code: 3, reason: "INVALID_ARGUMENT" }]);
 });
 
 test("an address where nobody listens is an end with status 14", async () => {
   const { ends } = watched("127.0.0.1:1");
-  await waitUntil("the end", WITHIN_MS, () => ends.length > 0);
+  await waitUntil("the end", () => ends.length > 0);
   expect(ends.map(({ code }) => code)).toEqual([14]);
 });
 
 test("a goodbye ends the stream in order", async () => {
   const { grpcAddress } = await aServer();
   const { stream, ends, epoch } = watched(grpcAddress);
-  await waitUntil("the welcome", WITHIN_MS, () => epoch() !== undefined);
+  await waitUntil("the welcome", () => epoch() !== undefined);
   stream.goodbye();
-  await waitUntil("the end", WITHIN_MS, () => ends.length > 0);
+  await waitUntil("the end", () => ends.length > 0);
   expect(ends.map(({ code }) => code)).toEqual([0]);
 });
 
@@ -222,13 +220,13 @@ test("a frozen server is left after 5 s for one that answers, and its connection
     log: new FakeLog(),
   });
   watch.start();
-  await waitUntil("the connection", WITHIN_MS, () => sockets.length === 1);
+  await waitUntil("the connection", () => sockets.length === 1);
   expect(watch.state.isConnected).toBe(false);
   clock.advance(CONNECT_WATCHDOG_MS);
   clock.advance(1);
-  await waitUntil("the other server's welcome", WITHIN_MS, () => watch.state.isConnected);
+  await waitUntil("the other server's welcome", () => watch.state.isConnected);
   expect(watch.state.address).toBe(grpcAddress);
-  await waitUntil("the frozen connection's end", WITHIN_MS, () =>
+  await waitUntil("the frozen connection's end", () =>
     sockets.every((socket) => socket.readableEnded || socket.destroyed),
   );
   await watch.stop();
@@ -244,15 +242,11 @@ test("a stream that its agent cuts is missed, and one that says goodbye is not",
   for (const { stream } of [cut, polite]) stream.subscribe(false, [orders]);
   const agents = async () =>
     (await api.admin.listAgents({})).agents.map(({ id, state }) => `${id} ${state}`);
-  await waitUntil("both", WITHIN_MS, async () => {
+  await waitUntil("both", async () => {
     return (await agents()).join() === "cut synced,polite synced";
   });
   cut.stream.close();
   polite.stream.goodbye();
-  await waitUntil(
-    "both to be gone",
-    WITHIN_MS,
-    async () => !(await agents()).join().includes("synced"),
-  );
+  await waitUntil("both to be gone", async () => !(await agents()).join().includes("synced"));
   expect(await agents()).toEqual(["cut disconnected"]);
 });

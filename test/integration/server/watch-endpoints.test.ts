@@ -22,6 +22,7 @@ import { aControlPlane, anInput } from "../../support/control-plane/control-plan
 import { connectForTest, serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { FakeClock } from "../../support/determinism/fake-clock.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aLease } from "../../support/registry/builders.ts";
 import { aCaller, aSecuredPlane } from "../../support/security/rights.ts";
 
@@ -96,12 +97,12 @@ test("WatchEndpoints sends the same messages as Watch sends to an observer", asy
   watch.write({ message: { $case: "subscribe", value: { all: true, subscriptions: [] } } });
   const lastId = (messages: typeof observed) =>
     (messages.at(-1)?.value as ResourceUpdate | undefined)?.upserts?.[0]?.id;
-  await expect.poll(() => [observed, received].map(lastId)).toEqual(["a", "a"]);
+  await waitUntil(() => expect([observed, received].map(lastId)).toEqual(["a", "a"]));
   register("b");
-  await expect.poll(() => [observed, received].map(lastId)).toEqual(["b", "b"]);
+  await waitUntil(() => expect([observed, received].map(lastId)).toEqual(["b", "b"]));
   expect(received).toEqual(observed);
   oneLine.cancel();
-  await expect.poll(() => plane.watches.size).toBe(1);
+  await waitUntil(() => expect(plane.watches.size).toBe(1));
 });
 
 test("a shutdown ends the stream with UNAVAILABLE", async () => {
@@ -115,7 +116,7 @@ test("a shutdown ends the stream with UNAVAILABLE", async () => {
     code: status.UNAVAILABLE,
     details: expect.stringContaining("shutting down"),
   });
-  await expect.poll(() => messages.at(-1)?.$case).toBe("drain");
+  await waitUntil(() => expect(messages.at(-1)?.$case).toBe("drain"));
   expect(plane.watches.size).toBe(0);
 });
 
@@ -196,15 +197,13 @@ test("changes that exceed the gRPC message limit arrive as a snapshot in chunks"
   register("first");
   const messages = collect((await clientOf(plane)).watchEndpoints(ORDERS));
   const latest = () => messages.at(-1)?.value as ResourceUpdate | undefined;
-  await expect.poll(() => latest()?.digest?.count).toBe(1);
+  await waitUntil(() => expect(latest()?.digest?.count).toBe(1));
   const metadata = new Map([["note", "x".repeat(3_900)]]);
   for (let i = 0; i < 1_500; i++) plane.replica.register(anInput({ id: `i${i}`, metadata }));
   clock.advance(10);
-  await expect
-    .poll(() => {
-      clock.advance(1);
-      return latest()?.lastChunk && latest()?.digest?.count;
-    })
-    .toBe(1_501);
+  await waitUntil(() => {
+    clock.advance(1);
+    expect(latest()?.lastChunk && latest()?.digest?.count).toBe(1_501);
+  });
   expect(latest()?.chunk).toBeGreaterThan(10);
 });

@@ -7,12 +7,11 @@ import { serviceMeshDetail } from "../../../src/apps/cli/traffic/mesh-rates.ts";
 import { detailText } from "../../../src/apps/cli/traffic/stat-table.ts";
 import type { Protocol } from "../../../src/core/model/instance.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { tcpService } from "../../support/tcp/tcp-service.ts";
-
-const WITHIN = { timeout: 30_000 };
 
 /** Starts a control plane with the service `orders`, and an agent that calls the service. */
 async function aCalledService(port: number, protocol: Protocol) {
@@ -28,7 +27,7 @@ async function aCalledService(port: number, protocol: Protocol) {
   const agent = await anAgent(server.address, `tcp: [{ listen: "127.0.0.1:0", service: orders }]`);
   const page = async (): Promise<string> =>
     (await fetch(`http://${agent.adminAddress}/endpoints`)).text();
-  await expect.poll(page, WITHIN).toContain(String(port));
+  await waitUntil(async () => expect(await page()).toContain(String(port)));
   return { server, api, agent };
 }
 
@@ -63,17 +62,19 @@ test("the bytes of an open TCP connection and the reasons of closed ones reach t
   await once(send("note").end(), "close");
 
   const counts = { open: 1, opened_total: 3, dropped: 1, unanswered: 1, sent: 12, received: 6 };
-  await expect.poll(() => countsAt(agent.adminAddress), WITHIN).toEqual(counts);
-  await expect.poll(() => countsAt(server.adminAddress), WITHIN).toEqual(counts);
+  await waitUntil(async () => expect(await countsAt(agent.adminAddress)).toEqual(counts));
+  await waitUntil(async () => expect(await countsAt(server.adminAddress)).toEqual(counts));
   const name = { namespace: "default", service: "orders" };
   const stat = async (): Promise<string> => {
     await once(send("drop"), "close");
     return detailText(serviceMeshDetail(await api.admin.getTraffic(name)), false);
   };
-  await expect.poll(stat, WITHIN).toMatch(/^ {2}a +1 .* B .* dropped/m);
+  await waitUntil(async () => expect(await stat()).toMatch(/^ {2}a +1 .* B .* dropped/m));
 
   await api.admin.evict({ lease: { ...name, instanceId: "a", registrationId: "" } });
-  await expect.poll(() => countsAt(agent.adminAddress), WITHIN).toMatchObject({ mesh: 1 });
+  await waitUntil(async () =>
+    expect(await countsAt(agent.adminAddress)).toMatchObject({ mesh: 1 }),
+  );
 });
 
 test("agents and the library count WebSockets that an instance drops after the handshake", async () => {
@@ -93,9 +94,13 @@ test("agents and the library count WebSockets that an instance drops after the h
       "close",
     );
   }
-  await expect
-    .poll(() => countsAt(agent.adminAddress), WITHIN)
-    .toMatchObject({ opened_total: 3, dropped: 2, client: 1 });
+  await waitUntil(async () =>
+    expect(await countsAt(agent.adminAddress)).toMatchObject({
+      opened_total: 3,
+      dropped: 2,
+      client: 1,
+    }),
+  );
 
   const { dispatcher } = await aMesh(server.address, { subscribe: ["orders"] });
   for (const path of ["/drop", "/greet"]) {
@@ -104,7 +109,11 @@ test("agents and the library count WebSockets that an instance drops after the h
     await new Promise((resolve) => socket.addEventListener("close", resolve));
   }
   // Two greetings take 7 bytes each, their Close frames 2 each, and the Close frame with a code takes 4.
-  await expect
-    .poll(() => countsAt(server.adminAddress), WITHIN)
-    .toMatchObject({ opened_total: 5, dropped: 3, received: 22 });
+  await waitUntil(async () =>
+    expect(await countsAt(server.adminAddress)).toMatchObject({
+      opened_total: 5,
+      dropped: 3,
+      received: 22,
+    }),
+  );
 });

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 import { ask } from "../../support/proxy/http-client.ts";
@@ -8,7 +8,6 @@ test("an agent logs its requests for Elastic, with the trace that they belong to
   const cwd = scratchFolder();
   const env = { WEIR_ACCESS_LOG: "all", WEIR_CONTROL_PLANE: "127.0.0.1:1" };
   const agent = new WeirProcess(["agent", ...flags], { cwd, env });
-  onTestFinished(async () => void (await agent.end("SIGKILL")));
   const [, port] = await agent.line(/"weir\.listen":"127\.0\.0\.1:(\d+)"/);
   const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
   const headers = { host: "orders.weir", traceparent };

@@ -1,7 +1,8 @@
 import { get } from "node:https";
 import { expect, test } from "vitest";
 import type { Svid } from "../../../src/ports/mesh-identity.ts";
-import { aJoinedMesh, idOf, WITHIN_MS } from "../../support/mesh/joined-mesh.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { aJoinedMesh, idOf } from "../../support/mesh/joined-mesh.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
 const READER = "spiffe://weir/reader/prometheus";
@@ -20,7 +21,7 @@ async function anAgent(fileText = "") {
   const [mesh, authority] = await Promise.all([aJoinedMesh(), testAuthority()]);
   const identity = await authority.identity("web", { hosts: ["member.weir"] });
   await mesh.agent(identity, fileText);
-  await expect.poll(() => mesh.plane.admin.allAgents(), { timeout: WITHIN_MS }).toHaveLength(1);
+  await waitUntil(() => expect(mesh.plane.admin.allAgents()).toHaveLength(1));
   return {
     mesh,
     authority,

@@ -25,10 +25,6 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
-/** The figures of a real server after real calls. */
-
-const WITHIN_MS = 20_000;
-
 const HELLO = { clientId: "c", softwareVersion: "1" };
 
 let server: RunningServer;
@@ -140,7 +136,7 @@ test("an answer that its caller waits for no more is counted as cancelled", asyn
   await entered.promise;
   expect(finished.list()).toEqual([]);
   call.cancel();
-  await waitUntil("its end", WITHIN_MS, () => finished.list().length > 0);
+  await waitUntil("its end", () => finished.list().length > 0);
   const method = "grpc.health.v1.Health/Check";
   expect(finished.list()).toEqual([{ method, code: "CANCELLED", count: 1 }]);
 });
@@ -165,7 +161,7 @@ test("a stream is counted once, when it ends, by what ended it", async () => {
   // What comes first must be `hello`.
   errs.write({ message: { $case: "beat", value: { sequence: 1n } } });
   const ended = { [named("OK")]: 1, [named("CANCELLED")]: 1, [named("FAILED_PRECONDITION")]: 1 };
-  await waitUntil("three ends", WITHIN_MS, async () => Object.keys(await calls()).length === 3);
+  await waitUntil("three ends", async () => Object.keys(await calls()).length === 3);
   expect(await calls()).toEqual(ended);
 });
 

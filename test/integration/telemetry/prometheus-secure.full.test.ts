@@ -46,7 +46,7 @@ test.skipIf(findPrometheus("prometheus") === undefined)(
     const prometheus = await Prometheus.start(scratchFolder(), config);
     onTestFinished(() => prometheus.end());
 
-    const scrapedSince = (sinceMs: number) => async (): Promise<string[]> => {
+    const scrapedSince = async (sinceMs: number): Promise<string[]> => {
       const { activeTargets } = await prometheus.get<{
         activeTargets: (Record<"scrapeUrl" | "lastScrape" | "lastError", string> & {
           labels: { job: string };
@@ -61,26 +61,41 @@ test.skipIf(findPrometheus("prometheus") === undefined)(
         .sort();
     };
     const all = ["orders https", "weir https", "weir-agent https", "weir-agent https"];
-    await expect.poll(scrapedSince(0), { timeout: WITHIN_MS }).toEqual(all);
-    await expect
-      .poll(() => prometheus.query("app_scrapes"), { timeout: WITHIN_MS })
-      .toMatchObject([{ value: 7, metric: { by: "spiffe://weir/reader/prometheus" } }]);
+    await waitUntil(async () => expect(await scrapedSince(0)).toEqual(all), {
+      timeoutMs: WITHIN_MS,
+    });
+    await waitUntil(
+      async () =>
+        expect(await prometheus.query("app_scrapes")).toMatchObject([
+          { value: 7, metric: { by: "spiffe://weir/reader/prometheus" } },
+        ]),
+      { timeoutMs: WITHIN_MS },
+    );
     const years = "round((weir_ca_expiry_timestamp_seconds - time()) / 86400 / 365)";
     expect(await prometheus.query(years)).toMatchObject([{ value: 10 }]);
 
     const roots = (): string => readFileSync(join(workloads, "prometheus/bundle.pem"), "utf8");
     const former = roots();
     for (const step of ["root", "finish"]) {
-      await waitUntil(`the step ${step}`, WITHIN_MS, async () => {
-        await catchUp(cluster.operator);
-        return cluster
-          .api()
-          .identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds: 0 });
-      });
+      await waitUntil(
+        `the step ${step}`,
+        async () => {
+          await catchUp(cluster.operator);
+          return cluster
+            .api()
+            .identity.rotate({ step, caCert: "", caKey: "", certificateTtlSeconds: 0 });
+        },
+        { timeoutMs: WITHIN_MS },
+      );
     }
-    await expect.poll(roots, { timeout: WITHIN_MS }).not.toContain(former.trim());
-    await expect.poll(scrapedSince(Date.now()), { timeout: WITHIN_MS }).toEqual(all);
-    await expect.poll(() => prometheus.query("ALERTS"), { timeout: WITHIN_MS }).toEqual([]);
+    await waitUntil(() => expect(roots()).not.toContain(former.trim()), { timeoutMs: WITHIN_MS });
+    const replacedAtMs = Date.now();
+    await waitUntil(async () => expect(await scrapedSince(replacedAtMs)).toEqual(all), {
+      timeoutMs: WITHIN_MS,
+    });
+    await waitUntil(async () => expect(await prometheus.query("ALERTS")).toEqual([]), {
+      timeoutMs: WITHIN_MS,
+    });
   },
   240_000,
 );

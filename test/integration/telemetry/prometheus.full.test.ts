@@ -23,11 +23,6 @@ import {
 } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
-/** packaging/prometheus and packaging/grafana with a real Prometheus, two replicas, an agent and its requests. */
-
-/** Only ends a wait for what never comes. */
-const WITHIN_MS = 40_000;
-
 const FOLDER = repositoryFile("packaging/prometheus");
 
 async function aReplica(replicaId: string, nats: string): Promise<RunningServer> {
@@ -114,7 +109,7 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
     const replicas = [await aReplica("one", nats.url), await aReplica("two", nats.url)];
     const controlPlane = replicas[0]?.grpcAddress ?? "";
     const agent = await anAgent(controlPlane);
-    await waitUntil("its instance answers", WITHIN_MS, async () => {
+    await waitUntil("its instance answers", async () => {
       return (await ask(agent)).status === 200;
     });
     const api = connectApi(controlPlane);
@@ -131,18 +126,18 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
       return activeTargets.map(({ labels, health }) => `${labels.job} ${health}`).sort();
     };
     const all = ["orders up", "weir up", "weir up", "weir-agent up"];
-    await expect.poll(targets, { timeout: WITHIN_MS }).toEqual(all);
+    await waitUntil(async () => expect(await targets()).toEqual(all));
     expect(await prometheus.query("app_greetings_total")).toMatchObject([
       { value: 7, metric: { job: "orders", instance_id: "o-1", namespace: "default" } },
     ]);
 
     const dashboards = dashboardsIn();
-    await expect
-      .poll(() => emptyPanels(prometheus), { timeout: WITHIN_MS })
-      .toEqual([
+    await waitUntil(async () =>
+      expect(await emptyPanels(prometheus)).toEqual([
         ...["CA ends in", "Certificate ends in", "Attempts by rule", "Requests of xDS clients"],
         ...["Attempts by rule and version", "Failed attempts by version"],
-      ]);
+      ]),
+    );
     const variables = dashboards.flatMap(({ templating }) => templating.list);
     for (const variable of variables.filter(({ type }) => type === "query")) {
       expect(await choices(prometheus, variable), variable.name).not.toEqual([]);
@@ -159,6 +154,6 @@ describe.skipIf(!isInstalled)("a real Prometheus (needs prometheus and nats-serv
         return state !== "inactive" || health !== "ok";
       });
     };
-    await expect.poll(alarms, { timeout: WITHIN_MS }).toEqual([]);
+    await waitUntil(async () => expect(await alarms()).toEqual([]));
   });
 });

@@ -5,10 +5,9 @@ import { reportLoad, reportLoadInterceptor } from "../../../src/apps/library/mai
 import { textServer } from "../../support/control-plane/text-server.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
-
-const WITHIN = { timeout: 30_000 };
 
 /** All requests to a service so far, and those that failed. */
 async function counted(adminAddress: string, service: string): Promise<number[]> {
@@ -45,7 +44,9 @@ test("instances report the requests of every caller, and none counts twice", asy
   await mesh.register({ service: "calls", port: grpcPort });
 
   const caller = await aMesh(controlPlane, { subscribe: ["behind", "own"] });
-  await expect.poll(() => caller.pick("behind").then(Boolean, () => false), WITHIN).toBe(true);
+  await waitUntil(async () =>
+    expect(await caller.pick("behind").then(Boolean, () => false)).toBe(true),
+  );
   for (const [service, port] of Object.entries({ behind: inbound, own: own.port })) {
     for (let i = 0; i < 20; i++) await (await caller.fetch(`http://${service}.weir/`)).text();
     for (const path of ["", "", "bad"])
@@ -54,9 +55,11 @@ test("instances report the requests of every caller, and none counts twice", asy
   await new EchoClient(`127.0.0.1:${grpcPort}`).tally(5);
 
   const all = () => Promise.all(["behind", "own", "calls"].map((of) => counted(adminAddress, of)));
-  await expect.poll(all, WITHIN).toEqual([
-    [23, 1],
-    [23, 1],
-    [5, 0],
-  ]);
+  await waitUntil(async () =>
+    expect(await all()).toEqual([
+      [23, 1],
+      [23, 1],
+      [5, 0],
+    ]),
+  );
 });

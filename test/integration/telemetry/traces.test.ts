@@ -11,7 +11,6 @@ import { aCollector, KIND, type ReceivedSpan } from "../../support/telemetry/col
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";
 const SAMPLED = { traceparent: `00-${TRACE}-${CALLER}-01`, tracestate: "a=b,c=d" };
-const WITHIN_MS = 20_000;
 
 /** An agent with instances of `orders`, as in its settings. */
 async function anAgentWith(instances: readonly string[], more: Record<string, unknown>) {
@@ -22,7 +21,7 @@ async function anAgentWith(instances: readonly string[], more: Record<string, un
   const { listenAddress, adminAddress, stop } = await anAgent(address, fileText, flags);
   const portOf = (at: string) => Number(at.slice(at.lastIndexOf(":") + 1));
   const admin = { port: portOf(adminAddress) };
-  await waitUntil("all instances are known", WITHIN_MS, async () => {
+  await waitUntil("all instances are known", async () => {
     const { body } = await ask(admin, { path: "/endpoints", headers: { host: "localhost" } });
     return JSON.parse(body).services[0]?.endpoints?.length === instances.length;
   });

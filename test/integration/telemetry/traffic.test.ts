@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
 interface Stats {
@@ -29,9 +30,11 @@ test("the control plane knows what clients see of a service, and which service a
     const page = await fetch(`http://${adminAddress}/traffic${query}`);
     return (await page.json()) as { endpoints: object[]; services: Service[] };
   };
-  await expect
-    .poll(async () => (await read("?service=orders")).endpoints)
-    .toMatchObject([{ id: "a", failedShare: 0.25 }]);
+  await waitUntil(async () =>
+    expect((await read("?service=orders")).endpoints).toMatchObject([
+      { id: "a", failedShare: 0.25 },
+    ]),
+  );
   const { services } = await read();
   expect(services.map(({ name }) => name)).toEqual(["orders", "web"]);
   expect(services[0]).toMatchObject({ failedShare: 0.25, callers: [{ source: "default/web" }] });
@@ -58,16 +61,16 @@ test("each request has one outcome, and its operation names the failing path", a
     return lines.filter((line) => /^weir_(operation_)?requests_total.* [1-9]/.test(line));
   };
   const of = 'service="default/orders"';
-  await expect
-    .poll(counted)
-    .toEqual([
+  await waitUntil(async () =>
+    expect(await counted()).toEqual([
       `weir_requests_total{${of},outcome="success"} 2`,
       `weir_requests_total{${of},outcome="server_error"} 1`,
       `weir_requests_total{${of},outcome="abandoned"} 1`,
       `weir_operation_requests_total{${of},operation="GET /orders/:id",outcome="success"} 2`,
       `weir_operation_requests_total{${of},operation="GET /pay/:id",outcome="server_error"} 1`,
       `weir_operation_requests_total{${of},operation="GET /hang",outcome="abandoned"} 1`,
-    ]);
+    ]),
+  );
 });
 
 test("a long stream is no slow request", async () => {
@@ -86,7 +89,7 @@ test("a long stream is no slow request", async () => {
     const text = await (await fetch(`http://${adminAddress}/metrics`)).text();
     return Number(/^weir_request_success_duration_seconds_sum\S+ (\S+)/m.exec(text)?.[1]);
   };
-  await expect.poll(seconds).toBeGreaterThan(0);
+  await waitUntil(async () => expect(await seconds()).toBeGreaterThan(0));
   expect(await seconds()).toBeLessThanOrEqual(headMs / 1_000);
 });
 
@@ -96,6 +99,8 @@ test("with `operations: false`, requests count and no path leaves the program", 
   const mesh = await aMesh(address, { operations: false });
   await (await mesh.fetch("http://orders.weir/private")).text();
   const metrics = async () => (await fetch(`http://${adminAddress}/metrics`)).text();
-  await expect.poll(metrics).toContain('{service="default/orders",outcome="success"} 1');
+  await waitUntil(async () =>
+    expect(await metrics()).toContain('{service="default/orders",outcome="success"} 1'),
+  );
   expect(await metrics()).not.toContain("private");
 });

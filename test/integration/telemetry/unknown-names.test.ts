@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anAgent } from "../../support/mesh/agent.ts";
 import { aControlPlaneServer, aMesh } from "../../support/mesh/mesh.ts";
 
@@ -13,9 +14,11 @@ test("calls to a name that was never registered reach the replica's metrics", as
     await mesh.fetch("http://odrers.weir/").catch(() => undefined);
     return metricsAt(server.adminAddress);
   };
-  await expect
-    .poll(afterCall, { timeout: 30_000 })
-    .toMatch(/^weir_unknown_service_requests_total\{name="default\/odrers"\} [1-9]/m);
+  await waitUntil(async () =>
+    expect(await afterCall()).toMatch(
+      /^weir_unknown_service_requests_total\{name="default\/odrers"\} [1-9]/m,
+    ),
+  );
 });
 
 test("an agent counts the requests that match no route", async () => {

@@ -76,6 +76,6 @@ export function policyKv(
 /** The same store, once it is writable. */
 export async function writableKv(of: Parameters<typeof policyKv>[0]): Promise<NatsStore> {
   const store = policyKv(of);
-  await waitUntil("policies can be written", 20_000, () => store.state.isWritable);
+  await waitUntil("policies can be written", () => store.state.isWritable);
   return store;
 }

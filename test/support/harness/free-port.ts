@@ -1,4 +1,5 @@
 import { createServer, type Server } from "node:net";
+import { Fixture } from "./fixture.ts";
 
 /** Below the kernel's ephemeral range (32768 and up), so that no outgoing connection takes a port found free. */
 const LOWEST = 18_000;
@@ -8,8 +9,8 @@ const COUNT = 7_000;
 const MAX_GUESSES = 200;
 
 /**
- * A free loopback port, for programs that do not accept port 0. No other caller gets it while this process lives,
- * also not before it is bound or during a restart: this process listens on its twin, `COUNT` above it, as a lock.
+ * A free loopback port, for programs that do not accept port 0. No other caller gets it until the fixture closes,
+ * also not before it is bound or during a restart: the fixture listens on its twin, `COUNT` above it, as a lock.
  */
 export function freePort(): Promise<number> {
   return freePorts(1);
@@ -28,6 +29,7 @@ export async function freePorts(count: number): Promise<number> {
 async function take(port: number): Promise<boolean> {
   const lock = await listenOn(port + COUNT);
   lock?.unref();
+  Fixture.current.defer(() => lock?.close());
   const trial = lock && (await listenOn(port));
   if (trial !== undefined) await new Promise((resolve) => trial.close(resolve));
   return trial !== undefined;

@@ -1,9 +1,8 @@
-import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import type { ChildProcess, SpawnOptions } from "node:child_process";
+import { Fixture } from "./fixture.ts";
+import { type WaitOptions, waitUntil } from "./wait-until.ts";
 
-/** Generous for a busy machine; it only ends the wait for a line that never comes. */
-const LINE_TIMEOUT_MS = 50_000;
-
-/** A process of a test, with its output so far. */
+/** A process with its output so far. The current fixture ends it, unless the test does so earlier. */
 export class RunningProcess {
   readonly child: ChildProcess;
   /** Exit code, or the signal that ended it. */
@@ -11,44 +10,41 @@ export class RunningProcess {
   stdout = "";
   stderr = "";
   readonly #isGroup: boolean;
+  #exit: number | string | undefined;
 
   /** @param options `detached` starts a process group, and signals go to the whole group. */
   constructor(command: string, args: readonly string[], options: SpawnOptions) {
     this.#isGroup = options.detached === true;
-    this.child = spawn(command, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+    this.child = Fixture.current.spawn(command, args, {
+      ...options,
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     this.child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       this.stdout += text;
     });
     this.child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.stderr += text;
     });
-    this.exited = new Promise((resolve) => {
+    this.exited = new Promise<number | string>((resolve) => {
       this.child.once("error", (error) => resolve(error.message));
       this.child.once("close", (code, signal) => resolve(code ?? signal ?? "unknown"));
+    });
+    void this.exited.then((exit) => {
+      this.#exit = exit;
     });
   }
 
   /** Resolves with the match once it appears on standard output or error. Rejects when the process ends first. */
-  line(pattern: RegExp, timeoutMs = LINE_TIMEOUT_MS): Promise<RegExpExecArray> {
-    return new Promise((resolve, reject) => {
-      const fail = (why: string): void =>
-        reject(new Error(`${pattern} was not printed: ${why}\n${this.stdout}${this.stderr}`));
-      const timer = setTimeout(() => fail("it took too long"), timeoutMs);
-      const look = (): void => {
-        const match = pattern.exec(this.stdout) ?? pattern.exec(this.stderr);
-        if (match === null) return;
-        clearTimeout(timer);
-        resolve(match);
-      };
-      this.child.stdout?.on("data", look);
-      this.child.stderr?.on("data", look);
-      this.exited.then((code) => {
-        look();
-        clearTimeout(timer);
-        fail(`the process ended with ${code}`);
-      }, reject);
-      look();
-    });
+  async line(pattern: RegExp, options?: WaitOptions): Promise<RegExpExecArray> {
+    const match = () => pattern.exec(this.stdout) ?? pattern.exec(this.stderr) ?? undefined;
+    const isDecided = (): boolean => match() !== undefined || this.#exit !== undefined;
+    const why = await waitUntil("the line appears", isDecided, { intervalMs: 5, ...options }).then(
+      () => `the process ended with ${this.#exit}`,
+      () => "it took too long",
+    );
+    const found = match();
+    if (found !== undefined) return found;
+    throw new Error(`${pattern} was not printed: ${why}\n${this.stdout}${this.stderr}`);
   }
 
   /** Sends a signal and waits for the end. */

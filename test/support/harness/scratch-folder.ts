@@ -1,11 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { onTestFinished } from "vitest";
+import { Fixture } from "./fixture.ts";
 
-/** An empty folder that is removed when the test ends. */
+/** An empty folder that is removed when the test and its processes have ended. */
 export function scratchFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "weir-test-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+  return Fixture.current.newFolder();
 }

@@ -1,29 +1,68 @@
 import { setTimeout as delay } from "node:timers/promises";
 
+/** Ends a wait that would never succeed. It says nothing about speed, because a busy machine can be ten times slower. */
+const DEADLINE_MS = 60_000;
+
 /** Short enough not to distort measurements, long enough not to load the machine. */
 const POLL_MS = 20;
 
+export interface WaitOptions {
+  /** Only for a timer of the product or of other software that exceeds the default, or for a limit that a run reports on. */
+  readonly timeoutMs?: number;
+  /** For a check that is expensive. */
+  readonly intervalMs?: number;
+}
+
+type Check<T> = () => Promise<T | undefined | false> | T | undefined | false;
+
 /**
- * Polls until `check` answers something other than `undefined` or `false`, and returns that.
- * A check that throws counts as not yet; the last error becomes the cause of the failure.
+ * Repeats `check` until it returns something other than `undefined` or `false`, and returns that value. A check that throws is
+ * repeated too, and its last error becomes the cause of the failure. The deadline also ends a check that hangs.
  */
-export async function waitUntil<T>(
+export function waitUntil<T>(what: string, check: Check<T>, options?: WaitOptions): Promise<T>;
+/** Repeats an assertion until it passes. At the deadline, it throws the assertion's last error. */
+export function waitUntil(
+  assertion: () => void | Promise<void>,
+  options?: WaitOptions,
+): Promise<void>;
+export function waitUntil(
+  first: string | (() => unknown),
+  second?: Check<unknown> | WaitOptions,
+  options?: WaitOptions,
+): Promise<unknown> {
+  if (typeof first === "string") return poll(first, second as Check<unknown>, options);
+  const passes = async (): Promise<boolean> => (await first()) !== false;
+  return poll("the assertion passes", passes, second as WaitOptions | undefined).catch(
+    (error: Error) => {
+      throw error.cause ?? error;
+    },
+  );
+}
+
+async function poll<T>(
   what: string,
-  timeoutMs: number,
-  check: () => Promise<T | undefined | false> | T | undefined | false,
+  check: Check<T>,
+  { timeoutMs = DEADLINE_MS, intervalMs = POLL_MS }: WaitOptions = {},
 ): Promise<T> {
-  const deadlineMs = performance.now() + timeoutMs;
-  let cause: unknown;
-  for (;;) {
+  // Created here, so that its stack names the test instead of a timer.
+  const failure = new Error(`not within ${timeoutMs} ms: ${what}`);
+  const deadline = Promise.withResolvers<never>();
+  const timer = setTimeout(() => deadline.reject(failure), timeoutMs);
+  const attempt = async (): Promise<T | undefined | false> => {
     try {
-      const answer = await check();
-      if (answer !== undefined && answer !== false) return answer;
+      return await check();
     } catch (error) {
-      cause = error;
+      failure.cause = error;
+      return undefined;
     }
-    if (performance.now() > deadlineMs) {
-      throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause });
+  };
+  try {
+    for (;;) {
+      const answer = await Promise.race([attempt(), deadline.promise]);
+      if (answer !== undefined && answer !== false) return answer;
+      await Promise.race([delay(intervalMs), deadline.promise]);
     }
-    await delay(POLL_MS);
+  } finally {
+    clearTimeout(timer);
   }
 }

@@ -1,5 +1,6 @@
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { Fixture } from "../harness/fixture.ts";
 import type {
   LoadAnswer,
   LoadCommand,
@@ -16,7 +17,8 @@ export class Load {
   #lastId = 0;
 
   constructor(options: LoadOptions) {
-    this.#child = fork(fileURLToPath(new URL("load-worker.ts", import.meta.url)), {
+    const worker = fileURLToPath(new URL("load-worker.ts", import.meta.url));
+    this.#child = Fixture.current.spawn(process.execPath, [worker], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
     this.#child.on("message", (message) => {

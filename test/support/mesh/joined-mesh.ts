@@ -71,11 +71,7 @@ export async function aJoinedMesh() {
       ask: (asked?: Asked) => ask({ port }, asked),
       /** Waits for that many endpoints of `orders`. @returns the first port of each */
       async sees(count = 1) {
-        await waitUntil(
-          "the endpoints",
-          WITHIN_MS,
-          async () => (await endpoints()).length === count,
-        );
+        await waitUntil("the endpoints", async () => (await endpoints()).length === count);
         return (await endpoints()).map(({ ports }) => ports[0]?.port ?? 0);
       },
       /** To its first TCP entrance. */
@@ -107,7 +103,7 @@ export async function aJoinedMesh() {
         spec: JSON.stringify(spec),
       });
       for (const admin of admins) {
-        await waitUntil("the resource", WITHIN_MS, async () => {
+        await waitUntil("the resource", async () => {
           const { resources } = JSON.parse(await pageOf(admin, "/resources"));
           return resources.some((one: { revision: number }) => one.revision === revision);
         });

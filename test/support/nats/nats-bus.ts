@@ -6,9 +6,6 @@ import { FakeLog } from "../client/fake-streams.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 import { type NatsServerOptions, NatsServerProcess } from "./nats-server.ts";
 
-/** Only ends a wait that would never succeed. */
-const LIMIT_MS = 20_000;
-
 /** Prefix of the subjects for replies. */
 export const INBOX_PREFIX = "weir.test.inbox";
 
@@ -51,10 +48,10 @@ export function natsBus(options: Partial<NatsBusOptions> & { servers: string[] }
     changes,
     log,
     connected: async () => {
-      await waitUntil("the bus is connected", LIMIT_MS, () => bus.state.isConnected);
+      await waitUntil("the bus is connected", () => bus.state.isConnected);
     },
     problem: (pattern) =>
-      waitUntil(`a problem that says ${pattern}`, LIMIT_MS, () =>
+      waitUntil(`a problem that says ${pattern}`, () =>
         changes.find((change) => isAbout(change, pattern)),
       ),
   };

@@ -106,9 +106,11 @@ export async function agreed(replicas: readonly NatsReplica[], wanted?: readonly
     const [first, ...others] = views();
     return others.every((one) => one === first) && (wanted ?? first)?.toString() === first;
   };
-  await waitUntil(`all serve ${wanted ?? "the same"}`, LIMIT_MS, isAgreed).catch((cause) => {
-    throw new Error(`${cause.message}, but: ${views().join(" | ")}`, { cause });
-  });
+  await waitUntil(`all serve ${wanted ?? "the same"}`, isAgreed, { timeoutMs: LIMIT_MS }).catch(
+    (cause) => {
+      throw new Error(`${cause.message}, but: ${views().join(" | ")}`, { cause });
+    },
+  );
 }
 
 /** Sends heartbeats often enough that a lease of 15 s is never overdue. */

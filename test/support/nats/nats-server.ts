@@ -19,12 +19,6 @@ const START_ATTEMPTS = 3;
 /** Ends the wait for a frozen or deadlocked server. */
 const MONITOR_TIMEOUT_MS = 10_000;
 
-/** Running servers, which are killed when this process ends. */
-const running = new Set<RunningProcess>();
-process.on("exit", () => {
-  for (const { child } of running) child.kill("SIGKILL");
-});
-
 export interface NatsServerOptions {
   /** The shipped version by default. */
   readonly program?: PinnedProgram;
@@ -105,13 +99,8 @@ export class NatsServerProcess {
     ];
     const child = new RunningProcess(command[0] ?? binary, command.slice(1), {});
     this.#process = child;
-    running.add(child);
     const { logPath } = this.#options;
     if (logPath) child.child.stderr?.on("data", (text: string) => appendFileSync(logPath, text));
-    child.exited.then(
-      () => running.delete(child),
-      () => undefined,
-    );
     await child.line(/Server is ready/);
   }
 

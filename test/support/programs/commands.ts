@@ -1,6 +1,5 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { onTestFinished } from "vitest";
 import { scratchFolder } from "../harness/scratch-folder.ts";
 import { WeirProcess } from "./weir-process.ts";
 
@@ -9,18 +8,12 @@ const ANY_PORT = ["--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--settle
 /** An operator's terminal in an empty folder. Its processes end with the test. */
 export function aTerminal() {
   const folder = scratchFolder();
-  const started: WeirProcess[] = [];
-  onTestFinished(async () => {
-    for (const child of started) await child.end("SIGKILL");
-  });
   const terminal = {
     folder,
     /** What commands use; the server that was started last, unless a test sets it. */
     address: "",
     start(...args: string[]) {
-      const child = new WeirProcess(args, { cwd: folder, env: { WEIR_SERVER: terminal.address } });
-      started.push(child);
-      return child;
+      return new WeirProcess(args, { cwd: folder, env: { WEIR_SERVER: terminal.address } });
     },
     async server(...flags: string[]) {
       const server = terminal.start("server", ...ANY_PORT, ...flags);

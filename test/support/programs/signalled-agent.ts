@@ -5,6 +5,7 @@ import { expect, onTestFinished } from "vitest";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
 import { RunningProcess } from "../harness/running-process.ts";
 import { scratchFolder } from "../harness/scratch-folder.ts";
+import { waitUntil } from "../harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../mesh/mesh.ts";
 import { MAIN } from "./weir-process.ts";
 
@@ -42,7 +43,6 @@ export async function underLoad(flags: readonly string[], program: readonly stri
     // The control plane above has set WEIR_LOG_LEVEL=silent in this process.
     { cwd: scratchFolder(), detached: true, env: { PATH: process.env["PATH"] } },
   );
-  onTestFinished(() => void agent.end("SIGKILL"));
   await agent.line(/^up$/m);
   const api = connectApi(address);
   onTestFinished(() => api.close());
@@ -51,7 +51,7 @@ export async function underLoad(flags: readonly string[], program: readonly stri
     const { instances } = await api.registry.listInstances(request);
     return instances.filter(({ instance }) => instance.id !== "other").map(({ state }) => state);
   };
-  await expect.poll(states).toEqual(["healthy"]);
+  await waitUntil(async () => expect(await states()).toEqual(["healthy"]));
   const mesh = await aMesh(address, { subscribe: ["orders"] });
   const answered = mesh
     .fetch("http://orders.weir/", { method: "POST" })

@@ -9,27 +9,18 @@ export interface CheckFinding {
   readonly fix: string;
 }
 
-/** Findings that a busy machine causes by itself. */
-const OF_A_BUSY_MACHINE = ["event-loop-lag", "nats-slow"];
-
 /** The result of one run. */
 export class CheckRun {
-  /** The exit code; 0 where a busy machine caused the only errors. */
   readonly exit: number | string;
   readonly findings: readonly CheckFinding[];
 
   constructor(exit: number | string, findings: readonly CheckFinding[]) {
-    const errors = findings.filter(({ severity }) => severity === "error");
-    const isOnlyBusy =
-      errors.length > 0 && errors.every(({ id }) => OF_A_BUSY_MACHINE.includes(id));
-    // With `--wait`, errors end the command with 7.
-    this.exit = (exit === 1 || exit === 7) && isOnlyBusy ? 0 : exit;
+    this.exit = exit;
     this.findings = findings;
   }
 
-  /** Ids of all findings, except those that a busy machine causes. */
   get ids(): string[] {
-    return this.findings.map(({ id }) => id).filter((id) => !OF_A_BUSY_MACHINE.includes(id));
+    return this.findings.map(({ id }) => id);
   }
 
   /** Findings of one kind, one a line, with subject, description and fix. */

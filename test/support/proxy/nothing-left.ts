@@ -1,9 +1,10 @@
 import { expect } from "vitest";
+import { waitUntil } from "../harness/wait-until.ts";
 import type { TestProxy } from "./proxy.ts";
 
 /** Waits until a proxy has forgotten every request and connection of its clients. */
 export async function nothingIsLeft({ path, pools, service }: TestProxy): Promise<void> {
-  await expect.poll(() => path.inFlight).toBe(0);
-  await expect.poll(() => pools.tcp.size).toBe(0);
+  await waitUntil(() => expect(path.inFlight).toBe(0));
+  await waitUntil(() => expect(pools.tcp.size).toBe(0));
   expect(service.stats.inFlight).toBe(0);
 }

@@ -28,6 +28,7 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { sessionSigner } from "../../../src/io/tls/session-signer.ts";
 import type { MeshIdentity } from "../../../src/ports/mesh-identity.ts";
 import { seededRandom } from "../determinism/seeded-random.ts";
+import { Fixture } from "../harness/fixture.ts";
 
 /** A real agent data path over loopback sockets, with one service, `orders`. */
 export interface TestProxy {
@@ -150,21 +151,19 @@ export function endpointAt(
   };
 }
 
-/** A real HTTP server on a free port. */
+/** A real HTTP server on a free port. The fixture stops it, unless the test does so earlier. */
 export async function startServer(
   listener: RequestListener,
 ): Promise<{ server: Server; port: number; stop(): Promise<void> }> {
   const server = createServer(listener);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return {
-    server,
-    port: (server.address() as AddressInfo).port,
-    stop: () =>
-      new Promise((resolve) => {
-        server.close(() => resolve());
-        server.closeAllConnections();
-      }),
-  };
+  const stop = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(() => resolve());
+      server.closeAllConnections();
+    });
+  Fixture.current.defer(() => server.listening && stop());
+  return { server, port: (server.address() as AddressInfo).port, stop };
 }
 
 /** A closed port, which was free a moment ago. */

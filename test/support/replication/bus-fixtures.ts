@@ -38,7 +38,7 @@ async function natsFixture(): Promise<BusFixture> {
       return bus;
     },
     until: async (what, check) => {
-      await waitUntil(what, LIMIT_MS, check);
+      await waitUntil(what, check);
     },
     outage: () => server.kill(),
     restore: () => server.start(),

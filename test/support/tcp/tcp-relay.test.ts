@@ -4,8 +4,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { waitUntil } from "../harness/wait-until.ts";
 import { TcpRelay } from "./tcp-relay.ts";
 
-const PATIENCE_MS = 20_000;
-
 /** A server that sends all text back in capitals. */
 async function startEcho(): Promise<number> {
   const server = createServer((socket) => {
@@ -33,7 +31,7 @@ test("forwards both ways, holds everything while cut, and delivers it late", asy
   onTestFinished(() => relay.stop());
   const before = await dial(relay.port);
   before.socket.write("a");
-  await waitUntil("the answer", PATIENCE_MS, () => before.heard() === "A");
+  await waitUntil("the answer", () => before.heard() === "A");
   relay.cut();
   before.socket.write("b");
   const during = await dial(relay.port);
@@ -43,11 +41,11 @@ test("forwards both ways, holds everything while cut, and delivers it late", asy
   onTestFinished(() => beside.stop());
   const other = await dial(beside.port);
   other.socket.write("d");
-  await waitUntil("the answer beside", PATIENCE_MS, () => other.heard() === "D");
+  await waitUntil("the answer beside", () => other.heard() === "D");
   expect([before.heard(), during.heard()]).toEqual(["A", ""]);
   relay.heal();
-  await waitUntil("late answers", PATIENCE_MS, () => before.heard() === "AB");
-  await waitUntil("late answers", PATIENCE_MS, () => during.heard() === "C");
+  await waitUntil("late answers", () => before.heard() === "AB");
+  await waitUntil("late answers", () => during.heard() === "C");
 });
 
 test("when one side ends, so does the other", async () => {

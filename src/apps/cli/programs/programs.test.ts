@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 
 let cli: FakeCli;
@@ -90,7 +91,7 @@ describe("programs", () => {
     const running = { lines: [], stop: async () => undefined, whyNotReady: () => reasons };
     cli.configured = { settings, start: async () => running };
     const ended = cli.run("server");
-    await expect.poll(() => sent).toHaveLength(1);
+    await waitUntil(() => expect(sent).toHaveLength(1));
     cli.clock.advance(3_600_000);
     await settled();
     expect(sent).toEqual([expect.stringMatching(/^STATUS=Not ready: no peers.*$/)]);

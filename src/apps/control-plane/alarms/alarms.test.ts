@@ -7,6 +7,7 @@ import {
 } from "../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { scratchFolder } from "../../../../test/support/harness/scratch-folder.ts";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { Health } from "../../../core/model/instance.ts";
 import { ALARMS_FILE } from "../../../io/file/formats.ts";
@@ -100,7 +101,7 @@ test("a restart repeats nothing, and resolves what ended meanwhile", async () =>
   report(former, "unhealthy", 1);
   await pass(clock, 60_000);
   end();
-  await vi.waitFor(() => expect(memory.load()).toBeDefined());
+  await waitUntil(() => expect(memory.load()).toBeDefined());
   const plane = aControlPlane(clock);
   report(plane, "unhealthy", 1);
   watchOver(plane, channel, { clock, memory });

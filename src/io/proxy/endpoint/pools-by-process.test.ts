@@ -3,8 +3,6 @@ import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import type { AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionPool, PoolsByProcess } from "./pools-by-process.ts";
 
-const PATIENCE_MS = 20_000;
-
 class CountingPool implements ConnectionPool {
   readonly target: AttemptTarget;
   readonly connections = [];
@@ -52,5 +50,5 @@ test("a retired pool is swept until its last request ends", async () => {
   const pool = pools.poolFor(target(1));
   pools.retire("a");
   expect(pool.isRetired).toBe(true);
-  await waitUntil("it is swept", PATIENCE_MS, () => pool.sweeps > 0);
+  await waitUntil("it is swept", () => pool.sweeps > 0);
 });

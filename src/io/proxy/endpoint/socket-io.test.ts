@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import { readLent } from "./socket-reader.ts";
 import { writeLent, writeOut } from "./socket-writer.ts";
 
@@ -61,7 +62,7 @@ test("this Node reads accepted sockets into one buffer", async () => {
   readLent(accepted, (bytes) => buffers.push(bytes.buffer));
   for (const count of [1, 2]) {
     client.write("a");
-    await expect.poll(() => buffers.length).toBe(count);
+    await waitUntil(() => expect(buffers.length).toBe(count));
   }
   expect(buffers[0]).toBe(buffers[1]);
 });
@@ -75,7 +76,7 @@ test("bytes keep their order through a pause and a change of reader, and a pause
   const send = async (piece: string) => {
     const before = accepted.bytesRead;
     client.write(piece);
-    await expect.poll(() => accepted.bytesRead).toBeGreaterThan(before);
+    await waitUntil(() => expect(accepted.bytesRead).toBeGreaterThan(before));
   };
   accepted.pause();
   await send("a");

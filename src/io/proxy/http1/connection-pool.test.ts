@@ -1,5 +1,6 @@
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
+import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
 import type { ConnectionUser, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { EndpointSocket } from "../endpoint/endpoint-socket.ts";
 import { Http1Pool } from "./connection-pool.ts";
@@ -65,7 +66,7 @@ test("a paused connection is resumed for the next request", async () => {
 test("an endpoint that closes after each response gets one request per connection", async () => {
   const pool = await poolTo((socket) => setTimeout(() => socket.end(), 20));
   pool.release(await next(pool));
-  await expect.poll(() => pool.isUnused).toBe(true);
+  await waitUntil(() => expect(pool.isUnused).toBe(true));
   const later = await next(pool);
   pool.release(later);
   expect(await next(pool)).not.toBe(later);
@@ -87,8 +88,8 @@ test("a response that arrived before writing failed can still be read", async ()
   socket.pause();
   socket.connect(port, "127.0.0.1");
   const writing = setInterval(() => socket.isDeaf || socket.write("x"), 5);
-  await expect.poll(() => socket.isDeaf).toBe(true);
+  await waitUntil(() => expect(socket.isDeaf).toBe(true));
   clearInterval(writing);
   socket.resume();
-  await expect.poll(() => answer).toBe("refused");
+  await waitUntil(() => expect(answer).toBe("refused"));
 });

@@ -9,8 +9,6 @@ import { GOAWAY, MAX_CONCURRENT_STREAMS, SETTINGS } from "./frames.ts";
 import type { Http2Stream } from "./http2-stream.ts";
 import { WindowBudget } from "./window-budget.ts";
 
-const PATIENCE_MS = 20_000;
-
 const LIMITS = { connectTimeoutMs: 10_000, idleTimeoutMs: 10_000, maxConnectionsPerEndpoint: 2 };
 
 class Asker extends FakeUser implements AnswerUser {
@@ -86,7 +84,7 @@ function isAsked({ connection }: Request): boolean {
 test("requests share a connection until it is full, and then another one", async () => {
   const { pool, sockets } = await poolTo(2);
   const requests = Array.from({ length: 5 }, () => new Request(pool));
-  await waitUntil("four are asked", PATIENCE_MS, () => requests.filter(isAsked).length === 4);
+  await waitUntil("four are asked", () => requests.filter(isAsked).length === 4);
   expect(requests[1]?.connection).toBe(requests[0]?.connection);
   expect(requests[2]?.connection).not.toBe(requests[0]?.connection);
   expect(pool.isFull(LIMITS)).toBe(true);
@@ -99,22 +97,22 @@ test("requests share a connection until it is full, and then another one", async
 test("no stream is opened before the endpoint's settings have arrived", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const requests = [new Request(pool), new Request(pool), new Request(pool)];
-  await waitUntil("it is connected", PATIENCE_MS, () => sockets.length === 1);
+  await waitUntil("it is connected", () => sockets.length === 1);
   expect(requests.filter(isAsked)).toEqual([]);
   for (const socket of sockets) greet(socket, 10);
-  await waitUntil("all are asked", PATIENCE_MS, () => requests.every(isAsked));
+  await waitUntil("all are asked", () => requests.every(isAsked));
   expect(sockets).toHaveLength(1);
 });
 
 test("no more connections are opened to an endpoint that accepts no streams for now", async () => {
   const { pool, sockets } = await poolTo(0);
   const request = new Request(pool);
-  await waitUntil("it is connected", PATIENCE_MS, () => sockets.length > 0);
+  await waitUntil("it is connected", () => sockets.length > 0);
   // Leaves time for the settings to arrive and to take effect.
   const other = new Request((await poolTo(10)).pool);
-  await waitUntil("another one is asked", PATIENCE_MS, () => isAsked(other));
+  await waitUntil("another one is asked", () => isAsked(other));
   for (const socket of sockets) greet(socket, 10);
-  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(request));
+  await waitUntil("it is asked", () => isAsked(request));
   expect(sockets).toHaveLength(1);
 });
 
@@ -122,7 +120,7 @@ test("all requests fail that wait for an endpoint which sends nothing", async ()
   const { pool } = await poolTo(undefined);
   const limits = { ...LIMITS, connectTimeoutMs: 200 };
   const requests = [new Request(pool, limits), new Request(pool, limits)];
-  await waitUntil("both have failed", PATIENCE_MS, () =>
+  await waitUntil("both have failed", () =>
     requests.every(({ failure }) => failure === "it sent no HTTP/2 settings within 200 ms"),
   );
   expect(pool.isUnused).toBe(true);
@@ -131,50 +129,50 @@ test("all requests fail that wait for an endpoint which sends nothing", async ()
 test("a request that stopped waiting gets no stream", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const [first, second] = [new Request(pool), new Request(pool)];
-  await waitUntil("it is connected", PATIENCE_MS, () => sockets.length === 1);
+  await waitUntil("it is connected", () => sockets.length === 1);
   pool.forget(first);
   for (const socket of sockets) greet(socket, 10);
-  await waitUntil("the other one is asked", PATIENCE_MS, () => isAsked(second));
+  await waitUntil("the other one is asked", () => isAsked(second));
   expect(isAsked(first)).toBe(false);
 });
 
 test("a connection gets no new streams after a GOAWAY", async () => {
   const { pool, sockets } = await poolTo(10);
   const [first, second] = [new Request(pool), new Request(pool)];
-  await waitUntil("both are asked", PATIENCE_MS, () => isAsked(first) && isAsked(second));
+  await waitUntil("both are asked", () => isAsked(first) && isAsked(second));
   // It has processed the first stream only.
   const payload = Buffer.from([0, 0, 0, 1, 0, 0, 0, 0]);
   sockets[0]?.write(frameBytes({ type: GOAWAY, flags: 0, id: 0, payload }));
-  await waitUntil("the second is refused", PATIENCE_MS, () => second.isRefused);
+  await waitUntil("the second is refused", () => second.isRefused);
   expect(first.lostBecause).toBe("");
   const third = new Request(pool);
-  await waitUntil("the third is asked", PATIENCE_MS, () => isAsked(third));
+  await waitUntil("the third is asked", () => isAsked(third));
   expect(third.connection).not.toBe(first.connection);
   first.stream?.reset(8);
-  await waitUntil("the first connection closes", PATIENCE_MS, () => sockets[0]?.destroyed);
+  await waitUntil("the first connection closes", () => sockets[0]?.destroyed);
 });
 
 test("a retired pool closes after its last stream, including waiting ones", async () => {
   const { pool, sockets } = await poolTo(undefined);
   const request = new Request(pool);
-  await waitUntil("it is connected", PATIENCE_MS, () => sockets.length === 1);
+  await waitUntil("it is connected", () => sockets.length === 1);
   pool.retire();
   for (const socket of sockets) greet(socket, 10);
-  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(request));
+  await waitUntil("it is asked", () => isAsked(request));
   expect(pool.isUnused).toBe(false);
   request.stream?.reset(8);
-  await waitUntil("nothing is left", PATIENCE_MS, () => pool.isUnused);
+  await waitUntil("nothing is left", () => pool.isUnused);
 });
 
 test("a connection whose writes fail gets no stream", async () => {
   const { pool, sockets } = await poolTo(10);
   const first = new Request(pool);
-  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(first));
+  await waitUntil("it is asked", () => isAsked(first));
   const { connection } = first.connection ?? {};
   // The kernel's error for a write, while responses may still be readable.
   connection?.socket.destroy(Object.assign(new Error("write EPIPE"), { syscall: "write" }));
   const second = new Request(pool);
-  await waitUntil("the second is asked", PATIENCE_MS, () => isAsked(second));
+  await waitUntil("the second is asked", () => isAsked(second));
   expect(second.connection).not.toBe(first.connection);
   expect(sockets).toHaveLength(2);
 });
@@ -182,17 +180,17 @@ test("a connection whose writes fail gets no stream", async () => {
 test("a connection rests after many resets, so that its server does not close it", async () => {
   const { pool } = await poolTo(10);
   const lasting = new Request(pool);
-  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(lasting));
+  await waitUntil("it is asked", () => isAsked(lasting));
   for (let count = 0; count < 100; count++) new Request(pool).stream?.reset(8);
   const next = new Request(pool);
-  await waitUntil("the next is asked", PATIENCE_MS, () => isAsked(next));
+  await waitUntil("the next is asked", () => isAsked(next));
   expect(next.connection).not.toBe(lasting.connection);
   expect(lasting.lostBecause).toBe("");
   // With all connections open, a resting one is better than none.
   expect(lasting.connection?.hasRoom).toBe(true);
   next.connection?.leave();
   next.stream?.reset(8);
-  await waitUntil("it rests", PATIENCE_MS, () => lasting.connection?.hasRoom === false);
+  await waitUntil("it rests", () => lasting.connection?.hasRoom === false);
   for (let seconds = 0; seconds < 30; seconds++) pool.sweep();
   expect(lasting.connection?.hasRoom).toBe(true);
 });
@@ -200,14 +198,14 @@ test("a connection rests after many resets, so that its server does not close it
 test("an upload that takes the server's whole window blocks no later request", async () => {
   const { pool } = await poolTo(10);
   const first = new Request(pool);
-  await waitUntil("it is asked", PATIENCE_MS, () => isAsked(first));
+  await waitUntil("it is asked", () => isAsked(first));
   const upload = first.connection?.ask(Buffer.alloc(0), false, first);
   upload?.data(Buffer.alloc(100_000), 0, 100_000, false);
-  await waitUntil("the window is used", PATIENCE_MS, () => first.connection?.sendWindow === 0);
+  await waitUntil("the window is used", () => first.connection?.sendWindow === 0);
   pool.sweep();
   expect(first.connection?.hasRoom).toBe(true);
   pool.sweep();
   const next = new Request(pool);
-  await waitUntil("the next is asked", PATIENCE_MS, () => isAsked(next));
+  await waitUntil("the next is asked", () => isAsked(next));
   expect(next.connection).not.toBe(first.connection);
 });

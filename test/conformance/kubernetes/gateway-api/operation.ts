@@ -70,13 +70,17 @@ export function scenario(files: GatewayApiFiles, say: (line: string) => void): P
     const idleWrites = await disturb(stage, shop);
     const { requests, failures } = await stopLoad();
     await shop.kubectl("delete", "gateway/edge", "httproute/orders");
-    await waitUntil("the removal", WITHIN_MS, async () => {
-      const left = [
-        await shop.kubectl("get", "all,serviceaccounts,secrets"),
-        await weir(["get", "route", "-n", "shop"]),
-      ];
-      return !/edge-weir/.test(left.join()) && !/orders/.test(left[1] ?? "");
-    });
+    await waitUntil(
+      "the removal",
+      async () => {
+        const left = [
+          await shop.kubectl("get", "all,serviceaccounts,secrets"),
+          await weir(["get", "route", "-n", "shop"]),
+        ];
+        return !/edge-weir/.test(left.join()) && !/orders/.test(left[1] ?? "");
+      },
+      { timeoutMs: WITHIN_MS },
+    );
     const shortfalls = [
       ...failures.slice(0, 10),
       ...(idleWrites > 0 ? ["objects were written without a change"] : []),
@@ -114,7 +118,9 @@ class Shop {
 
   async leadsTo(pod: string): Promise<void> {
     const body = async () => (await fetch(`http://${this.address}/`)).text();
-    await waitUntil(pod, WITHIN_MS, async () => (await body()).includes(`"pod": "${pod}"`));
+    await waitUntil(pod, async () => (await body()).includes(`"pod": "${pod}"`), {
+      timeoutMs: WITHIN_MS,
+    });
   }
 
   pods(selector: string): Promise<string> {
@@ -132,23 +138,25 @@ async function changeListeners(stage: Stage, shop: Shop): Promise<void> {
   const issued = (commonName: string) =>
     certificate(ca.issue({ commonName, names: `DNS:${HOST}` }));
   const shows = (name: string) =>
-    waitUntil(`the ${name} certificate`, WITHIN_MS, async () => {
-      const socket = connect({ host: shop.address, port: 443, servername: HOST, ca: ca.pem });
-      await once(socket, "secureConnect");
-      const { CN } = socket.getPeerCertificate().subject;
-      socket.destroy();
-      return CN === name;
-    });
+    waitUntil(
+      `the ${name} certificate`,
+      async () => {
+        const socket = connect({ host: shop.address, port: 443, servername: HOST, ca: ca.pem });
+        await once(socket, "secureConnect");
+        const { CN } = socket.getPeerCertificate().subject;
+        socket.destroy();
+        return CN === name;
+      },
+      { timeoutMs: WITHIN_MS },
+    );
   const pods = async () => (await shop.pods("weir.mesh/gateway")).split(" ");
   const replaced = async (hasHttps: boolean) => {
     const former = await pods();
     await shop.cluster.apply([gateway(hasHttps)]);
     await shop.programmed();
-    await waitUntil(
-      "new pods",
-      WITHIN_MS,
-      async () => !(await pods()).some((one) => former.includes(one)),
-    );
+    await waitUntil("new pods", async () => !(await pods()).some((one) => former.includes(one)), {
+      timeoutMs: WITHIN_MS,
+    });
   };
   await shop.cluster.apply([issued("first")]);
   await replaced(true);
@@ -168,8 +176,10 @@ async function routeInMesh(stage: Stage, shop: Shop): Promise<void> {
     ["/old", "orders"],
   ]) {
     const curl = ["curl", "--silent", "--proxy", "127.0.0.1:15001", `http://orders.weir${path}`];
-    await waitUntil(`${path} at ${pod}`, WITHIN_MS, async () =>
-      (await shop.cluster.exec(caller, curl)).includes(`"pod": "${pod}"`),
+    await waitUntil(
+      `${path} at ${pod}`,
+      async () => (await shop.cluster.exec(caller, curl)).includes(`"pod": "${pod}"`),
+      { timeoutMs: WITHIN_MS },
     );
   }
   stage.note("a pod's agent follows the route of a Service");
@@ -187,11 +197,9 @@ async function disturb(stage: Stage, shop: Shop): Promise<number> {
   await cluster.apply([route("Gateway", "edge", { "/": "canary" })]);
   await shop.kubectl("scale", "--replicas=1", "deployment/edge-weir");
   await shop.leadsTo("canary");
-  await waitUntil(
-    "one pod",
-    WITHIN_MS,
-    async () => !(await shop.pods("weir.mesh/gateway")).includes(" "),
-  );
+  await waitUntil("one pod", async () => !(await shop.pods("weir.mesh/gateway")).includes(" "), {
+    timeoutMs: WITHIN_MS,
+  });
   stage.note(
     "two controllers went through a restart of the API server, and kept the user's replicas",
   );

@@ -69,13 +69,17 @@ export class Installation {
       "/apis/apps/v1/namespaces/weir/statefulsets/weir-nats",
       body,
     );
-    await waitUntil(`${replicas} NATS servers`, STEP_MS, async () => {
-      const counts = await this.#get(
-        "statefulset/weir-nats",
-        ".status['replicas','availableReplicas']",
-      );
-      return counts === `${replicas} ${replicas}`;
-    });
+    await waitUntil(
+      `${replicas} NATS servers`,
+      async () => {
+        const counts = await this.#get(
+          "statefulset/weir-nats",
+          ".status['replicas','availableReplicas']",
+        );
+        return counts === `${replicas} ${replicas}`;
+      },
+      { timeoutMs: STEP_MS },
+    );
   }
 
   #rolledOut(what: string): Promise<string> {
@@ -135,15 +139,19 @@ export class Installation {
   async scaleController(replicas: number): Promise<void> {
     const kubectl = (...args: string[]) => this.#cluster.kubectl(["-n", "weir", ...args]);
     await kubectl("scale", "deployment/weir-controller", `--replicas=${replicas}`);
-    await waitUntil(`${replicas} controllers`, STEP_MS, async () => {
-      const selector = "--selector=app.kubernetes.io/component=controller";
-      const states = await this.#get(
-        "pods",
-        ".items[*].status.containerStatuses[0].ready",
-        selector,
-      );
-      return states === Array(replicas).fill("true").join(" ");
-    });
+    await waitUntil(
+      `${replicas} controllers`,
+      async () => {
+        const selector = "--selector=app.kubernetes.io/component=controller";
+        const states = await this.#get(
+          "pods",
+          ".items[*].status.containerStatuses[0].ready",
+          selector,
+        );
+        return states === Array(replicas).fill("true").join(" ");
+      },
+      { timeoutMs: STEP_MS },
+    );
   }
 
   /** The replica that made the CA crashes, and comes back with an empty volume. */
@@ -162,10 +170,14 @@ export class Installation {
       };
     const before = await status();
     process.kill(this.#cluster.pid(name), "SIGKILL");
-    await waitUntil(`${name.pod} is back`, STEP_MS, async () => {
-      const { ready, restartCount } = await status();
-      return ready && restartCount > before.restartCount;
-    });
+    await waitUntil(
+      `${name.pod} is back`,
+      async () => {
+        const { ready, restartCount } = await status();
+        return ready && restartCount > before.restartCount;
+      },
+      { timeoutMs: STEP_MS },
+    );
   }
 
   async #command(args: readonly string[]): Promise<string> {

@@ -101,8 +101,10 @@ async function deploy(fixture: Fixture): Promise<void> {
     "orders",
     `--service shop/orders --port ${OUTSIDE.orders} --health /healthz --address ${NODE_IP}`,
   );
-  await waitUntil("the machine serves", STEP_MS, async () =>
-    /\bhealthy\b/.test(await weir.weir("endpoints", "shop/orders")),
+  await waitUntil(
+    "the machine serves",
+    async () => /\bhealthy\b/.test(await weir.weir("endpoints", "shop/orders")),
+    { timeoutMs: STEP_MS },
   );
   await cluster.apply([
     shop.restrictedNamespace(shop.NAMESPACE),
@@ -145,11 +147,9 @@ async function withoutController(fixture: Fixture): Promise<string[]> {
   await stayedAway;
   lists.legacy = [2, 3];
   await weir.scaleController(1);
-  await waitUntil(
-    "legacy has its third pod",
-    STEP_MS,
-    async () => (await lists.legacyPods()) === 3,
-  );
+  await waitUntil("legacy has its third pod", async () => (await lists.legacyPods()) === 3, {
+    timeoutMs: STEP_MS,
+  });
   lists.legacy = [3, 3];
   stage.note("the controller was away, and has caught up");
   return outcome.includes("agent.weir.mesh") ? [] : [`a pod that lacks its agent: ${outcome}`];
@@ -162,11 +162,15 @@ async function runJob({ stage, cluster, weir }: Fixture, name: string): Promise<
 }
 
 function untilRight(lists: Lists): Promise<boolean> {
-  return waitUntil("the lists are right", STEP_MS, async () => {
-    const problems = await lists.problems();
-    if (problems.length > 0) throw new Error(problems.join("; "));
-    return true;
-  });
+  return waitUntil(
+    "the lists are right",
+    async () => {
+      const problems = await lists.problems();
+      if (problems.length > 0) throw new Error(problems.join("; "));
+      return true;
+    },
+    { timeoutMs: STEP_MS },
+  );
 }
 
 function kubectl(cluster: Cluster, ...args: string[]): Promise<string> {

@@ -29,12 +29,16 @@ export class PlainApplication {
 
   /** Waits until calls reach exactly so many pods of `stock`, and then counts some. @returns those pods */
   async callsReach(count: number): Promise<string[]> {
-    await waitUntil(`${count} pods of stock`, STEP_MS, async () => {
-      const seen = new Set(await this.#round());
-      if (seen.size !== count || ![...seen].every((one) => RIGHT.test(one)))
-        throw new Error([...seen].join("; "));
-      return true;
-    });
+    await waitUntil(
+      `${count} pods of stock`,
+      async () => {
+        const seen = new Set(await this.#round());
+        if (seen.size !== count || ![...seen].every((one) => RIGHT.test(one)))
+          throw new Error([...seen].join("; "));
+        return true;
+      },
+      { timeoutMs: STEP_MS },
+    );
     const responses = await this.#round();
     this.requests += responses.length;
     this.failures.push(...responses.filter((one) => !RIGHT.test(one)));
@@ -70,12 +74,16 @@ export class PlainApplication {
     await this.#cluster.apply([greenStock()]);
     await this.#kubectl("wait", "--for=condition=Ready", "pod/green", `--timeout=${STEP_MS}ms`);
     await select("green");
-    await waitUntil("calls reach the green pod", STEP_MS, async () => {
-      const responses = await this.#round();
-      this.requests += responses.length;
-      this.failures.push(...responses.filter((one) => !/^(green|stock-\S+) /.test(one)));
-      return responses.every((one) => one.startsWith("green "));
-    });
+    await waitUntil(
+      "calls reach the green pod",
+      async () => {
+        const responses = await this.#round();
+        this.requests += responses.length;
+        this.failures.push(...responses.filter((one) => !/^(green|stock-\S+) /.test(one)));
+        return responses.every((one) => one.startsWith("green "));
+      },
+      { timeoutMs: STEP_MS },
+    );
     await select("stock");
     await this.#kubectl("delete", "pod/green");
     await this.callsReach(2);
@@ -88,13 +96,17 @@ export class PlainApplication {
     const good = await this.callsReach(2);
     await this.#kubectl("patch", "deployment/stock", "-p", '{"spec":{"minReadySeconds":500}}');
     await this.#kubectl("set", "env", "deployment/stock", "BROKEN=1");
-    const why = await waitUntil("the bad version is rolled back", STEP_MS, async () => {
-      await this.#round();
-      const json = await weir.weir("rollout", "status", `${NAMESPACE}/stock`, "-o", "json");
-      const { state, detail, waitsFor } = JSON.parse(json).rollout;
-      if (state !== "rolled-back" || waitsFor.length > 0) throw new Error(`${state}: ${detail}`);
-      return detail as string;
-    });
+    const why = await waitUntil(
+      "the bad version is rolled back",
+      async () => {
+        await this.#round();
+        const json = await weir.weir("rollout", "status", `${NAMESPACE}/stock`, "-o", "json");
+        const { state, detail, waitsFor } = JSON.parse(json).rollout;
+        if (state !== "rolled-back" || waitsFor.length > 0) throw new Error(`${state}: ${detail}`);
+        return detail as string;
+      },
+      { timeoutMs: STEP_MS },
+    );
     const responses = await this.#round();
     this.requests += responses.length;
     this.failures.push(...responses.filter((one) => !good.includes(RIGHT.exec(one)?.[1] ?? "")));

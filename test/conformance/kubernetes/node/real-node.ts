@@ -166,6 +166,5 @@ async function removeCgroups(groups: readonly string[]): Promise<void> {
     rmdirSync(group);
     return true;
   };
-  for (const group of groups)
-    await waitUntil(`${group} is empty`, 60_000, async () => remove(group));
+  for (const group of groups) await waitUntil(`${group} is empty`, async () => remove(group));
 }

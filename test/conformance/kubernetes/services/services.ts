@@ -102,7 +102,7 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
       });
     };
     const until = async (what: string, check: () => Promise<boolean>): Promise<void> => {
-      await waitUntil(what, TIMEOUT_MS, check);
+      await waitUntil(what, check, { timeoutMs: TIMEOUT_MS });
       stage.note(what);
     };
     const lists = (version: string, count: number) =>
@@ -124,7 +124,9 @@ export function scenario(_options: unknown, say: Say): Promise<Run> {
     };
     const client = { namespace: "default", pod: "client", container: "client" };
 
-    await waitUntil("the server", TIMEOUT_MS, () => register("shop", "machine", NODE_IP));
+    await waitUntil("the server", () => register("shop", "machine", NODE_IP), {
+      timeoutMs: TIMEOUT_MS,
+    });
     await register("billing", "machine", NODE_IP);
     await lists("v1", 3);
     for (const name of ["billing", "shop"]) {

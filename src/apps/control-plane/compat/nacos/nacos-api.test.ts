@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { aControlPlane, anInput } from "../../../../../test/support/control-plane/control-plane.ts";
 import { FakeClock } from "../../../../../test/support/determinism/fake-clock.ts";
+import { waitUntil } from "../../../../../test/support/harness/wait-until.ts";
 import { serviceKey } from "../../../../core/model/names.ts";
 import type { ControlPlane } from "../../start.ts";
 import { nacosApi } from "./nacos-api.ts";
@@ -122,7 +123,7 @@ test("instances end when their client leaves, and outlive a broken connection", 
   const second = connect(later);
   await ask("InstanceRequest", ofOrders(), later);
   second.closed(true);
-  await expect.poll(() => endpoints()).toEqual([]);
+  await waitUntil(() => expect(endpoints()).toEqual([]));
 });
 
 test("a closed connection ends no instance while its client may have moved to a replica out of reach", async () => {
@@ -157,10 +158,10 @@ test("subscribers hear of each change, in lists that are newer each time", async
   expect(await ask("SubscribeServiceRequest", wanted)).toMatchObject({
     serviceInfo: { hosts: [] },
   });
-  await expect.poll(() => pushed).toHaveLength(1);
+  await waitUntil(() => expect(pushed).toHaveLength(1));
   await ask("InstanceRequest", ofOrders());
   clock.advance(1_000);
-  await expect.poll(() => pushed).toHaveLength(2);
+  await waitUntil(() => expect(pushed).toHaveLength(2));
   const lists = pushed.map(({ body }) => (body as { serviceInfo: object }).serviceInfo);
   expect(lists).toMatchObject([{ hosts: [] }, { hosts: [{ ip: "10.0.0.7", port: 5000 }] }]);
   const [first, second] = lists as { lastRefTime: number }[];
@@ -177,7 +178,7 @@ test("a server that has just started pushes no list before it has heard from all
   clock.advance(20_000);
   expect(pushed).toEqual([]);
   clock.advance(20_000);
-  await expect.poll(() => pushed.length).toBeGreaterThan(0);
+  await waitUntil(() => expect(pushed.length).toBeGreaterThan(0));
 });
 
 test("a server that has just started responds without a list, and pushes the first instance", async () => {
@@ -186,9 +187,9 @@ test("a server that has just started responds without a list, and pushes the fir
   expect(serviceInfo).toMatchObject({ hosts: null });
   await ask("InstanceRequest", ofOrders());
   clock.advance(1_000);
-  await expect
-    .poll(() => pushed)
-    .toMatchObject([{ body: { serviceInfo: { hosts: [{ port: 5000 }] } } }]);
+  await waitUntil(() =>
+    expect(pushed).toMatchObject([{ body: { serviceInfo: { hosts: [{ port: 5000 }] } } }]),
+  );
 });
 
 test("names with one label, or none, stay apart, and long metadata comes back", async () => {

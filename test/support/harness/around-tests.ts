@@ -1,0 +1,21 @@
+/** Vitest loads this file before each test file. Every test, and every file with its `beforeAll`, gets a fixture and a leak check. */
+import { aroundAll, aroundEach, vi } from "vitest";
+import { Fixture } from "./fixture.ts";
+import { LeakCheck } from "./leak-check.ts";
+
+async function withFixture(run: () => Promise<void>): Promise<void> {
+  const [fixture, leaks] = [new Fixture(), new LeakCheck()];
+  try {
+    await leaks.enter(() => fixture.enter(run));
+    await fixture.close();
+  } finally {
+    await leaks.finish();
+  }
+}
+
+aroundAll(async (run) => {
+  await withFixture(run);
+  // The next file runs in the same process.
+  vi.unstubAllEnvs().unstubAllGlobals().restoreAllMocks().useRealTimers();
+});
+aroundEach(withFixture);

@@ -1,0 +1,50 @@
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { Fixture } from "./fixture.ts";
+import { IS_LINUX } from "./requirements.ts";
+import { RunningProcess } from "./running-process.ts";
+import { scratchFolder } from "./scratch-folder.ts";
+import { waitUntil } from "./wait-until.ts";
+
+test("clean-ups run in reverse order while processes and folders still exist", async () => {
+  const fixture = new Fixture();
+  const [folder, sleeping] = fixture.enter(
+    () => [scratchFolder(), new RunningProcess("sleep", ["600"], {})] as const,
+  );
+  const seen: unknown[] = [];
+  fixture.defer(() => seen.push([existsSync(folder), sleeping.child.killed]));
+  fixture.defer(() => seen.push("last"));
+  await fixture.close();
+  expect(seen).toEqual(["last", [true, false]]);
+  expect([existsSync(folder), sleeping.child.signalCode]).toEqual([false, "SIGKILL"]);
+});
+
+test("a failed clean-up is reported, and everything else still stops", async () => {
+  const fixture = new Fixture();
+  const child = fixture.spawn("sleep", ["600"], { graceMs: 60_000 });
+  fixture.defer(() => Promise.reject(new Error("broken")));
+  await expect(fixture.close()).rejects.toThrow("broken");
+  expect(child.signalCode).toBe("SIGTERM");
+});
+
+test.runIf(IS_LINUX)("a daemon whose parent has exited ends with the fixture", async () => {
+  const fixture = new Fixture();
+  const parent = fixture.spawn("sh", ["-c", "sleep 600 >/dev/null 2>&1 & echo $!"], {});
+  const [[output]] = await Promise.all([
+    once(parent.stdout ?? parent, "data"),
+    once(parent, "exit"),
+  ]);
+  // A zombie has no command line. Without an init process, nothing may reap it.
+  const path = `/proc/${Number(String(output))}/cmdline`;
+  const command = () => (existsSync(path) ? readFileSync(path, "utf8") : "");
+  await waitUntil(() => expect(command()).toMatch(/^sleep/));
+  await fixture.close();
+  await waitUntil(() => expect(command()).toBe(""));
+});
+
+test("a test that has ended cannot start a process", async () => {
+  const fixture = new Fixture();
+  await fixture.close();
+  expect(() => fixture.spawn("sleep", ["600"], {})).toThrow("its test has ended");
+});

@@ -1,0 +1,150 @@
+/** Observes the processes, servers and timers that a test starts, however it starts them. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { ChildProcess } from "node:child_process";
+import type { Socket as UdpSocket } from "node:dgram";
+import { subscribe } from "node:diagnostics_channel";
+import { syncBuiltinESMExports } from "node:module";
+import type { Server } from "node:net";
+import timers from "node:timers/promises";
+import { waitUntil } from "./wait-until.ts";
+
+/** Clean-ups may return before their server or process has ended. */
+const SETTLE_MS = 10_000;
+
+const TEST_CODE = /^(?!.*\/node_modules\/).*\/(test\/.*|[^/]*\.test\.ts):\d+/;
+
+interface Resource {
+  describe(): string;
+  isRunning(): boolean;
+  stop(): void;
+  /** Whether a test's own code may leave it running, in which case the check stops it without a failure. */
+  readonly isTimer?: true;
+  readonly origin: { readonly stack?: string };
+}
+
+const CURRENT = new AsyncLocalStorage<LeakCheck>();
+
+/** The resources of one test. */
+export class LeakCheck {
+  readonly #resources = new Set<Resource>();
+
+  /** Observes everything that `body` starts, directly or through its callbacks. */
+  enter<T>(body: () => T): T {
+    return CURRENT.run(this, body);
+  }
+
+  /** @returns a function that forgets the resource */
+  add(resource: Resource): () => void {
+    this.#resources.add(resource);
+    return () => this.#resources.delete(resource);
+  }
+
+  /** Stops everything that is still running. @throws Error that names each leak and the place where it was started */
+  async finish(settleMs = SETTLE_MS): Promise<void> {
+    const isSettled = (): boolean => this.#leaks().length === 0;
+    if (isSettled()) return;
+    await CURRENT.exit(() => waitUntil("no leak", isSettled, { timeoutMs: settleMs })).catch(
+      () => undefined,
+    );
+    const leaks = this.#leaks();
+    const lines = leaks.map((leak) => `${leak.describe()}, started\n${callers(leak).join("\n")}`);
+    for (const leak of leaks) leak.stop();
+    if (leaks.length > 0)
+      throw new Error(`The test did not stop ${[...new Set(lines)].join("\nand ")}`);
+  }
+
+  #leaks(): Resource[] {
+    for (const resource of this.#resources) {
+      if (!resource.isTimer || !TEST_CODE.test(callers(resource)[0] ?? "")) continue;
+      resource.stop();
+      this.#resources.delete(resource);
+    }
+    return [...this.#resources].filter((resource) => resource.isRunning());
+  }
+}
+
+function callers({ origin }: Resource): string[] {
+  const frames = (origin.stack ?? "").split("\n").slice(1);
+  return frames.filter((frame) => !/[( ]node:/.test(frame));
+}
+
+/** V8 formats the stack only when it is read. */
+function originAbove(callee: (...args: never[]) => unknown): Resource["origin"] {
+  const origin = {};
+  Error.captureStackTrace(origin, callee);
+  return origin;
+}
+
+function observeProcess(message: unknown): void {
+  const { process: child } = message as { readonly process: ChildProcess };
+  CURRENT.getStore()?.add({
+    origin: originAbove(observeProcess),
+    describe: () => `the process ${child.spawnargs.join(" ")}`,
+    isRunning: () =>
+      child.pid !== undefined && child.exitCode === null && child.signalCode === null,
+    stop: () => child.kill("SIGKILL"),
+  });
+}
+
+function observeServer(message: unknown): void {
+  const { server } = message as { readonly server: Server };
+  CURRENT.getStore()?.add({
+    origin: originAbove(observeServer),
+    describe: () => `the server at ${JSON.stringify(server.address())}`,
+    isRunning: () => server.listening,
+    stop: () => server.close(),
+  });
+}
+
+function observeUdpSocket(message: unknown): void {
+  const { socket } = message as { readonly socket: UdpSocket };
+  const forget = CURRENT.getStore()?.add({
+    origin: originAbove(observeUdpSocket),
+    describe: () => "a UDP socket",
+    isRunning: () => true,
+    stop: () => socket.close(),
+  });
+  if (forget) socket.once("close", forget);
+}
+
+/** A timer that would not keep a program alive is no leak. Libraries share such timers between their connections. */
+function observing<Start extends typeof setTimeout | typeof setInterval>(start: Start): Start {
+  const observed = (...args: Parameters<typeof setTimeout>): NodeJS.Timeout => {
+    const timer = start(...args);
+    CURRENT.getStore()?.add({
+      origin: originAbove(observed),
+      isTimer: true,
+      describe: () => `a timer of ${args[1]} ms`,
+      isRunning: () => timer.hasRef() && Reflect.get(timer, "_destroyed") === false,
+      stop: () => clearTimeout(timer),
+    });
+    return timer;
+  };
+  return Object.defineProperties(observed, Object.getOwnPropertyDescriptors(start)) as Start;
+}
+
+/** A stopped delay never resolves, which ends the loop that awaits it. */
+function observingDelays(start: typeof timers.setTimeout): typeof timers.setTimeout {
+  const observed = <T>(...args: Parameters<typeof start<T>>): Promise<T> => {
+    let isStopped = false;
+    const forget = CURRENT.getStore()?.add({
+      origin: originAbove(observed),
+      isTimer: true,
+      describe: () => `a delay of ${args[0]} ms`,
+      isRunning: () => args[2]?.ref !== false,
+      stop: () => {
+        isStopped = true;
+      },
+    });
+    return start(...args).finally(() => (isStopped ? new Promise(() => undefined) : forget?.()));
+  };
+  return observed;
+}
+
+subscribe("child_process", observeProcess);
+subscribe("tracing:net.server.listen:asyncStart", observeServer);
+subscribe("udp.socket", observeUdpSocket);
+globalThis.setTimeout = observing(setTimeout);
+globalThis.setInterval = observing(setInterval);
+timers.setTimeout = observingDelays(timers.setTimeout);
+syncBuiltinESMExports();
