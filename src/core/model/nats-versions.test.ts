@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { NATS_DEFECTS, natsDefectsOf } from "./nats-versions.ts";
+import { natsDefectsOf } from "./nats-versions.ts";
 
 test.each([
   ["2.9.10", 5],
@@ -19,10 +19,4 @@ test.each([
 test("the shipped version has no known defect", () => {
   const { nats } = JSON.parse(readFileSync("packaging/versions.json", "utf8"));
   expect(natsDefectsOf(nats.version.slice(1))).toEqual([]);
-});
-
-test("the manual lists each defect", () => {
-  const page = readFileSync("docs/reference/nats-versions.md", "utf8");
-  for (const { fixedIn, effect } of NATS_DEFECTS)
-    expect(page).toContain(`| ${effect} | ${fixedIn} |`);
 });

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import type { Command, Option } from "commander";
 import { expect, test } from "vitest";
 import { CONNECTION_OPTIONS } from "../../../src/apps/cli/connection.ts";
@@ -7,7 +6,6 @@ import { groupSettings, INTERNAL } from "../../../src/apps/cli/help/setting-grou
 import { PROGRAM_SCHEMAS } from "../../../src/apps/cli/programs/program-flags.ts";
 import { VERB_GROUPS } from "../../../src/apps/cli/verbs.ts";
 import { type DeclaredSetting, settingsOf } from "../../../src/config/setting.ts";
-import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
 import { recorded } from "../../compat/snapshot.ts";
 import { commandTree, wholeProgram } from "../../support/cli/command-tree.ts";
 import { declaredMetrics } from "../../support/telemetry/declared-metrics.ts";
@@ -31,10 +29,6 @@ const PROGRAMS = ["server", "agent", "gateway", "kubernetes"] as const;
 
 const INTERNAL_NOTE =
   "Sidecar injection sets the `sidecar` settings for agents in Kubernetes pods. `weir agent --help` does not list their flags.\n\n";
-
-const WORDS = { applies: "yes", ignores: "no", closes: "rejects requests" };
-
-const FIELD_TABLE = /^\| field \| agent.*\n(\|.*\n)+/m;
 
 const cell = (text: string) => text.replaceAll("|", "\\|");
 const code = (text: string) => (text === "" ? "" : `\`${cell(text)}\``);
@@ -67,21 +61,6 @@ test("docs/reference/settings.md lists every setting", async () => {
     }
   }
   await expect(page).toMatchFileSnapshot("../../../docs/reference/settings.md");
-});
-
-test("docs/tasks/routes.md says what each caller does with each field", async () => {
-  const callers = Object.keys(CALLERS) as Caller[];
-  const rows = Object.entries(ROUTE_FIELDS).map(([field, support]) => {
-    const cells = callers.map((caller) => support[caller]);
-    const words = cells.map((one) => (typeof one === "string" ? WORDS[one] : one.but));
-    return `| \`${field}\` | ${words.join(" | ")} |\n`;
-  });
-  const table = `| field | ${Object.values(CALLERS).join(" | ")} |\n|${"---|".repeat(callers.length + 1)}\n${rows.join("")}`;
-  const page = readFileSync(new URL("../../../docs/tasks/routes.md", import.meta.url), "utf8");
-  expect(page).toMatch(FIELD_TABLE);
-  await expect(page.replace(FIELD_TABLE, table)).toMatchFileSnapshot(
-    "../../../docs/tasks/routes.md",
-  );
 });
 
 const COMMANDS_HEAD = `# Commands

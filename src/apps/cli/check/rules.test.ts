@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { ACCESS_FAULTS } from "../../../../test/support/check/access-faults.ts";
 import { AGENTS_FAULTS } from "../../../../test/support/check/agents-faults.ts";
@@ -172,15 +171,7 @@ test("commands name the control plane when it is not the default one", () => {
   );
 });
 
-test("ids are unique, and docs/reference/checks.md lists each with its severity and title", () => {
+test("rule ids are unique", () => {
   const ids = ALL_RULES.map(({ id }) => id);
   expect(new Set(ids).size).toBe(ids.length);
-  const docs = readFileSync(
-    new URL("../../../../docs/reference/checks.md", import.meta.url),
-    "utf8",
-  );
-  const rows = ALL_RULES.map(
-    ({ id, severity, title, why }) => `| \`${id}\` | ${severity} | ${title} | ${why} |`,
-  );
-  expect(docs.split("\n").filter((line) => line.startsWith("| `"))).toEqual(rows);
 });

@@ -1,0 +1,62 @@
+/** Generates the tables in hand-written pages. `npx vitest run reference.test -u` rewrites them. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { ALL_RULES } from "../../../src/apps/cli/check/rules.ts";
+import { ALARM_RULES } from "../../../src/apps/control-plane/alarms/alarm-rules.ts";
+import { NATS_DEFECTS } from "../../../src/core/model/nats-versions.ts";
+import { CALLERS, type Caller, ROUTE_FIELDS } from "../../../src/core/routing/route-fields.ts";
+import { CATALOGUE } from "../../../src/diagnosis/catalogue.ts";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+
+const MARKER = "<!-- Generated from the sources: npx vitest run reference.test -u -->\n\n";
+
+const SUPPORT = { applies: "yes", ignores: "no", closes: "rejects requests" };
+
+function delayText(ms: number): string {
+  if (ms === 0) return "at once";
+  return ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1_000} s`;
+}
+
+const TABLES = [
+  {
+    page: "docs/reference/checks.md",
+    head: ["Id", "Severity", "Problem", "Why it matters"],
+    rows: ALL_RULES.map(({ id, severity, title, why }) => [`\`${id}\``, severity, title, why]),
+  },
+  {
+    page: "docs/tasks/alarms.md",
+    head: ["Id", "Severity", "Condition", "Fires after", "Also raised by"],
+    rows: ALARM_RULES.map(({ id, severity, title, forMs }) => {
+      const others = CATALOGUE.filter(({ raises }) => raises === id).map((one) => `\`${one.id}\``);
+      return [`\`${id}\``, severity, title, delayText(forMs), others.join(" ")];
+    }),
+  },
+  {
+    page: "docs/reference/nats-versions.md",
+    head: ["Defect", "First version known to be fixed"],
+    rows: NATS_DEFECTS.toSorted((a, b) =>
+      a.fixedIn.localeCompare(b.fixedIn, "en", { numeric: true }),
+    ).map(({ effect, fixedIn }) => [effect, fixedIn]),
+  },
+  {
+    page: "docs/tasks/routes.md",
+    head: ["field", ...Object.values(CALLERS)],
+    rows: Object.entries(ROUTE_FIELDS).map(([field, support]) => {
+      const cells = (Object.keys(CALLERS) as Caller[]).map((caller) => support[caller]);
+      return [
+        `\`${field}\``,
+        ...cells.map((one) => (typeof one === "string" ? SUPPORT[one] : one.but)),
+      ];
+    }),
+  },
+];
+
+test.each(TABLES)("the generated table in $page is current", async ({ page, head, rows }) => {
+  const line = (cells: readonly string[]) =>
+    `|${cells.map((cell) => (cell ? ` ${cell} |` : " |")).join("")}\n`;
+  const table = `${line(head)}|${"---|".repeat(head.length)}\n${rows.map(line).join("")}`;
+  const [before, after, ...more] = readFileSync(repositoryFile(page), "utf8").split(MARKER);
+  expect([typeof after, more], "the page has exactly one marker").toEqual(["string", []]);
+  const rest = after?.replace(/^(\|.*\n)*/, "");
+  await expect(`${before}${MARKER}${table}${rest}`).toMatchFileSnapshot(repositoryFile(page));
+});
