@@ -1,7 +1,7 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { PlainLineReporter } from "./test/support/harness/plain-line-reporter.ts";
+import { SuiteReporter } from "./test/support/harness/suite-reporter.ts";
 import { PROJECTS } from "./test/support/harness/test-projects.ts";
 
 /** Ends what hangs. It says nothing about speed: a machine may be ten times slower than usual. */
@@ -16,11 +16,14 @@ const patient = {
 /** Files share their worker's modules: loading them anew for each file took half of the time. */
 const shared = { ...patient, isolate: false };
 
-/** Tests of real servers mostly wait, for leases, drains and timeouts: two files for each core. */
+/** Tests of real servers use a third of a core on average, because they mostly wait for leases, drains and timeouts. */
 const waiting = {
   maxWorkers: Math.min(8, 2 * availableParallelism()),
   sequence: { groupOrder: 1 },
 };
+
+/** Weir reacts to an overloaded machine, so a test that generates load would change the results of its neighbours. */
+const alone = { maxWorkers: 1, sequence: { groupOrder: 2 } };
 
 /** Node's own loader: vitest's turns each use of an import into a call of a getter, which slows hot loops. */
 const computing = { ...shared, experimental: { viteModuleRunner: false, nodeLoader: false } };
@@ -42,7 +45,7 @@ const resolve = {
 /** One project for each layer of tests; test/support/harness/test-projects.ts says which files each has. */
 export default defineConfig({
   test: {
-    reporters: ["default", new PlainLineReporter()],
+    reporters: ["default", new SuiteReporter()],
     // The default leaves one core to the runner, which is half of a small machine.
     maxWorkers: Math.max(2, availableParallelism() - 1),
     projects: [
@@ -53,6 +56,7 @@ export default defineConfig({
       { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
       { resolve, test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },
       { resolve, test: { name: "full", ...PROJECTS.full, ...shared, ...waiting, ...long } },
+      { resolve, test: { name: "alone", ...PROJECTS.alone, ...shared, ...alone, ...long } },
     ],
     coverage: {
       provider: "v8",

@@ -4,7 +4,9 @@
  */
 import { fileURLToPath } from "node:url";
 import { staticSteps } from "./check-steps.mjs";
-import { readCounts, runCommand } from "./run-step.mjs";
+import { environment } from "./run-step.mjs";
+import { Results } from "./test/results.ts";
+import { runVitest } from "./test/run-vitest.ts";
 
 /** On four cores, concurrent steps are about as fast as each alone. */
 const STEPS_AT_ONCE = 3;
@@ -13,14 +15,12 @@ const STEPS_AT_ONCE = 3;
 const testStep = (isCovered) => ({
   name: "unit and contract tests",
   async run() {
-    const { code, everything } = await runCommand("vitest", [
-      "run",
-      ...["--project", "unit", "--project", "contract"],
-      ...(isCovered ? ["--coverage"] : []),
-    ]);
-    const counts = readCounts(everything);
-    const isGood = code === 0 && counts !== undefined && counts.passed > 0;
-    return { isGood, report: everything, counts };
+    const results = new Results();
+    const args = ["--project=unit", "--project=contract", ...(isCovered ? ["--coverage"] : [])];
+    const onEvent = (event) => results.add(event);
+    await runVitest(args, { env: environment, onEvent });
+    const { text, isGood } = results.summary({ isVerbose: false });
+    return { isGood, report: text };
   },
 });
 
@@ -33,13 +33,10 @@ async function runStep(step) {
   return { name: step.name, ...result };
 }
 
-/**
- * @returns counts as for a test run. A failed step counts as a failure, a passed one does not count.
- */
+/** @returns the names of the failed steps */
 export async function runCheck({ isCovered = false } = {}) {
-  const testing = testStep(isCovered);
   // The longest first, so that the others fill the time beside it.
-  const waiting = [testing, ...staticSteps];
+  const waiting = [testStep(isCovered), ...staticSteps];
   const results = [];
   const worker = async () => {
     for (let step = waiting.shift(); step !== undefined; step = waiting.shift()) {
@@ -47,15 +44,11 @@ export async function runCheck({ isCovered = false } = {}) {
     }
   };
   await Promise.all(Array.from({ length: STEPS_AT_ONCE }, worker));
-  const failures = results.filter(({ isGood }) => !isGood).map(({ name }) => name);
-  const tests = results.find(({ name }) => name === testing.name);
-  const counts = tests?.counts ?? { passed: 0, failed: 0, skipped: 0 };
-  const stepsOnly = failures.filter((name) => name !== testing.name || counts.failed === 0);
-  return { failures, counts: { ...counts, failed: counts.failed + stepsOnly.length } };
+  return results.filter(({ isGood }) => !isGood).map(({ name }) => name);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const { failures } = await runCheck();
+  const failures = await runCheck();
   if (failures.length > 0) {
     process.stdout.write(`check failed: ${failures.join(", ")}\n`);
     process.exitCode = 1;

@@ -1,10 +1,12 @@
 /** The step of setup.mjs that needs the project's own Node. A program that is unavailable does not stop the tests. */
 import { findProgram, installProgram, programsOfSuite } from "./pinned-programs.ts";
 
-for (const program of programsOfSuite(process.argv.includes("--full"))) {
+const isFull = process.argv.includes("--full");
+for (const program of programsOfSuite(isFull)) {
   if (findProgram(program) !== undefined) continue;
   process.stderr.write(`setup: installing ${program.name} ${program.version} into node_modules\n`);
-  await installProgram(program).catch(({ message }) =>
+  // `npm test` must change nothing outside the clone.
+  await installProgram(program, { usesGoCaches: isFull }).catch(({ message }) =>
     process.stderr.write(`setup: ${message}. Tests that need it will be skipped.\n`),
   );
 }

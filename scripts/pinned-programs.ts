@@ -18,6 +18,8 @@ export interface InstallOptions {
   readonly cache?: string;
   /** Supplies PATH, Go's settings, and WEIR_TEST_RELEASE_MIRROR, which replaces https://github.com. */
   readonly env?: NodeJS.ProcessEnv;
+  /** With `false`, Go writes nothing to the user's home directory, and every build starts from scratch. Default: `true`. */
+  readonly usesGoCaches?: boolean;
 }
 
 const CACHE = join(import.meta.dirname, "../node_modules/.cache/weir-tools");
@@ -83,7 +85,7 @@ export function findProgram(program: PinnedProgram, cache = CACHE): string | und
  */
 export async function installProgram(
   program: PinnedProgram,
-  { cache = CACHE, env = process.env }: InstallOptions = {},
+  { cache = CACHE, env = process.env, usesGoCaches = true }: InstallOptions = {},
 ): Promise<string> {
   const path = pathOf(program, cache);
   if (existsSync(path)) return path;
@@ -93,7 +95,10 @@ export async function installProgram(
     // The rename is atomic, so an interrupted installation leaves no partial program.
     const scratch = mkdtempSync(`${path}.`);
     try {
-      renameSync(await source(program, scratch, env), path);
+      renameSync(
+        await source(program, scratch, usesGoCaches ? env : withGoFilesIn(scratch, env)),
+        path,
+      );
       return path;
     } catch (error) {
       failures.push((error as Error).message.trim());
@@ -106,6 +111,19 @@ export async function installProgram(
 
 function pathOf({ name, version }: PinnedProgram, cache: string): string {
   return join(cache, `${name}-${version}`, name);
+}
+
+function withGoFilesIn(directory: string, env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return {
+    ...env,
+    GOPATH: join(directory, "path"),
+    GOMODCACHE: join(directory, "modules"),
+    GOCACHE: join(directory, "builds"),
+    // Go has no other setting for the folder of its usage counters.
+    TEST_TELEMETRY_DIR: join(directory, "telemetry"),
+    // Without this flag, only root could remove the modules.
+    GOFLAGS: `${env["GOFLAGS"] ?? ""} -modcacherw`,
+  };
 }
 
 async function buildWithGo(

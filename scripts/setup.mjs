@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /**
- * Prepares a checkout: installs packages, the Node that they need, and with `--test` the programs for tests. Runs
- * before `npm start` and `npm test` with any installed Node (20 or newer), needs no packages itself, and reports
- * its steps on stderr. Does nothing when everything is installed.
+ * Prepares a checkout: installs packages, the Node that they need, and with `--test` the programs for tests.
+ * `--full` also installs the system packages of `npm run test:full`. The script runs with any installed Node (20 or
+ * newer), needs no packages itself, and reports its steps on stderr. It does nothing when everything is installed.
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -136,7 +136,6 @@ if (!process.argv.includes("--test")) {
   buildProgram();
   if (isFirst) prepareNpx();
 }
-if (process.argv.includes("--test")) {
-  runScript("install-programs.mjs", ...process.argv.slice(2));
-  installTools(missingTools({ isFull: process.argv.includes("--full") }), { say, run });
-}
+if (process.argv.includes("--test")) runScript("install-programs.mjs", ...process.argv.slice(2));
+// Only the full suite may change the machine.
+if (process.argv.includes("--full")) installTools(missingTools(), { say, run });

@@ -1,34 +1,34 @@
-/** Programs that tests need and npm cannot install. */
+/** The system packages of `npm run test:full`. `npm test` installs none. */
 import { accessSync, constants, existsSync, readdirSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, isAbsolute, join } from "node:path";
 
-/**
- * nginx: an HTTP server from another project. wrk: steady load. openssl: all kinds of certificates. python3: the
- * services of docs/start/adding-a-service.md. pip3: Python's gRPC, which tests install into a separate folder.
- * initdb: PostgreSQL, whose protocol is not HTTP. prometheus: its alerts and dashboards. dig: a client of
- * DNS. haproxy: what `weir haproxy` controls. etcd: a registry that `weir mirror` follows. faketime: a wrong clock.
- */
-const TOOLS = ["nginx", "wrk", "openssl", "python3", "dig", "haproxy", "etcd", "curl", "ps"];
+const IS_MAC = process.platform === "darwin";
 
-/** Partitions between network namespaces, which only root on Linux can make. */
-const NETWORK_TOOLS =
-  process.platform === "linux" && process.getuid() === 0 ? ["ip", "iptables"] : [];
-
-/** The test authority of Let's Encrypt, which Debian and Ubuntu package. */
-const ACME_TOOLS = process.platform === "linux" ? ["pebble"] : [];
-
-/** Only `npm run test:full` needs these. */
-const FULL_TOOLS = ["pip3", "initdb", "prometheus", "faketime", ...ACME_TOOLS, ...NETWORK_TOOLS];
-
-/** Packages whose names differ from their programs'. */
+/** The package of each program or file. */
 const PACKAGES = {
-  dig: process.platform === "darwin" ? "bind" : "bind9-dnsutils",
-  etcd: process.platform === "darwin" ? "etcd" : "etcd-server",
-  faketime: process.platform === "darwin" ? "libfaketime" : "faketime",
+  curl: "curl",
+  dig: IS_MAC ? "bind" : "bind9-dnsutils",
+  etcd: IS_MAC ? "etcd" : "etcd-server",
+  faketime: IS_MAC ? "libfaketime" : "faketime",
+  fish: "fish",
+  haproxy: "haproxy",
   initdb: "postgresql",
-  ip: "iproute2",
+  nginx: "nginx",
+  openssl: "openssl",
+  pip3: IS_MAC ? "python3" : "python3-pip",
+  prometheus: "prometheus",
   ps: "procps",
-  pip3: process.platform === "darwin" ? "python3" : "python3-pip",
+  python3: "python3",
+  zsh: "zsh",
+  ...(process.platform === "linux" && {
+    "/usr/share/java/zookeeper.jar": "zookeeper",
+    chromium: "chromium",
+    ip: "iproute2",
+    iptables: "iptables",
+    nft: "nftables",
+    pebble: "pebble",
+    "systemd-analyze": "systemd",
+  }),
 };
 
 /** Debian has a folder for each version of PostgreSQL. */
@@ -39,6 +39,7 @@ const SERVICES = {
   postgresql: "postgresql",
   prometheus: "prometheus",
   haproxy: "haproxy",
+  nginx: "nginx",
   "etcd-server": "etcd",
 };
 
@@ -52,6 +53,7 @@ const NGINX_PID_FILE = "/run/nginx.pid";
 const SYSTEMD_RUNS = "/run/systemd/system";
 
 function isInstalled(tool) {
+  if (isAbsolute(tool)) return existsSync(tool);
   const versions = existsSync(POSTGRES_VERSIONS) ? readdirSync(POSTGRES_VERSIONS) : [];
   const directories = [
     ...(process.env.PATH ?? "").split(delimiter),
@@ -68,18 +70,18 @@ function isInstalled(tool) {
   });
 }
 
-export function missingTools({ isFull }) {
-  return [...TOOLS, ...(isFull ? FULL_TOOLS : [])].filter((tool) => !isInstalled(tool));
+export function missingTools() {
+  return Object.keys(PACKAGES).filter((tool) => !isInstalled(tool));
 }
 
 function packagesOf(tools) {
-  return [...new Set(tools.map((tool) => PACKAGES[tool] ?? tool))];
+  return [...new Set(tools.map((tool) => PACKAGES[tool]))];
 }
 
 /** The command with which a user can install `tools`. */
-export function installCommand(tools) {
+function installCommand(tools) {
   const packages = packagesOf(tools).join(" ");
-  return process.platform === "darwin"
+  return IS_MAC
     ? `brew install ${packages}`
     : `sudo apt-get install -y --no-install-recommends ${packages}`;
 }
@@ -105,9 +107,7 @@ export function installTools(tools, { say, run }) {
       return;
     }
   }
-  say(
-    `tests that need ${tools.join(" or ")} will be skipped; to run them: ${installCommand(tools)}`,
-  );
+  say(`some tests will be skipped; to run them: ${installCommand(tools)}`);
 }
 
 function aptUpdateAndInstall(tools, run) {

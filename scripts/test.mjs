@@ -1,110 +1,128 @@
 /**
- * `npm test` runs the quick tests, `npm run test:full` (`--full`) the check and the other tests. Each ends with its
- * slowest files, its skipped and failed tests, and its total as one line, `N passed, N failed, N skipped`.
+ * `npm test` runs the quick tests, and `npm run test:full` (`--full`) runs the check and all other tests. Both print their progress,
+ * then the skipped and failed tests, and last the line `N passed, N failed, N skipped`. `--verbose` also prints the log.
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  chmodSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { parseArgs, stripVTControlCharacters } from "node:util";
 import { runCheck } from "./check.mjs";
 import { findProgram, programsOfSuite } from "./pinned-programs.ts";
-import { environment, readCounts, root, runCommand } from "./run-step.mjs";
-import { installCommand, missingTools } from "./test-tools.mjs";
+import { environment, root } from "./run-step.mjs";
+import { ALLOWED_SKIPS } from "./test/allowed-skips.ts";
+import { Results } from "./test/results.ts";
+import { runVitest } from "./test/run-vitest.ts";
 
-/** The other projects mostly wait for real servers, and leave time for these. */
-const COMPUTING = ["unit", "contract", "simulation"];
-
-/** Ends the title of a slow test in a file of quick ones. */
+/** Ends the title of a test of `test:full` in a file of quick tests. */
 const MARK = /\[full\]/;
 
-const SLOWEST_SHOWN = 10;
+/** Each step prints this many lines, however slow the machine is. */
+const PROGRESS_LINES = 8;
 
-const folder = mkdtempSync(join(tmpdir(), "weir-tests-"));
-process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
-const durations = join(folder, "durations");
-const failedTests = join(folder, "failures");
-const skippedTests = join(folder, "skipped");
-for (const path of [durations, failedTests, skippedTests]) writeFileSync(path, "");
-
+const { full: isFull, verbose: isVerbose } = flags();
+const logName = `node_modules/.cache/weir-tests/${isFull ? "full" : "quick"}.log`;
+const logPath = join(root, logName);
+const results = new Results();
 const print = (text) => process.stdout.write(text);
 
-/** @param isLive false keeps the output until the end, so that it does not mix with that of another run */
-async function runProjects(filters, more = [], isLive = true) {
-  const args = ["run", ...filters.map((filter) => `--project=${filter}`), ...more];
-  const { code, everything } = await runCommand("vitest", args, {
-    env: {
-      ...environment,
-      WEIR_TEST_DURATIONS: durations,
-      WEIR_TEST_FAILURES: failedTests,
-      WEIR_TEST_SKIPPED: skippedTests,
-    },
-    onOutput: isLive ? print : undefined,
-  });
-  const counts = readCounts(everything) ?? { passed: 0, failed: 0, skipped: 0 };
-  const isExplained = code === 0 || counts.failed > 0;
-  return { ...counts, failed: counts.failed + (isExplained ? 0 : 1), output: everything };
+function flags() {
+  const flag = { type: "boolean", default: false };
+  try {
+    return parseArgs({ options: { full: flag, verbose: flag } }).values;
+  } catch (error) {
+    process.stderr.write(
+      `${error.message}\nUsage: npm test [-- --verbose]. To run some of the tests: npx vitest run PATH\n`,
+    );
+    process.exit(2);
+  }
 }
 
-/** In CI a missing tool is a failure, because a test that is skipped there runs nowhere. */
-function checkTools(isFull) {
-  const missing = missingTools({ isFull });
-  if (missing.length > 0)
-    print(
-      `Not installed: ${missing.join(", ")}. To run the tests that need them: ${installCommand(missing)}\n`,
-    );
-  const programs = programsOfSuite(isFull).filter((program) => !findProgram(program));
-  for (const { name, version } of programs)
-    print(
-      `Not installed: ${name} ${version}. The set-up needs Go or access to github.com to get it.\n`,
-    );
-  return process.env.CI === "true" ? missing.length + programs.length : 0;
+/** Holds all temporary files of the quick suite, so that even a failed or interrupted run leaves none behind. */
+function ownTemporaryFolder() {
+  const folder = mkdtempSync(join(tmpdir(), "weir-"));
+  // Some tests run programs as another user.
+  chmodSync(folder, 0o1777);
+  process.on("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  process.on("SIGINT", () => process.exit(130));
+  return folder;
 }
 
-async function runQuick() {
-  const quick = ["--hideSkippedTests", `--testNamePattern=^(?!.*${MARK.source})`];
+const projects = (...names) => names.map((name) => `--project=${name}`);
+
+/** Steps run one after another, because computing tests would starve the servers of the other tests. */
+function quickSteps() {
+  const unmarked = ["--hideSkippedTests", `--testNamePattern=^(?!.*${MARK.source})`];
+  const computing = ["unit", "contract", "simulation"];
   // Named by exclusion, so that no project is forgotten.
-  const others = [...COMPUTING, "full"].map((name) => `!${name}`);
-  const [computed, waited] = await Promise.all([
-    runProjects(COMPUTING, [...quick, "--maxWorkers=50%"], false),
-    runProjects(others, quick),
-  ]);
-  print(computed.output);
-  return [computed, waited];
+  const others = [...computing, "full", "alone"].map((name) => `!${name}`);
+  return [
+    ["Unit, contract and simulation tests", [...projects(...computing), ...unmarked]],
+    ["Integration tests", [...projects(...others), ...unmarked]],
+  ];
 }
 
-/** Loading every other file to find no test in it would take a minute. */
-function filesWithMark() {
-  return ["src", "test"]
-    .flatMap((top) =>
-      readdirSync(join(root, top), { recursive: true }).map((name) => join(top, name)),
-    )
-    .filter((path) => path.endsWith(".test.ts"))
-    .filter((path) => MARK.test(readFileSync(join(root, path), "utf8")));
+function fullSteps() {
+  // Loading every other file to find no test in it would take a minute.
+  const marked = globSync("{src,test}/**/*.test.ts", { cwd: root }).filter((path) =>
+    MARK.test(readFileSync(join(root, path), "utf8")),
+  );
+  const pattern = ["--hideSkippedTests", `--testNamePattern=${MARK.source}`];
+  return [
+    ["Tests marked [full]", [...projects("!full", "!alone"), ...pattern, ...marked]],
+    ["Slow tests", projects("full")],
+    ["Tests that run alone", projects("alone")],
+  ];
 }
 
-async function runFull() {
-  const { failures, counts } = await runCheck({ isCovered: true });
-  const marked = ["--hideSkippedTests", `--testNamePattern=${MARK.source}`, ...filesWithMark()];
-  const parts = [await runProjects(["!full"], marked), await runProjects(["full"])];
-  if (failures.length > 0) print(`check failed: ${failures.join(", ")}\n`);
-  // `npm test` counts the check's tests; here they run for their coverage.
-  return [{ passed: 0, failed: counts.failed, skipped: 0 }, ...parts];
+async function runStep(title, args) {
+  print(`${title}\n`);
+  let [fileCount, doneCount, printedCount] = [0, 0, 0];
+  const onEvent = (event) => {
+    results.add(event);
+    if (event.type === "start") ({ fileCount } = event);
+    if (event.type !== "file") return;
+    const dueCount = Math.floor((++doneCount * PROGRESS_LINES) / fileCount);
+    if (dueCount === printedCount || isVerbose) return;
+    printedCount = dueCount;
+    const seconds = Math.round(process.uptime());
+    const time = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+    const failures = results.failed === 0 ? "" : `, ${results.failed} failed`;
+    print(
+      `${time.padStart(7)}  ${doneCount} of ${fileCount} files, ${results.passed} tests passed${failures}\n`,
+    );
+  };
+  const onOutput = (text) => {
+    appendFileSync(logPath, stripVTControlCharacters(text));
+    if (isVerbose) print(text);
+  };
+  await runVitest(args, { env: environment, onEvent, onOutput });
 }
 
-function printSlowest() {
-  const files = [...readFileSync(durations, "utf8").matchAll(/^(\S+) (.+)$/gm)];
-  print("\nthe slowest files:\n");
-  for (const [, ms, path] of files.sort((a, b) => b[1] - a[1]).slice(0, SLOWEST_SHOWN))
-    print(`${(ms / 1_000).toFixed(1).padStart(6)} s  ${path}\n`);
+// The full suite keeps its downloads in the system's folder for the next run.
+if (!isFull) environment.TMPDIR = ownTemporaryFolder();
+mkdirSync(dirname(logPath), { recursive: true });
+writeFileSync(logPath, "");
+for (const { name, version } of programsOfSuite(isFull).filter((one) => !findProgram(one)))
+  print(
+    `${name} ${version} is not installed, so its tests are skipped. The set-up needs Go or access to github.com to get it.\n`,
+  );
+if (isFull) {
+  // `npm test` counts the check's tests. Here they run for their coverage.
+  for (const name of await runCheck({ isCovered: true }))
+    results.add({ type: "failed", file: "npm run check", name, cause: "Its report is above." });
 }
-
-const isFull = process.argv.includes("--full");
-const parts = await (isFull ? runFull() : runQuick());
-printSlowest();
-const skippedList = readFileSync(skippedTests, "utf8");
-if (skippedList !== "") print(`\nskipped:\n${skippedList}`);
-const failureList = readFileSync(failedTests, "utf8");
-if (failureList !== "") print(`\nfailed:\n${failureList}`);
-const sum = (name) => parts.reduce((total, counts) => total + counts[name], 0);
-const failed = sum("failed") + checkTools(isFull);
-print(`${sum("passed")} passed, ${failed} failed, ${sum("skipped")} skipped\n`);
-process.exitCode = failed > 0 || sum("passed") === 0 ? 1 : 0;
+for (const [title, args] of isFull ? fullSteps() : quickSteps()) await runStep(title, args);
+if (results.failed > 0) print(`\nThe whole output is in ${logName}.\n`);
+const allowedSkips = process.env.CI === "true" ? ALLOWED_SKIPS : undefined;
+const { text, isGood } = results.summary({ isVerbose, allowedSkips });
+print(text);
+process.exitCode = isGood ? 0 : 1;

@@ -36,7 +36,10 @@ jobs:
       - name: Install the programs that the set-up does not
         run: |
           apt-get -qq update
-          apt-get -qq install -y --no-install-recommends chromium iproute2 nftables maven default-jdk-headless
+          apt-get -qq install -y --no-install-recommends maven default-jdk-headless
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - name: Let git read a checkout of another owner
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
@@ -63,7 +66,7 @@ jobs:
           curl -fsS --retry 150 --retry-delay 2 --retry-all-errors http://127.0.0.1:7401/readyz
           kill $!
           wait
-      # With CI=true, a missing system tool would be a failure instead of a skipped test.
+      # With CI=true, a test that is skipped on this system would be a failure.
       # GOPROXY=off makes the set-up download the release archive, as it does on a machine without Go.
       - run: CI=false GOPROXY=off npm test
       - name: Verify that the tests had a NATS server

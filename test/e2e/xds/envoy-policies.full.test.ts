@@ -1,21 +1,15 @@
-import { expect, type TestContext, test } from "vitest";
+import { expect, test } from "vitest";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { EnvoyFleet } from "../harness/envoy-fleet.ts";
+import { needs } from "../harness/needs.ts";
 import { runOf } from "../harness/scale.ts";
 import { smallFleetEnvoy } from "../harness/small-fleet-envoy.ts";
 import { Stage } from "../harness/stage.ts";
 
-async function needEnvoy(context: TestContext) {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] === "true") return;
-  const failure = await envoyBinary().then(() => undefined, String);
-  context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
-}
-
 function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Promise<void>) {
   test(name, async (context) => {
-    await needEnvoy(context);
+    await needs(context, envoyBinary);
     await Stage.run(
       () => undefined,
       async (stage) => {
@@ -57,7 +51,7 @@ async function aBrowserAt(fleet: EnvoyFleet, name: string) {
 }
 
 test("no request fails while one of three instances has crashed and is still listed", async (context) => {
-  await needEnvoy(context);
+  await needs(context, envoyBinary);
   expect(await smallFleetEnvoy()).toEqual({ requests: 1_000, failed: 0 });
 });
 

@@ -3,6 +3,7 @@ import { freePort } from "../../support/harness/free-port.ts";
 import { askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
+import { needs } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -37,11 +38,7 @@ const RULES = [
 ];
 
 test("Envoy follows a service's rules, and fails no request while a rule gets a cluster", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const failure = await envoyBinary().then(() => undefined, String);
-    context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
-  }
+  await needs(context, envoyBinary);
   await Stage.run(() => undefined, scenario);
 });
 

@@ -9,6 +9,7 @@ import { runIn } from "../../support/programs/npm.ts";
 import { ask } from "../../support/proxy/http-client.ts";
 import { startControlPlane } from "../harness/control-plane.ts";
 import { envoyBinary } from "../harness/envoy-binary.ts";
+import { needs } from "../harness/needs.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
@@ -34,11 +35,7 @@ function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): 
 }
 
 test("Envoy routes what comes from outside as docs/tasks/xds.md writes it down", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const failure = await envoyBinary().then(() => undefined, String);
-    context.skip(failure !== undefined, `Envoy cannot be had: ${failure}`);
-  }
+  await needs(context, envoyBinary);
   await Stage.run(
     () => undefined,
     async (stage) => {

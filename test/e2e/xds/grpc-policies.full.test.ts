@@ -9,6 +9,7 @@ import { applyPolicy } from "../harness/apply-policy.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { needs } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -16,11 +17,7 @@ import { Stage } from "../harness/stage.ts";
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
 test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain is over", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const failure = await pythonPrograms().then(() => undefined, String);
-    context.skip(failure !== undefined, `grpcio cannot be had: ${failure}`);
-  }
+  await needs(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 

@@ -4,6 +4,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { startControlPlane, waitUntilSettled } from "../harness/control-plane.ts";
 import { startInstance } from "../harness/grpc-instances.ts";
 import { goPrograms, pythonPrograms } from "../harness/grpc-programs.ts";
+import { needs } from "../harness/needs.ts";
 import { Registrar } from "../harness/registrar.ts";
 import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -13,11 +14,7 @@ import { applyRoutes, labelsOf } from "../routes/versions.ts";
 const v = (version: string) => ({ subset: { version } });
 
 test("gRPC's own clients follow the rules that they can, and are not confused by the others", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const failure = await pythonPrograms().then(() => undefined, String);
-    context.skip(failure !== undefined, `grpcio cannot be had: ${failure}`);
-  }
+  await needs(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });
 

@@ -55,7 +55,7 @@ test.each([
   expect(await isListening(port)).toBe(false);
 });
 
-test("whatever stands between, all of it ends at once when somebody insists", async () => {
+test("whatever stands between, all of it ends at once when somebody insists [full]", async () => {
   const { agent, port } = await started((server) => `trap "" TERM; ${server} 600000; true`);
   const insisting = setInterval(() => agent.child.kill("SIGINT"), 100);
   await agent.exited;
@@ -63,19 +63,19 @@ test("whatever stands between, all of it ends at once when somebody insists", as
   expect(await isListening(port)).toBe(false);
 });
 
-test("a program does not outlive an agent that was killed outright", async () => {
+test("a program does not outlive an agent that was killed outright [full]", async () => {
   const { agent, port } = await started((server) => `${server}; true`);
   agent.child.kill("SIGKILL");
   await waitUntil("nothing listens", async () => !(await isListening(port)));
 });
 
-test("what a command leaves behind ends with it, and its exit code is the agent's", async () => {
+test("what a command leaves behind ends with it, and its exit code is the agent's [full]", async () => {
   const { agent, port } = await started((server) => `${server} 3000; exit 7`);
   expect(await agent.exited).toBe(7);
   expect(await isListening(port)).toBe(false);
 });
 
-test("a program hears one signal, also where npm and others pass it on", async () => {
+test("a program hears one signal, also where npm and others pass it on [full]", async () => {
   const program = `
     process.on("SIGTERM", () => { console.log("asked"); setTimeout(() => process.exit(), 500); });
     setInterval(() => undefined, 1000); console.log("up");`;
@@ -91,7 +91,7 @@ test("a program hears one signal, also where npm and others pass it on", async (
   expect(agent.stdout.match(/^asked$/gm)).toEqual(["asked"]);
 });
 
-test("a second agent takes free ports and says so, unless somebody chose its ports", async () => {
+test("a second agent takes free ports and says so, unless somebody chose its ports [full]", async () => {
   const env = { WEIR_LISTEN: `127.0.0.1:${await freePort()}`, WEIR_ADMIN: "127.0.0.1:0" };
   const start = (...args: string[]) => {
     const agent = new WeirProcess(["agent", ...args], { cwd: scratchFolder(), env });
@@ -122,7 +122,7 @@ os.close(terminal)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
 
 test.skipIf(!hasPython).each(["text", "json", "ecs"])(
-  "closing the terminal ends an agent with a %s log, and its program",
+  "closing the terminal ends an agent with a %s log, and its program [full]",
   async (format) => {
     const port = await freePort();
     const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("PROGRAM-LISTENS"))`;
@@ -134,7 +134,10 @@ test.skipIf(!hasPython).each(["text", "json", "ecs"])(
   },
 );
 
-test.runIf(hasTool("ps"))("where there is no /proc, processes are those that ps lists", () => {
-  const own = listedProcesses().find(({ pid }) => pid === process.pid);
-  expect(own).toMatchObject({ parent: process.ppid, isMarked: false });
-});
+test.runIf(hasTool("ps"))(
+  "where there is no /proc, processes are those that ps lists [full]",
+  () => {
+    const own = listedProcesses().find(({ pid }) => pid === process.pid);
+    expect(own).toMatchObject({ parent: process.ppid, isMarked: false });
+  },
+);

@@ -185,7 +185,7 @@ test("a server that restarts empty takes nothing away while it is not settled [f
   expect((await ask(consumer.proxy)).body).toBe("one");
 });
 
-test("without any control plane an agent serves what an earlier run saved", async () => {
+test("without any control plane an agent serves what an earlier run saved [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const provider = await anAgent(server.grpcAddress, instances(application.port));
@@ -202,7 +202,7 @@ test("without any control plane an agent serves what an earlier run saved", asyn
   await provider.stop();
 });
 
-test("of two agents with one instance id, the older stops and says so", async () => {
+test("of two agents with one instance id, the older stops and says so [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const older = await anAgent(server.grpcAddress, instances(application.port));
@@ -218,7 +218,7 @@ test("of two agents with one instance id, the older stops and says so", async ()
   await answersWith(younger, "one");
 });
 
-test("an agent that asks for everything learns of services that come later", async () => {
+test("an agent that asks for everything learns of services that come later [full]", async () => {
   const server = await aServer();
   const all = await anAgent(server.grpcAddress, 'subscribe: ["*"]');
   const application = await anApplication("one");
@@ -229,7 +229,7 @@ test("an agent that asks for everything learns of services that come later", asy
   });
 });
 
-test("the admin port shows figures and settings, and no page to strangers", async () => {
+test("the admin port shows figures and settings, and no page to strangers [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const agent = await anAgent(server.grpcAddress, instances(application.port));
@@ -262,7 +262,7 @@ test("an agent that knows nothing is not ready, lives, and says what it waits fo
   expect(serving).toMatchObject({ status: 503, body: expect.stringContaining("nothing is known") });
 });
 
-test("an agent whose port is taken says so and leaves nothing behind", async () => {
+test("an agent whose port is taken says so and leaves nothing behind [full]", async () => {
   const server = await aServer();
   const first = await anAgent(server.grpcAddress);
   const admin = `127.0.0.1:${await freePort()}`;

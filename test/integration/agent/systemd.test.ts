@@ -3,16 +3,14 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { EXIT } from "../../../src/apps/cli/exit-code.ts";
+import { skipWithout } from "../../support/harness/requirements.ts";
 
 /** Of 100: services of a distribution that are called hardened have 20 and more. */
 const MAX_EXPOSURE = 15;
 
 function systemdAnalyze(...args: string[]) {
-  const { error, status, stdout, stderr } = spawnSync("systemd-analyze", args, {
-    encoding: "utf8",
-  });
-  // Without systemd, or with one that is too old for this, the file itself is checked all the same.
-  if (error !== undefined || /unrecognized option/.test(stderr)) return undefined;
+  skipWithout("systemd-analyze");
+  const { status, stdout, stderr } = spawnSync("systemd-analyze", args, { encoding: "utf8" });
   return { status, said: `${stdout}${stderr}` };
 }
 
@@ -32,7 +30,7 @@ test.each([
     more: 3,
   },
   { unit: "weir-agent", starts: /^ExecStart=\/usr\/bin\/env weir agent --config \S+$/m },
-])("$unit is a unit that systemd accepts, without rights", ({ unit, starts, more = 0 }) => {
+])("$unit is a unit that systemd accepts, without rights [full]", ({ unit, starts, more = 0 }) => {
   const path = fileURLToPath(
     new URL(`../../../packaging/systemd/${unit}.service`, import.meta.url),
   );
@@ -52,13 +50,13 @@ test.each([
     expect(text.split("\n")).toContain(line);
   }
   const verified = systemdAnalyze("verify", path);
-  expect(verified?.said ?? "").toBe("");
-  expect(verified?.status ?? 0).toBe(0);
+  expect(verified.said).toBe("");
+  expect(verified.status).toBe(0);
   const exposed = systemdAnalyze(
     "security",
     "--offline=true",
     `--threshold=${MAX_EXPOSURE + more}`,
     path,
   );
-  expect(exposed?.status ?? 0, exposed?.said).toBe(0);
+  expect(exposed.status, exposed.said).toBe(0);
 });

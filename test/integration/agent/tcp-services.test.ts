@@ -77,7 +77,7 @@ test.runIf(IS_LINUX).each([
     (at: string) => ({ upstream: [`orders=${at}/tcp`], workers: 2 }),
   ],
 ])(
-  "a port accepts connections only while its service has an instance, and stays reserved: %s",
+  "a port accepts connections only while its service has an instance, and stays reserved: %s [full]",
   async (_, declare) => {
     const [mesh, port] = [await aJoinedMesh(), await freePort()];
     const text = settings(declare(`127.0.0.1:${port}`));
@@ -94,7 +94,7 @@ test.runIf(IS_LINUX).each([
   },
 );
 
-test("an agent is not ready while another program holds a port that it must reopen", async () => {
+test("an agent is not ready while another program holds a port that it must reopen [full]", async () => {
   const [mesh, port] = [await aJoinedMesh(), await freePort()];
   const caller = await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
   await waitUntil(async () => expect(await heard(port)).toBe("ECONNREFUSED"));
@@ -126,7 +126,7 @@ test.each([
   ["sourceAddress: 192.0.2.1", "is not an address of this machine"],
   ["sourceAddress: '::1'", "cannot reach the application at 127.0.0.1"],
   ["sourceAddress: 0.0.0.0", "is not an IP address of this machine"],
-])("an instance with %s is rejected", async (more, message) => {
+])("an instance with %s is rejected [full]", async (more, message) => {
   await expect((await aJoinedMesh()).beside(orders, 1, more)).rejects.toThrow(message);
 });
 
@@ -139,7 +139,7 @@ test.each([
   expect(() => agentConfigFrom({ flags: { upstream }, env: {} })).toThrow(message);
 });
 
-test("an agent labels a TCP service that is registered as HTTP", async () => {
+test("an agent labels a TCP service that is registered as HTTP [full]", async () => {
   const mesh = await aJoinedMesh();
   const port = await greeter("220 ready\r\n");
   const agent = await mesh.agent(orders, settings({ instances: [{ service: "orders", port }] }));
@@ -149,7 +149,7 @@ test("an agent labels a TCP service that is registered as HTTP", async () => {
   expect(await page(agent, "/endpoints")).toContain("weir-tls");
 });
 
-test("concurrent transfers that end with a full TLS record arrive complete before the half-close", async () => {
+test("concurrent transfers that end with a full TLS record arrive complete before the half-close [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(orders, (await tcpService(echo)).port, AS_TCP);
   const caller = await mesh.agent(
@@ -164,7 +164,7 @@ test("concurrent transfers that end with a full TLS record arrive complete befor
   expect(await Promise.all(echoed)).toEqual([true, true, true, true]);
 });
 
-test("a failback spares the connections that select the standby, and counts no failure", async () => {
+test("a failback spares the connections that select the standby, and counts no failure [full]", async () => {
   const mesh = await aJoinedMesh();
   const [primary, standby] = [await tcpService(echo), await tcpService(echo)];
   const [any, only] = [await freePort(), await freePort()];
@@ -184,7 +184,7 @@ test("a failback spares the connections that select the standby, and counts no f
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="success".* 1$/m);
 });
 
-test("a TCP caller that the access rules deny counts as refused", async () => {
+test("a TCP caller that the access rules deny counts as refused [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(orders, await greeter("hello"), AS_TCP);
   const caller = await mesh.agent(

@@ -82,7 +82,7 @@ test("a client that waits for a greeting gets it, also from a service that start
   expect(String(await allOf(connect(port, "127.0.0.1")))).toBe("hello");
 });
 
-test("a client that waits for a greeting is refused while its service has no instance", async () => {
+test("a client that waits for a greeting is refused while its service has no instance [full]", async () => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await anAgent(address, `upstream: [db=127.0.0.1:${port}]`);
@@ -92,7 +92,7 @@ test("a client that waits for a greeting is refused while its service has no ins
 test.each([
   "upstream: [orders=127.0.0.1:PORT]",
   "tcp: [{ listen: 127.0.0.1:PORT, service: orders }]",
-])("an instance at the agent's own port makes no loop: %s", async (settings) => {
+])("an instance at the agent's own port makes no loop: %s [full]", async (settings) => {
   const { address } = await aControlPlaneServer();
   const port = await freePort();
   await registered(address, "wrong", port);
@@ -104,7 +104,7 @@ test.each([
 });
 
 test.runIf(IS_LINUX)(
-  "an agent without a command writes a hosts file, and two agents have different addresses",
+  "an agent without a command writes a hosts file, and two agents have different addresses [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     const addresses = [];
@@ -122,7 +122,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "a command calls its old addresses with any client, and keeps its variables",
+  "a command calls its old addresses with any client, and keeps its variables [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     await greeter(controlPlane);
@@ -137,7 +137,7 @@ test.skipIf(!hasOwnHosts)(
 );
 
 test.skipIf(!hasOwnHosts)(
-  "on the program's own port, a call goes by the proxy or fails, and never to the program",
+  "on the program's own port, a call goes by the proxy or fails, and never to the program [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     const script = `${RAW}
@@ -158,7 +158,7 @@ test.skipIf(!hasOwnHosts)(
 );
 
 test.runIf(IS_LINUX)(
-  "where the program cannot get a hosts file, the agent prints the lines for it",
+  "where the program cannot get a hosts file, the agent prints the lines for it [full]",
   async () => {
     const flags = ["--upstream", `orders:${await freePort()}`];
     const { output } = await run(await meshWithOrders(), flags, "console.log('ran')", {
@@ -170,7 +170,7 @@ test.runIf(IS_LINUX)(
 );
 
 test.runIf(IS_LINUX)(
-  "an agent says when another one's upstream holds the port of its program",
+  "an agent says when another one's upstream holds the port of its program [full]",
   async () => {
     const [controlPlane, port] = [await meshWithOrders(), await freePort()];
     await anAgent(controlPlane, "", { upstream: [`orders:${port}`] });
@@ -269,7 +269,7 @@ test.skipIf(!hasNftables)("agents have a table each, and name one that is left o
   expect(stdout).toMatch(/^2$.*a firewall rule blocks.*nft delete table inet weir_/ms);
 });
 
-test("outside Linux, the advice for an upstream without a listener is a local port", async () => {
+test("outside Linux, the advice for an upstream without a listener is a local port [full]", async () => {
   const port = await freePort();
   const darwin = "Object.defineProperty(process,'platform',{value:'darwin'})";
   const env = { PATH: "/none", NODE_OPTIONS: `--import=data:text/javascript,${darwin}` };

@@ -85,7 +85,7 @@ test("an agent explains with live figures, and a control plane what a new agent 
   expect(said).toMatch(/from replica \S+, changed .* ago/);
 });
 
-test("a client's key gets the endpoint that its requests get", async () => {
+test("a client's key gets the endpoint that its requests get [full]", async () => {
   for (const id of ["a", "b", "c", "d"]) await anInstance(id);
   const settings = "subscribe: [orders]\npolicy: source_hash\nhashOn: header:x-user\n";
   const agent = await anAgent(controlPlane.address, settings);
@@ -98,7 +98,7 @@ test("a client's key gets the endpoint that its requests get", async () => {
   }
 });
 
-test("an endpoint without the port that the settings name is picked, and says why that fails", async () => {
+test("an endpoint without the port that the settings name is picked, and says why that fails [full]", async () => {
   await anInstance("a");
   const agent = await anAgent(
     controlPlane.address,
@@ -109,7 +109,7 @@ test("an endpoint without the port that the settings name is picked, and says wh
   expect(endpoints).toMatchObject([{ probability: 1, reason: { by: "port" } }]);
 });
 
-test("without a control plane, an agent says how old its saved list is", async () => {
+test("without a control plane, an agent says how old its saved list is [full]", async () => {
   await anInstance("a");
   const stateDir = scratchFolder();
   const first = await anAgent(controlPlane.address, "subscribe: [orders]", { stateDir });
@@ -123,7 +123,7 @@ test("without a control plane, an agent says how old its saved list is", async (
   expect(list.ageMs).toBeGreaterThan(0);
 });
 
-test("top shows what an agent sends to each endpoint", async () => {
+test("top shows what an agent sends to each endpoint [full]", async () => {
   await anInstance("a");
   await anInstance("b");
   const agent = await anAgent(controlPlane.address, "subscribe: [orders]");
@@ -147,7 +147,7 @@ test("top shows what an agent sends to each endpoint", async () => {
   expect(asTable.out).toMatch(/^SERVICE +REQ\/S .*\ndefault\/orders +[\d.]+ +100 % .*\n {2}[ab] /);
 });
 
-test("an agent with TLS and tokens answers those that show one", async () => {
+test("an agent with TLS and tokens answers those that show one [full]", async () => {
   await anInstance("a");
   const folder = scratchFolder();
   const ca = new TestCa(folder);
@@ -169,7 +169,7 @@ test("an agent with TLS and tokens answers those that show one", async () => {
   expect(out).toContain("100 %");
 });
 
-test("what cannot be explained ends with what to do", async () => {
+test("what cannot be explained ends with what to do [full]", async () => {
   await anInstance("a");
   const { adminAddress } = await anAgent(controlPlane.address, "subscribe: [orders]");
   const closed = `127.0.0.1:${await freePort()}`;

@@ -87,7 +87,7 @@ describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
     expect(jar.get("own")).toBe("1");
   });
 
-  test("a cookie of an older agent holds, even if another service is visited first", async () => {
+  test("a cookie of an older agent holds, even if another service is visited first [full]", async () => {
     const { jar, reached } = await aBrowser();
     for (const id of ["shop-1", "shop-2"]) {
       jar.clear();
@@ -96,7 +96,7 @@ describe.each(Object.entries(WAYS))("through %s", (_way, open) => {
     }
   });
 
-  test("an older agent finds its cookie, and a session that it moves stays moved", async () => {
+  test("an older agent finds its cookie, and a session that it moves stays moved [full]", async () => {
     const { jar, visit, reached } = await aBrowser();
     const first = await visit("shop");
     expect(jar.get("home")).toBe(tokenOf(first));

@@ -65,7 +65,7 @@ test("a method is found by reflection, and a dead instance takes no call", async
   }
 });
 
-test("the files that describe a service do as well, with the same JSON", async () => {
+test("the files that describe a service do as well, with the same JSON [full]", async () => {
   const proto = repositoryFile("proto/weir/v1/registry.proto");
   const request = '{"service": "plane", "metadata": {}, "pageSize": 1}';
   const asked = ["call", "plane", "weir.v1.RegistryService/ListInstances", request];
@@ -89,7 +89,7 @@ test("a stream is printed as it comes, until the deadline [full]", async () => {
   expect(exit).toBe(7);
 });
 
-test("Ctrl-C ends a stream, and says goodbye", async () => {
+test("Ctrl-C ends a stream, and says goodbye [full]", async () => {
   const watching = new WeirProcess(["call", "plane", "Health/Watch", "--server", address]);
   processes.push(watching);
   await watching.line(/SERVING/);
@@ -98,7 +98,7 @@ test("Ctrl-C ends a stream, and says goodbye", async () => {
   expect(JSON.parse(agents.weir.stdout).agents).toEqual([]);
 });
 
-test("metadata reaches the service", async () => {
+test("metadata reaches the service [full]", async () => {
   const without = await weir("call", "guarded", "GetStatus", "--proto", adminProto());
   expect([without.exit, without.weir.stderr]).toEqual([
     5,
@@ -127,7 +127,7 @@ test.each([
   { args: ["plane", "Drain", '{"deadline": "1h"}'], exit: 2, says: "INVALID_ARGUMENT" },
   { args: ["nobody", "Get"], exit: 3, says: "nobody" },
   { args: ["plane", "Get", "--server", "127.0.0.1:9"], exit: 4, says: "127.0.0.1:9" },
-])("call $args ends with $exit and says $says", async ({ args, exit, says }) => {
+])("call $args ends with $exit and says $says [full]", async ({ args, exit, says }) => {
   const found = await weir("call", ...args);
   expect(found.weir.stderr).toContain(says);
   expect(found.exit).toBe(exit);

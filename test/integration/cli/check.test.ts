@@ -84,7 +84,7 @@ test("a host name that does not exist", async () => {
   expect(run.of("control-plane-unreachable")).toContain("getent hosts");
 });
 
-test("the admin port given for the gRPC port", async () => {
+test("the admin port given for the gRPC port [full]", async () => {
   const { adminAddress } = await aServer();
   const run = await weirCheck("--server", adminAddress);
   expect(run.exit).toBe(1);
@@ -108,14 +108,14 @@ test("a gRPC server of another kind", async () => {
   expect(run.ids).toContain("control-plane-not-weir");
 });
 
-test("an admin port that nobody answers on", async () => {
+test("an admin port that nobody answers on [full]", async () => {
   const { grpcAddress } = await aServer();
   const admin = `127.0.0.1:${await freePort()}`;
   const run = await weirCheck("--server", grpcAddress, "--admin", admin);
   expect(run.of("admin-unreachable")).toContain(admin);
 });
 
-test("a server of another version, without a state directory, that has not settled", async () => {
+test("a server of another version, without a state directory, that has not settled [full]", async () => {
   const { grpcAddress } = await aServer({ settleAfter: "1h" }, "9.8.7");
   const run = await weirCheck("--server", grpcAddress);
   expect(run.of("version-skew")).toContain("./weir-mesh-9.8.7.tgz");
@@ -123,13 +123,13 @@ test("a server of another version, without a state directory, that has not settl
   expect(run.of("server-unsettled")).toContain(`weir check --wait 60s --server ${grpcAddress}`);
 });
 
-test("plaintext beyond loopback", async () => {
+test("plaintext beyond loopback [full]", async () => {
   const { grpcAddress } = await aServer({ listen: "0.0.0.0:0", insecure: true });
   const server = grpcAddress.replace("0.0.0.0", "127.0.0.1");
   expect((await weirCheck("--server", server)).of("plaintext-beyond-loopback")).toContain("grpc");
 });
 
-test("a state directory that is gone", async () => {
+test("a state directory that is gone [full]", async () => {
   const stateDir = join(scratchFolder(), "state");
   const { grpcAddress } = await aServer({ stateDir });
   const before = await weirCheck("--server", grpcAddress);
@@ -140,7 +140,7 @@ test("a state directory that is gone", async () => {
   expect(run.of("state-directory-unusable")).toContain(`mkdir -p ${stateDir}`);
 });
 
-test("a machine that runs out of everything, with a wrong clock", async () => {
+test("a machine that runs out of everything, with a wrong clock [full]", async () => {
   const host: ServerHost = {
     listeners: () => [],
     finishedCalls: () => [],

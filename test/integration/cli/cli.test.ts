@@ -68,7 +68,7 @@ test("what does not exist ends with 3, and bad names with 2 and the field", asyn
   expect(weir.stderr).toContain("instance.service");
 });
 
-test("register stays, and its instance leaves with it", async () => {
+test("register stays, and its instance leaves with it [full]", async () => {
   const registering = start("register", "carts", "127.0.0.1:8082", "--lease", "3s");
   await registering.line(/registered default\/carts/);
   expect((await run("endpoints", "carts")).weir.stdout).toContain("127.0.0.1:8082");
@@ -76,7 +76,7 @@ test("register stays, and its instance leaves with it", async () => {
   expect((await run("endpoints", "carts")).weir.stdout).not.toContain("127.0.0.1:8082");
 });
 
-test("a second process with the same id makes the first one stop, without a fight", async () => {
+test("a second process with the same id makes the first one stop, without a fight [full]", async () => {
   const first = start("register", "twins", "127.0.0.1:8083", "--id", "t-1", "--lease", "3s");
   await first.line(/registered/);
   const second = start("register", "twins", "127.0.0.1:8084", "--id", "t-1", "--lease", "3s");
@@ -86,7 +86,7 @@ test("a second process with the same id makes the first one stop, without a figh
   expect((await run("endpoints", "twins")).weir.stdout).toContain("127.0.0.1:8084");
 });
 
-test("watch prints what comes, changes and leaves, with the reason, and no drain waits for it", async () => {
+test("watch prints what comes, changes and leaves, with the reason, and no drain waits for it [full]", async () => {
   const watching = start("watch", "films");
   await watching.line(/watching through replica/);
   await run("register", "films", "127.0.0.1:8085", "--id", "f-1", "--once");
@@ -102,7 +102,7 @@ test("watch prints what comes, changes and leaves, with the reason, and no drain
   expect(await watching.end("SIGINT")).toBe(130);
 });
 
-test("watch --all comes back when the control plane does", async () => {
+test("watch --all comes back when the control plane does [full]", async () => {
   const state = ["--state-dir", join(directory, "restarted"), "--settle-after", "0s"];
   const first = new WeirProcess(["server", ...ANY_PORT, ...state]);
   started.push(first);
@@ -118,7 +118,7 @@ test("watch --all comes back when the control plane does", async () => {
   await watching.line(/watching(.|\n)*watching/);
 });
 
-test("services shows the protocols of the instances' ports, which need not have defaults", async () => {
+test("services shows the protocols of the instances' ports, which need not have defaults [full]", async () => {
   const api = connectApi(address ?? "");
   for (const [i, protocol] of (["tcp", "grpc", "grpc"] as const).entries()) {
     const { instance } = anInput({
@@ -153,20 +153,20 @@ describe("a server that cannot start", () => {
     { args: ["--listen", "0.0.0.0:0"], exit: 64, says: "--insecure" },
     { args: ["--settle-after", "soon"], exit: 64, says: "soon" },
     { args: ["--lisen", "127.0.0.1:0"], exit: 2, says: "Did you mean --listen?" },
-  ])("$args ends with $exit and says $says", async ({ args, exit, says }) => {
+  ])("$args ends with $exit and says $says [full]", async ({ args, exit, says }) => {
     const found = await run("server", ...args);
     expect(found.weir.stderr).toContain(says);
     expect(found.exit).toBe(exit);
   });
 
-  test("names the port that is in use", async () => {
+  test("names the port that is in use [full]", async () => {
     const { exit, weir } = await run("server", "--listen", address, "--admin", "127.0.0.1:0");
     expect(weir.stderr).toContain(address);
     expect(weir.stderr).toMatch(/in use/);
     expect(exit).toBe(1);
   });
 
-  test("names the state directory that it cannot use", async () => {
+  test("names the state directory that it cannot use [full]", async () => {
     const file = join(directory, "a-file");
     await writeFile(file, "");
     const { exit, weir } = await run("server", ...ANY_PORT, "--state-dir", file);
@@ -183,7 +183,7 @@ test("config shows where each setting comes from", async () => {
 });
 
 test.each(["server", "agent"])(
-  "config %s shows every source, and of a token only that there is one",
+  "config %s shows every source, and of a token only that there is one [full]",
   async (program) => {
     const env = { WEIR_TOKEN: "s3cret-s3cret-s3cret", WEIR_ADMIN: "127.0.0.1:2" };
     const weir = new WeirProcess(["config", program, "--listen", "127.0.0.1:1"], {
@@ -200,7 +200,7 @@ test.each(["server", "agent"])(
   },
 );
 
-test("the installed command passes signals on and keeps exit codes", async () => {
+test("the installed command passes signals on and keeps exit codes [full]", async () => {
   const script = fileURLToPath(new URL("../../../scripts/weir.mjs", import.meta.url));
   const weir = new WeirProcess(["server", ...ANY_PORT], { cwd: directory, script });
   started.push(weir);

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -8,6 +8,7 @@ import { serverConfigFrom } from "../../../src/apps/control-plane/config.ts";
 import { runServer } from "../../../src/apps/control-plane/main.ts";
 import type { RegistrationId } from "../../../src/core/model/names.ts";
 import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { skipWithout } from "../../support/harness/requirements.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 import { anInstance } from "../../support/registry/builders.ts";
@@ -97,16 +98,16 @@ test.each([
   });
 });
 
-test("without a control plane bash offers no names, and prints nothing into the line", async () => {
+test("without a control plane bash offers no names, and prints nothing into the line [full]", async () => {
   expect(await offered("weir drain ", "127.0.0.1:1")).toEqual([]);
 });
 
-test.each(["bash", "zsh", "fish"])("%s finds no fault with its script", async (shell) => {
+test.each(["bash", "zsh", "fish"])("%s finds no fault with its script [full]", async (shell) => {
+  skipWithout(shell);
   const weir = new WeirProcess(["completion", shell]);
   expect(await weir.exited).toBe(0);
   const file = join(folder, `weir.${shell}`);
   writeFileSync(file, weir.stdout);
   expect(weir.stdout).toContain("weir __complete -- ");
-  // A machine need not have every shell; what the scripts say is tested on every one.
-  if (existsSync(`/usr/bin/${shell}`)) await run(shell, ["-n", file]);
+  await run(shell, ["-n", file]);
 });

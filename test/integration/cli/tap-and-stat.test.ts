@@ -54,7 +54,7 @@ test("tap prints requests on both sides of the mesh, and stat shows their figure
   expect(seen.successRate).toBeLessThan(1);
 });
 
-test("tap and top cover all agents through the control plane, from an agent's first request on", async () => {
+test("tap and top cover all agents through the control plane, from an agent's first request on [full]", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("o-1");
   const web = await anAgent(mesh.address, "subscribe: [orders]", { id: "web" });
@@ -96,7 +96,7 @@ test("tap and top cover all agents through the control plane, from an agent's fi
   ]);
 });
 
-test("a reader taps only the services of a grant", async () => {
+test("a reader taps only the services of a grant [full]", async () => {
   const cluster = await secureCluster();
   const { taps } = apiAt(cluster.address, { member: await cluster.member("reader", "ci") });
   const query = { tapId: "t", agentId: "", service: "", onlyFailed: false, counts: true };

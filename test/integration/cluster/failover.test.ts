@@ -98,7 +98,7 @@ test("a registration moves with its process id and the next generation when its 
   expect(await instancesAt(addresses[first] ?? "")).toEqual([]);
 });
 
-test("a replica that is frozen while an agent connects costs 5 s, and the next one answers", async () => {
+test("a replica that is frozen while an agent connects costs 5 s, and the next one answers [full]", async () => {
   const [frozen, live] = [await aServerProcess("r1"), await aServerProcess("r2")];
   const [stopped] = await Promise.all([frozen.start(), live.start()]);
   stopped.child.kill("SIGSTOP");
@@ -125,7 +125,7 @@ test("a replica that is frozen while an agent connects costs 5 s, and the next o
   expect(watch.state).toMatchObject({ address: live.address, replicaId: "r2" });
 });
 
-test("a mesh over two control planes goes on with the other one, and loses no request", async () => {
+test("a mesh over two control planes goes on with the other one, and loses no request [full]", async () => {
   const { port } = await aServer((_request, response) => response.end("served"));
   const servers = [
     await aControlPlaneServer({ replicaId: "r1" }),
@@ -147,7 +147,7 @@ test("a mesh over two control planes goes on with the other one, and loses no re
   expect(new Set(await Promise.all(answers))).toEqual(new Set([200]));
 });
 
-test("a replica that only a server told of is enough when that server is gone", async () => {
+test("a replica that only a server told of is enough when that server is gone [full]", async () => {
   const told = `127.0.0.1:${await freePort()}`;
   const second = await aControlPlaneServer({ listen: told, replicaId: "r2" });
   const first = await aControlPlaneServer({ replicaId: "r1", advertise: told });
@@ -158,7 +158,7 @@ test("a replica that only a server told of is enough when that server is gone", 
   await second.stop();
 });
 
-test("a replica that joins gets the streams that are sent elsewhere, though it is not configured", async () => {
+test("a replica that joins gets the streams that are sent elsewhere, though it is not configured [full]", async () => {
   const clock = new FakeClock();
   const peers: ReplicaAddress[] = [];
   const plane = aControlPlane(clock, { peers: () => peers });

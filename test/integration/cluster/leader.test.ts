@@ -97,7 +97,7 @@ describe.skipIf(findNatsServer() === undefined)("the replicas of a cluster", () 
     expect(await isLeaderByStats(other)).toBe(true);
   });
 
-  test("go on without one while JetStream is off", async () => {
+  test("go on without one while JetStream is off [full]", async () => {
     const { url }: NatsServerProcess = await natsServer();
     const one = await aReplica("one", url);
     const two = await aReplica("two", url);

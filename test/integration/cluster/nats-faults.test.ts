@@ -139,7 +139,7 @@ describe.skipIf(findNatsServer() === undefined)("on the subjects of replicas", (
 });
 
 describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
-  test("a replica that starts serves alone, empties no agent's list, and settles when it has met its peer", async () => {
+  test("a replica that starts serves alone, empties no agent's list, and settles when it has met its peer [full]", async () => {
     const port = await freePort();
     const options = { servers: [`nats://127.0.0.1:${port}`], clock: fastClock(FAST) };
     const one = natsReplica("one", options);
@@ -160,7 +160,7 @@ describe.skipIf(findNatsServer() === undefined)("without NATS", () => {
     expect(removalsIn(agent)).toBe(0);
   });
 
-  test("for a minute both sides serve all instances, take in new ones, and agree after it", async () => {
+  test("for a minute both sides serve all instances, take in new ones, and agree after it [full]", async () => {
     const server = await natsServer();
     const clock = fastClock(FAST);
     const replicas = await two(server, { clock });

@@ -43,7 +43,7 @@ test("of many that join at once, exactly as many succeed as the token allows", a
   expect(tokens).toMatchObject([{ used: 5, uses: 5, createdBy: "spiffe://weir/operator/admin" }]);
 });
 
-test("a join whose response was lost is repeated, and a restart needs no new token", async () => {
+test("a join whose response was lost is repeated, and a restart needs no new token [full]", async () => {
   const cluster = await secureCluster();
   const token = tokenCredential(readJoinToken(await cluster.token("service", ORDERS)));
   const same = { key: newKey(), replicaId: "" };
@@ -58,7 +58,7 @@ test("a join whose response was lost is repeated, and a restart needs no new tok
   for (const name of readdirSync(folder)) expect(statSync(join(folder, name)).mode & 0o77).toBe(0);
 });
 
-test("wrong, deleted and foreign tokens are refused with the cause, and spend nothing", async () => {
+test("wrong, deleted and foreign tokens are refused with the cause, and spend nothing [full]", async () => {
   const [cluster, other] = await Promise.all([secureCluster(), secureCluster()]);
   const token = await cluster.token("service", ORDERS);
   const { id, secret } = readJoinToken(token);
@@ -80,7 +80,7 @@ test("wrong, deleted and foreign tokens are refused with the cause, and spend no
   await expect(cluster.joinWith(token)).rejects.toThrow("not known");
 });
 
-test("a renewal keeps the identity, needs the former key, and ends with a revocation", async () => {
+test("a renewal keeps the identity, needs the former key, and ends with a revocation [full]", async () => {
   const cluster = await secureCluster();
   const member = await cluster.member("service", ...ORDERS);
   const [before] = member.svids();
@@ -118,7 +118,7 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
   await expect(member.renew()).rejects.toThrow(/was revoked; join again/);
 });
 
-test("a running member renews by itself, follows the mode, and has a way back after expiry", async () => {
+test("a running member renews by itself, follows the mode, and has a way back after expiry [full]", async () => {
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
   const stopRenewing = cluster.operator.keepFresh();
   // On a busy machine, the operator's first certificate expires before its renewal completes.
@@ -150,7 +150,7 @@ test("a running member renews by itself, follows the mode, and has a way back af
   await Promise.all([stop(), stopRenewing()]);
 }, 120_000);
 
-test("a bearer token opens the admin port until it is deleted, and cannot join", async () => {
+test("a bearer token opens the admin port until it is deleted, and cannot join [full]", async () => {
   const cluster = await secureCluster();
   const token = await cluster.token("reader", ["prometheus"], { bearer: true });
   const get = (path: string, headers = {}) =>
@@ -165,7 +165,7 @@ test("a bearer token opens the admin port until it is deleted, and cannot join",
   expect(await (await get("/metrics", headers)).text()).toContain(`token ${id} is not known`);
 });
 
-test("no file but the replica's key holds a private key or a token's secret", async () => {
+test("no file but the replica's key holds a private key or a token's secret [full]", async () => {
   const cluster = await secureCluster();
   const { secret } = readJoinToken(await cluster.token("service", ORDERS));
   await cluster.stop();

@@ -114,7 +114,7 @@ test("a member and a token that slept through two rotations find their way back 
   expect(await trustEachOther(sleeper, await cluster.joinWith(token))).toBe(true);
 });
 
-test("after a compromise nothing of the former root is renewed, and the state directory gives a new operator", async () => {
+test("after a compromise nothing of the former root is renewed, and the state directory gives a new operator [full]", async () => {
   const cluster = await secureCluster();
   const member = await cluster.member("service", ORDERS);
   const token = await cluster.token("service", [ORDERS]);
@@ -127,7 +127,7 @@ test("after a compromise nothing of the former root is renewed, and the state di
   await isBack(cluster, await cluster.identityIn(join(cluster.folder, "again")));
 });
 
-test("a team's own CA is the root, and is replaced by the next one", async () => {
+test("a team's own CA is the root, and is replaced by the next one [full]", async () => {
   const first = ownCa();
   const cluster = await secureCluster({ own: first });
   const member = await cluster.member("service", ORDERS);
@@ -144,7 +144,7 @@ test("a team's own CA is the root, and is replaced by the next one", async () =>
   expect(await trustEachOther(member, cluster.operator)).toBe(true);
 }, 120_000);
 
-test("a CA with name constraints and a long chain works with the names that it permits", async () => {
+test("a CA with name constraints and a long chain works with the names that it permits [full]", async () => {
   const permitted = "nameConstraints=critical,permitted;DNS:weir,permitted;URI:weir";
   const own = ownCa(undefined, `${permitted}\nnsComment=${"x".repeat(4_000)}`);
   const cluster = await secureCluster({ own });
@@ -184,7 +184,7 @@ test("a root that has expired is replaced on the replica's machine, and members 
   await isBack(cluster, cluster.operator);
 }, 120_000);
 
-test("a cluster with certificates of its own keeps those clients beside its members", async () => {
+test("a cluster with certificates of its own keeps those clients beside its members [full]", async () => {
   const ca = new TestCa(scratchFolder());
   const { cert: tlsCert, key: tlsKey } = ca.issue();
   const cluster = await secureCluster(

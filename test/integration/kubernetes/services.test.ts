@@ -144,7 +144,7 @@ test("pods and machines of one service reach both lists, with two controllers at
   await inWeir("");
 });
 
-test("a controller removes what ended while none ran, and leaves another cluster's instances alone", async () => {
+test("a controller removes what ended while none ran, and leaves another cluster's instances alone [full]", async () => {
   const { kubernetes, api, clock, aController, inWeir, inKubernetes, register, lease } =
     await aFixture();
   for (const name of ["shop", "cart"]) {
@@ -181,7 +181,7 @@ test("a controller removes what ended while none ran, and leaves another cluster
   await inKubernetes("");
 });
 
-test("without the API server nothing is removed, and a control plane that lost its state gets the pods back", async () => {
+test("without the API server nothing is removed, and a control plane that lost its state gets the pods back [full]", async () => {
   const { kubernetes, plane, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop"));
   kubernetes.put(SLICE, aSlice("shop-a", "p1 p2"));
@@ -202,7 +202,7 @@ test("without the API server nothing is removed, and a control plane that lost i
   await inWeir("p2:healthy p3:healthy");
 });
 
-test("slices stay while the control plane is away or has not settled, and while a name does not resolve", async () => {
+test("slices stay while the control plane is away or has not settled, and while a name does not resolve [full]", async () => {
   const { kubernetes, plane, clock, hosts, warnings, aController, inKubernetes, register } =
     await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
@@ -244,7 +244,7 @@ test("the setting creates Services and later deletes them, but never touches one
   await inKubernetes("");
 });
 
-test("a slice stays until the one that replaces it could be written", async () => {
+test("a slice stays until the one that replaces it could be written [full]", async () => {
   const { kubernetes, warnings, aController, inKubernetes, register, clock } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", EXPORTED));
   await register("vm", "192.0.2.50");
@@ -260,7 +260,7 @@ test("a slice stays until the one that replaces it could be written", async () =
   await inKubernetes("2001:db8::50");
 });
 
-test("a required Service stays imported until the next controller knows what is required", async () => {
+test("a required Service stays imported until the next controller knows what is required [full]", async () => {
   const { kubernetes, clock, aController, inWeir } = await aFixture();
   kubernetes.put(SERVICE, aService("shop", {}));
   kubernetes.put(SLICE, aSlice("shop-a", "p1"));

@@ -107,7 +107,7 @@ test("an answer is the platform's Response, and its body is read in each way", a
   expect(mesh.inFlight).toBe(0);
 });
 
-test("compressed answers are unpacked, and answers without a body have none", async () => {
+test("compressed answers are unpacked, and answers without a body have none [full]", async () => {
   const codings = { gzip: gzipSync("hello"), br: brotliCompressSync("hello") };
   const mesh = await aMeshOf({
     packed: ({ url }, response) => {
@@ -128,7 +128,7 @@ test("compressed answers are unpacked, and answers without a body have none", as
 /** Sends a head and a first part, and then nothing. */
 const endless: RequestListener = (_, response) => void response.writeHead(200).write("first");
 
-test("a request is aborted before, while and after it is answered, with the program's reason", async () => {
+test("a request is aborted before, while and after it is answered, with the program's reason [full]", async () => {
   let closed = 0;
   let begun = 0;
   const counted =
@@ -163,7 +163,7 @@ test("a request is aborted before, while and after it is answered, with the prog
   expect(mesh.inFlight).toBe(0);
 });
 
-test("a signal without a reason, and one of a time limit, give the platform's errors", async () => {
+test("a signal without a reason, and one of a time limit, give the platform's errors [full]", async () => {
   const mesh = await aMeshOf({ silent: () => undefined });
   const limited = mesh.fetch("http://silent.weir/", { signal: AbortSignal.timeout(20) });
   await expect(limited).rejects.toMatchObject({ name: "TimeoutError" });
@@ -171,7 +171,7 @@ test("a signal without a reason, and one of a time limit, give the platform's er
   await expect(aborted).rejects.toMatchObject({ name: "AbortError" });
 });
 
-test("a failure on the way says what happened; one in the body has that as its cause", async () => {
+test("a failure on the way says what happened; one in the body has that as its cause [full]", async () => {
   const mesh = await aMeshOf({
     reset: (request) => request.socket.destroy(),
     silent: () => undefined,
@@ -198,7 +198,7 @@ test("a failure on the way says what happened; one in the body has that as its c
   await expect(sent).rejects.toThrow("the disk is gone");
 });
 
-test("a program can put the mesh's fetch in the place of its own", async () => {
+test("a program can put the mesh's fetch in the place of its own [full]", async () => {
   const mesh = await aMeshOf({ echo });
   const before = globalThis.fetch;
   globalThis.fetch = mesh.fetch;

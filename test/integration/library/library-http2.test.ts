@@ -120,7 +120,7 @@ test("a response that is read late is whole, and has its trailers", async () => 
   expect(trailers).toMatchObject({ checksum: "abc" });
 });
 
-test("a response whose end undici drops unnoticed is an error", async () => {
+test("a response whose end undici drops unnoticed is an error [full]", async () => {
   const { dispatcher } = await meshOf([
     (stream) => {
       stream.respond({}, { waitForTrailers: true });
@@ -144,7 +144,7 @@ test("a response whose end undici drops unnoticed is an error", async () => {
   await expect(body.bytes()).rejects.toThrow("cannot tell whether an HTTP/2 response is whole");
 });
 
-test("a response that precedes the end of the upload is whole, and the upload is released", async () => {
+test("a response that precedes the end of the upload is whole, and the upload is released [full]", async () => {
   const closed = Promise.withResolvers<void>();
   const { dispatcher } = await meshOf([
     (stream, headers) => {
@@ -161,7 +161,7 @@ test("a response that precedes the end of the upload is whole, and the upload is
   await waitUntil(() => expect(endless.destroyed).toBe(true));
 });
 
-test("a large upload does not fail the other requests of its connection", async () => {
+test("a large upload does not fail the other requests of its connection [full]", async () => {
   const arrived = Promise.withResolvers<ServerHttp2Stream>();
   const { mesh, dispatcher } = await meshOf([
     (stream, headers) =>
@@ -184,7 +184,7 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
   ["NO_ERROR", (stream) => stream.destroy()],
   ["INTERNAL_ERROR", (stream) => stream.destroy(new Error("broken"))],
   ["a closed connection", (_, socket) => socket?.destroy()],
-])("a response that is cut by %s fails, although it has no length", async (_, cut) => {
+])("a response that is cut by %s fails, although it has no length [full]", async (_, cut) => {
   const arrived = Promise.withResolvers<ServerHttp2Stream>();
   const { dispatcher, sockets } = await meshOf([
     (stream) => {
@@ -198,7 +198,7 @@ test.each<[string, (stream: ServerHttp2Stream, socket?: Socket) => unknown]>([
 });
 
 test.each(["aborted", "broken", "short"])(
-  "an upload that is %s is cancelled, never ended, and its connection stays",
+  "an upload that is %s is cancelled, never ended, and its connection stays [full]",
   async (how) => {
     const arrived = Promise.withResolvers<ServerHttp2Stream>();
     const { mesh, dispatcher, sockets } = await meshOf([
@@ -226,7 +226,7 @@ test.each(["aborted", "broken", "short"])(
   },
 );
 
-test("cancelling a response cancels its stream", async () => {
+test("cancelling a response cancels its stream [full]", async () => {
   let served: ServerHttp2Stream | undefined;
   const { mesh } = await meshOf([
     (stream) => {
@@ -245,17 +245,20 @@ test.each([
   ["refuses", "POST", refuses, ["sent", "sent"]],
   ["resets", "PUT", resets, ["sent", "sent"]],
   ["resets", "POST", resets, ["ENDPOINT_FAILED", "sent"]],
-])("beside an instance that %s, two of %s end as is safe", async (_, method, serve, expected) => {
-  const { mesh } = await meshOf([serve, echo]);
-  const send = () =>
-    mesh.fetch(ORDERS, { method, body: "sent" }).then(
-      async (response) => ((await response.json()) as { body: string }).body,
-      (error) => error.code,
-    );
-  expect([await send(), await send()].sort()).toEqual(expected);
-});
+])(
+  "beside an instance that %s, two of %s end as is safe [full]",
+  async (_, method, serve, expected) => {
+    const { mesh } = await meshOf([serve, echo]);
+    const send = () =>
+      mesh.fetch(ORDERS, { method, body: "sent" }).then(
+        async (response) => ((await response.json()) as { body: string }).body,
+        (error) => error.code,
+      );
+    expect([await send(), await send()].sort()).toEqual(expected);
+  },
+);
 
-test("a POST that a GOAWAY excludes is sent again, and the one before it finishes", async () => {
+test("a POST that a GOAWAY excludes is sent again, and the one before it finishes [full]", async () => {
   const first = Promise.withResolvers<ServerHttp2Stream>();
   let seen = 0;
   const { mesh } = await meshOf([
@@ -275,7 +278,7 @@ test("a POST that a GOAWAY excludes is sent again, and the one before it finishe
   expect(await (await earlier).text()).toBe("finished");
 });
 
-test("after a timeout, requests use a new connection", async () => {
+test("after a timeout, requests use a new connection [full]", async () => {
   const { mesh, dispatcher, sockets } = await meshOf([
     (stream, headers) => headers[":path"] === "/" && echo(stream, headers),
   ]);
@@ -286,7 +289,7 @@ test("after a timeout, requests use a new connection", async () => {
   await waitUntil(() => expect(sockets[0]?.destroyed).toBe(true));
 });
 
-test("a server of HTTP/1.1 that is registered as http2 takes WebSockets, and fails requests", async () => {
+test("a server of HTTP/1.1 that is registered as http2 takes WebSockets, and fails requests [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((_, response) => response.end());
   new WebSocketServer({ server }).on("connection", (socket) => socket.close(1000, "hello"));

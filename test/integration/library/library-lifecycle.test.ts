@@ -101,7 +101,7 @@ test("one id twice in one process is an error; after a close it is free again", 
   });
 });
 
-test("a second process takes an id over, and the first one hears of it and stops", async () => {
+test("a second process takes an id over, and the first one hears of it and stops [full]", async () => {
   const { address } = await aControlPlaneServer();
   const first = await aMesh(address);
   const second = await aMesh(address);
@@ -118,7 +118,7 @@ test.each([
   { options: { service: "orders" }, says: "port" },
   { options: { service: "orders", port: 1, metadata: { "bad key!": "x" } }, says: "metadata" },
   { options: { service: "orders", port: 1, wieght: 3 }, says: "did you mean weight?" },
-])("register names the bad field: $says", async ({ options, says }) => {
+])("register names the bad field: $says [full]", async ({ options, says }) => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await expect(mesh.register(options)).rejects.toMatchObject({
@@ -152,7 +152,7 @@ test("without a control plane connect fails in time, and says how to get one", a
   await expect(aborted).rejects.toThrow("enough");
 });
 
-test("what an earlier run knew is enough to start without a control plane", async () => {
+test("what an earlier run knew is enough to start without a control plane [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
   await registered(address, "a", port);
@@ -165,7 +165,7 @@ test("what an earlier run knew is enough to start without a control plane", asyn
   expect(await (await second.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
-test("pick waits for an endpoint, counts it until its end, and goes elsewhere the second time", async () => {
+test("pick waits for an endpoint, counts it until its end, and goes elsewhere the second time [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const waiting = mesh.pick("orders", { timeoutMs: WITHIN_MS });
@@ -188,7 +188,7 @@ test("pick waits for an endpoint, counts it until its end, and goes elsewhere th
   expect(first.load.inFlight).toBe(0);
 });
 
-test("pick: no endpoint in time, an unknown service, and an aborted wait", async () => {
+test("pick: no endpoint in time, an unknown service, and an aborted wait [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "a", 8_080);
   const api = connectApi(address);
@@ -213,7 +213,7 @@ test("pick: no endpoint in time, an unknown service, and an aborted wait", async
   await expect(waiting).rejects.toThrow("enough");
 });
 
-test("without its control plane a mesh says so, and serves on", async () => {
+test("without its control plane a mesh says so, and serves on [full]", async () => {
   const { address, stop } = await aControlPlaneServer();
   const { port } = await aServer((_, response) => response.end("served"));
   await registered(address, "a", port);
@@ -225,7 +225,7 @@ test("without its control plane a mesh says so, and serves on", async () => {
   expect(await (await mesh.fetch("http://orders.weir/")).text()).toBe("served");
 });
 
-test("a closed mesh refuses everything with a sentence, and closing twice is closing once", async () => {
+test("a closed mesh refuses everything with a sentence, and closing twice is closing once [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   await Promise.all([mesh.close(), mesh.close()]);
@@ -246,7 +246,7 @@ async function holding() {
   return { mesh, answer, finish: await arrived.promise };
 }
 
-test("close lets a request under way end", async () => {
+test("close lets a request under way end [full]", async () => {
   const { mesh, answer, finish } = await holding();
   const closed = mesh.close();
   finish();
@@ -254,7 +254,7 @@ test("close lets a request under way end", async () => {
   await closed;
 });
 
-test("a request that outlasts the close is cut with a sentence, and not sent again", async () => {
+test("a request that outlasts the close is cut with a sentence, and not sent again [full]", async () => {
   const { mesh, answer } = await holding();
   const failed = expect(answer).rejects.toMatchObject({
     code: "CLOSED",
@@ -265,7 +265,7 @@ test("a request that outlasts the close is cut with a sentence, and not sent aga
   expect(mesh.inFlight).toBe(0);
 });
 
-test("after close nothing keeps the process alive", async () => {
+test("after close nothing keeps the process alive [full]", async () => {
   const { address } = await aControlPlaneServer();
   const program = fileURLToPath(new URL("../../support/mesh/closing-program.ts", import.meta.url));
   const running = new RunningProcess(process.execPath, [program, address], {});
@@ -277,7 +277,7 @@ test("after close nothing keeps the process alive", async () => {
   expect(running.stdout).toBe("served\nclosed\n");
 });
 
-test("a program that closes on signals leaves the mesh first, and ends its own server then", async () => {
+test("a program that closes on signals leaves the mesh first, and ends its own server then [full]", async () => {
   const { address } = await aControlPlaneServer();
   await registered(address, "other", 9_999);
   const library = new URL("../../../src/apps/library/main.ts", import.meta.url).href;

@@ -52,7 +52,7 @@ test.each([
     body: () => Readable.from([Buffer.from("hel"), Buffer.from("lo")]),
     length: "",
   },
-])("a body of $kind arrives", async ({ body }) => {
+])("a body of $kind arrives [full]", async ({ body }) => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const { dispatcher } = mesh;
@@ -62,7 +62,7 @@ test.each([
   expect(seen[0]?.body).toBe("hello");
 });
 
-test("fetch takes the platform's Request, with its method, headers and body", async () => {
+test("fetch takes the platform's Request, with its method, headers and body [full]", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const platform = new Request("http://orders.weir/x", { method: "POST", body: "hello" });
@@ -70,7 +70,7 @@ test("fetch takes the platform's Request, with its method, headers and body", as
   expect(seen[0]).toEqual({ host: "orders.weir", url: "/x", body: "hello" });
 });
 
-test("the platform's own fetch takes the dispatcher too, by itself and for the whole process", async () => {
+test("the platform's own fetch takes the dispatcher too, by itself and for the whole process [full]", async () => {
   const { address, seen } = await twoServers();
   const mesh = await aMesh(address);
   const options: object = { dispatcher: mesh.dispatcher, method: "POST", body: "hello" };
@@ -85,14 +85,14 @@ test("the platform's own fetch takes the dispatcher too, by itself and for the w
   });
 });
 
-test("every other host is reached as without a mesh", async () => {
+test("every other host is reached as without a mesh [full]", async () => {
   const { address } = await twoServers();
   const { port } = await aServer((_, response) => response.end("outside"));
   const mesh = await aMesh(address);
   expect(await (await mesh.fetch(`http://127.0.0.1:${port}/`)).text()).toBe("outside");
 });
 
-test("an endpoint that refuses connections costs no request, whatever its method", async () => {
+test("an endpoint that refuses connections costs no request, whatever its method [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer((incoming, response) => {
     incoming.resume().on("end", () => response.end("alive"));
@@ -116,7 +116,7 @@ test("an endpoint that refuses connections costs no request, whatever its method
   expect(mesh.inFlight).toBe(0);
 });
 
-test("an unknown service, one without endpoints, and https: typed errors that say what to do", async () => {
+test("an unknown service, one without endpoints, and https: typed errors that say what to do [full]", async () => {
   const { address } = await twoServers();
   const mesh = await aMesh(address);
   await expect(mesh.fetch("http://nobody.weir/")).rejects.toMatchObject({
@@ -133,7 +133,7 @@ test("an unknown service, one without endpoints, and https: typed errors that sa
   });
 });
 
-test("an endpoint that resets: a typed error with its cause, for a POST without a second try", async () => {
+test("an endpoint that resets: a typed error with its cause, for a POST without a second try [full]", async () => {
   const { address } = await aControlPlaneServer();
   let count = 0;
   const { port } = await aServer((incoming) => {
@@ -149,7 +149,7 @@ test("an endpoint that resets: a typed error with its cause, for a POST without 
   expect(mesh.inFlight).toBe(0);
 });
 
-test("an endpoint that resets once: a short body of an idempotent request is sent again, a long one not", async () => {
+test("an endpoint that resets once: a short body of an idempotent request is sent again, a long one not [full]", async () => {
   const { address } = await aControlPlaneServer();
   let isFirst = true;
   const { port } = await aServer(async (incoming, response) => {
@@ -167,7 +167,7 @@ test("an endpoint that resets once: a short body of an idempotent request is sen
   expect(isFirst).toBe(false);
 });
 
-test("a response that breaks off: its body fails, and nothing stays in flight", async () => {
+test("a response that breaks off: its body fails, and nothing stays in flight [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer((incoming, response) => {
     response.writeHead(200, { "content-length": 100 });
@@ -183,7 +183,7 @@ test("a response that breaks off: its body fails, and nothing stays in flight", 
   expect(mesh.inFlight).toBe(0);
 });
 
-test("a body that errors half way: the program gets its own error, and no endpoint is blamed", async () => {
+test("a body that errors half way: the program gets its own error, and no endpoint is blamed [full]", async () => {
   const { address } = await twoServers();
   const mesh = await aMesh(address);
   async function* broken() {
@@ -200,7 +200,7 @@ test("a body that errors half way: the program gets its own error, and no endpoi
   expect(mesh.inFlight).toBe(0);
 });
 
-test("the stream of a request that nobody could take is destroyed, not left open", async () => {
+test("the stream of a request that nobody could take is destroyed, not left open [full]", async () => {
   const { address } = await aControlPlaneServer();
   const mesh = await aMesh(address);
   const body = new Readable({ read() {} });
@@ -214,7 +214,7 @@ test("the stream of a request that nobody could take is destroyed, not left open
   expect(body.destroyed).toBe(true);
 });
 
-test("a request is aborted while it waits for an answer, and while it waits for a service", async () => {
+test("a request is aborted while it waits for an answer, and while it waits for a service [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
   await registered(address, "a", port);
@@ -230,7 +230,7 @@ test("a request is aborted while it waits for an answer, and while it waits for 
   }
 });
 
-test("a timeout of the service's settings is a typed error", async () => {
+test("a timeout of the service's settings is a typed error [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(() => undefined);
   await registered(address, "a", port);
@@ -252,26 +252,29 @@ test("a timeout of the service's settings is a typed error", async () => {
 test.each([
   { whose: "undici's", Socket: WebSocket },
   { whose: "the platform's", Socket: globalThis.WebSocket as unknown as typeof WebSocket },
-])("$whose WebSocket is one request that lasts as long as it is open", async ({ Socket }) => {
-  const { address } = await aControlPlaneServer();
-  const { server, port } = await aServer(() => undefined);
-  const sockets = new WebSocketServer({ server });
-  sockets.on("connection", (socket) => {
-    socket.on("message", (text) => socket.send(`echo ${text}`));
-  });
-  await registered(address, "a", port);
-  const mesh = await aMesh(address);
-  const socket = new Socket("ws://orders.weir/", { dispatcher: mesh.dispatcher });
-  await once(socket, "open");
-  expect(mesh.inFlight).toBe(1);
-  const answered = once(socket, "message");
-  socket.send("hello");
-  expect((await answered)[0]).toMatchObject({ data: "echo hello" });
-  socket.close();
-  await waitUntil("nothing is in flight", () => mesh.inFlight === 0);
-});
+])(
+  "$whose WebSocket is one request that lasts as long as it is open [full]",
+  async ({ Socket }) => {
+    const { address } = await aControlPlaneServer();
+    const { server, port } = await aServer(() => undefined);
+    const sockets = new WebSocketServer({ server });
+    sockets.on("connection", (socket) => {
+      socket.on("message", (text) => socket.send(`echo ${text}`));
+    });
+    await registered(address, "a", port);
+    const mesh = await aMesh(address);
+    const socket = new Socket("ws://orders.weir/", { dispatcher: mesh.dispatcher });
+    await once(socket, "open");
+    expect(mesh.inFlight).toBe(1);
+    const answered = once(socket, "message");
+    socket.send("hello");
+    expect((await answered)[0]).toMatchObject({ data: "echo hello" });
+    socket.close();
+    await waitUntil("nothing is in flight", () => mesh.inFlight === 0);
+  },
+);
 
-test("whatever happens to many requests at once, nothing stays in flight and no connection leaks", async () => {
+test("whatever happens to many requests at once, nothing stays in flight and no connection leaks [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { server, port } = await aServer((incoming, response) => {
     const kind = Number(incoming.url?.slice(1)) % 4;
@@ -296,7 +299,7 @@ test("whatever happens to many requests at once, nothing stays in flight and no 
   await waitUntil("every connection is closed", async () => (await open()) === 0);
 });
 
-test("open event streams do not take the connections of other requests", async () => {
+test("open event streams do not take the connections of other requests [full]", async () => {
   const { address } = await aControlPlaneServer();
   const { port } = await aServer(({ url }, response) =>
     url === "/events"

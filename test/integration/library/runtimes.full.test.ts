@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { Results } from "../../../scripts/test/results.ts";
+import { runVitest } from "../../../scripts/test/run-vitest.ts";
 
 const run = promisify(execFile);
 const ROOT = join(import.meta.dirname, "../../..");
@@ -36,10 +38,11 @@ test.each([
     const { node, undici } = await installed(...of);
     const { PATH, HOME, TMPDIR } = process.env;
     const env = { PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici };
-    const args = ["node_modules/vitest/vitest.mjs", "run", "--project=!full", "--maxWorkers=2"];
-    const { stdout } = await run(node, [...args, ...TESTS], { cwd: ROOT, env }).catch((error) => ({
-      stdout: `${error.stdout}\n${error.stderr}\n`,
-    }));
-    expect(stdout).toMatch(/\n[1-9]\d\d+ passed, 0 failed, 0 skipped\n$/);
+    const results = new Results();
+    const args = ["--project=unit", "--project=integration", "--project=isolated", ...TESTS];
+    await runVitest(args, { node, env, onEvent: (event) => results.add(event) });
+    expect(results.summary({ isVerbose: false }).text).toMatch(
+      /^\n[1-9]\d\d+ passed, 0 failed, 0 skipped\n$/,
+    );
   },
 );

@@ -74,7 +74,7 @@ test("programs find each other while one moves from Consul to Weir and back", as
   expect([await there.find("orders"), await here.find("orders")]).toEqual(["", "8081"]);
 });
 
-test("Eureka's clients find the instances of both sides, under the names that they know", async () => {
+test("Eureka's clients find the instances of both sides, under the names that they know [full]", async () => {
   const compatListeners = { eureka: "127.0.0.1:0" };
   const [old, weir] = await Promise.all([
     aControlPlaneServer(compatListeners),

@@ -213,21 +213,24 @@ const hasCurl = await run("curl", ["--version"]).then(
   () => false,
 );
 
-test.skipIf(!hasCurl)("curl gets its answer, sends a file, and asks for a head", async () => {
-  const proxy = await proxyTo(echoHttp2);
-  const curl = async (...args: readonly string[]): Promise<string> => {
-    const way = ["--connect-to", `orders.weir:80:${proxy.address}`, "http://orders.weir/a"];
-    const plain = ["--silent", "--show-error", "--http2-prior-knowledge", "--noproxy", "*"];
-    const { stdout } = await run("curl", [...plain, ...args, ...way]);
-    return stdout;
-  };
-  expect(JSON.parse(await curl())).toMatchObject({ method: "GET", url: "/a" });
-  const file = join(scratchFolder(), "body");
-  const body = randomBytes(100_000).toString("hex");
-  writeFileSync(file, body);
-  expect(JSON.parse(await curl("--data-binary", `@${file}`)).body === body).toBe(true);
-  expect(await curl("--head")).toMatch(/^HTTP\/2 200/);
-});
+test.skipIf(!hasCurl)(
+  "curl gets its answer, sends a file, and asks for a head [full]",
+  async () => {
+    const proxy = await proxyTo(echoHttp2);
+    const curl = async (...args: readonly string[]): Promise<string> => {
+      const way = ["--connect-to", `orders.weir:80:${proxy.address}`, "http://orders.weir/a"];
+      const plain = ["--silent", "--show-error", "--http2-prior-knowledge", "--noproxy", "*"];
+      const { stdout } = await run("curl", [...plain, ...args, ...way]);
+      return stdout;
+    };
+    expect(JSON.parse(await curl())).toMatchObject({ method: "GET", url: "/a" });
+    const file = join(scratchFolder(), "body");
+    const body = randomBytes(100_000).toString("hex");
+    writeFileSync(file, body);
+    expect(JSON.parse(await curl("--data-binary", `@${file}`)).body === body).toBe(true);
+    expect(await curl("--head")).toMatch(/^HTTP\/2 200/);
+  },
+);
 
 test("a client may make its windows larger while data waits for that", async () => {
   const proxy = await proxyTo((_request, response) => void response.end("x".repeat(50_000)));

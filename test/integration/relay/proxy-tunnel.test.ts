@@ -35,7 +35,7 @@ test("Node's own fetch is balanced by request", async () => {
 });
 
 test.runIf(hasTool("curl"))(
-  "curl reaches a service by --proxytunnel, also one that speaks TLS",
+  "curl reaches a service by --proxytunnel, also one that speaks TLS [full]",
   async () => {
     const { cert, key } = new TestCa(scratchFolder()).issue({ names: "DNS:orders.weir" });
     const pair = { cert: readFileSync(cert), key: readFileSync(key) };

@@ -94,7 +94,7 @@ test("a client that does not read stops its program, and no other request", asyn
   expect(sentBytes).toBeLessThan(64 * 1024 * 1024);
 });
 
-test("a connection that has gone silent is left for a new one", async () => {
+test("a connection that has gone silent is left for a new one [full]", async () => {
   const { port } = await aServer(
     ({ url }, response) => void (url === "/" ? response.end("ok") : response.write("x")),
   );
@@ -130,7 +130,7 @@ test.each([
   await closed(socket);
 });
 
-test("no request fails while an agent stops, and its stop does not wait for its callers", async () => {
+test("no request fails while an agent stops, and its stop does not wait for its callers [full]", async () => {
   const mesh = await aJoinedMesh();
   const program = () =>
     aServer((incoming, response) => incoming.resume().on("end", () => response.end("ok")));

@@ -51,7 +51,7 @@ test("a policy is applied, changed with an etag, survives a restart and rolls ba
   expect((await run("policy", "get", "orders")).exit).toBe(3);
 });
 
-test("agents of the service are told; a policy moves to another server by import", async () => {
+test("agents of the service are told; a policy moves to another server by import [full]", async () => {
   const { folder, server, start, run } = stage();
   const first = await start("--state-dir", "one");
   writeFileSync(join(folder, "p.yaml"), "service: orders\nbalancing: source_hash\n");
@@ -71,7 +71,7 @@ test("agents of the service are told; a policy moves to another server by import
   expect(resolved.service?.defaults?.policy).toBe("source_hash");
 });
 
-test("a dry run changes nothing, and a bad policy is named by its field", async () => {
+test("a dry run changes nothing, and a bad policy is named by its field [full]", async () => {
   const { folder, start, run } = stage();
   await start();
   writeFileSync(join(folder, "p.yaml"), "service: orders\nbalancing: random\n");

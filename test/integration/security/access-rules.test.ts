@@ -62,7 +62,7 @@ test("a caller without an identity needs a rule of its own", async () => {
   expect((await ask({ port: inbound })).status).toBe(403);
 });
 
-test("a gRPC call is refused with PERMISSION_DENIED, and a stream ends without its neighbours", async () => {
+test("a gRPC call is refused with PERMISSION_DENIED, and a stream ends without its neighbours [full]", async () => {
   const [server] = await echoServers("a");
   const { mesh, web } = await twoCallers(server.port);
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
@@ -80,7 +80,7 @@ test("a gRPC call is refused with PERMISSION_DENIED, and a stream ends without i
   expect(await allowed.toArray()).toEqual(["a 2"]);
 }, 30_000);
 
-test("open TCP connections are judged again when the rules change", async () => {
+test("open TCP connections are judged again when the rules change [full]", async () => {
   const { mesh, web, carts } = await twoCallers((await tcpService(echoBytes)).port, AS_TCP);
   const [allowed, forbidden] = [web.connect(), carts.connect()];
   for (const socket of [allowed, forbidden]) {
@@ -92,7 +92,7 @@ test("open TCP connections are judged again when the rules change", async () => 
   await expect(allOf(carts.connect().end("x"))).rejects.toThrow();
 });
 
-test("an open WebSocket is judged again when the rules change", async () => {
+test("an open WebSocket is judged again when the rules change [full]", async () => {
   const { mesh, carts } = await twoCallers(await webSocketInstance("http1"));
   const socket = new WebSocket(`ws://${carts.address}/`, { headers: { host: "orders.weir" } });
   onTestFinished(() => socket.terminate());
@@ -119,7 +119,7 @@ test("rules and the inbound port hold from the disk without a control plane, and
   expect((await carts.ask()).status).toBeGreaterThan(500);
 }, 60_000);
 
-test("rules that exist before the first instance hold from its first request", async () => {
+test("rules that exist before the first instance hold from its first request [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.apply("Access", ONLY_WEB);
   const port = await freePort();

@@ -78,7 +78,7 @@ test("large bodies arrive whole in both directions", async () => {
   expect(answers.map(({ body }, i) => body === bodies[i])).toEqual([true, true, true]);
 });
 
-test("gRPC calls and streams pass", async () => {
+test("gRPC calls and streams pass [full]", async () => {
   const [server] = await echoServers("a");
   const { web } = await aPair(server.port, "defaults: { protocol: grpc }");
   const client = new EchoClient(web.address, { "grpc.default_authority": "orders.weir" });
@@ -86,12 +86,12 @@ test("gRPC calls and streams pass", async () => {
   expect(await client.clientStream(["1", "2"])).toBe("a got 2");
 });
 
-test("WebSockets pass", async () => {
+test("WebSockets pass [full]", async () => {
   const { web } = await aPair(await webSocketInstance("http1"));
   expect(await echoOnce(web as never, "hello")).toContain("hello");
 });
 
-test("TCP passes with its half-close, and a server may speak first, in TLS and in plaintext", async () => {
+test("TCP passes with its half-close, and a server may speak first, in TLS and in plaintext [full]", async () => {
   const { port } = await tcpService((socket) => {
     socket.write("hello ");
     echoBytes(socket);
@@ -107,7 +107,7 @@ test("TCP passes with its half-close, and a server may speak first, in TLS and i
   expect(await textOf(direct(), "hello")).toBe("hello ");
 });
 
-test("a reset of a TCP program reaches its client as a failure", async () => {
+test("a reset of a TCP program reaches its client as a failure [full]", async () => {
   const { port } = await tcpService((socket) =>
     socket.once("data", () => socket.resetAndDestroy()),
   );
@@ -116,14 +116,14 @@ test("a reset of a TCP program reaches its client as a failure", async () => {
   await expect(allOf(socket)).rejects.toThrow("ECONNRESET");
 });
 
-test("a TCP connection goes to another instance when a program is down behind its agent", async () => {
+test("a TCP connection goes to another instance when a program is down behind its agent [full]", async () => {
   const { mesh, web } = await aPair(await freePort(), AS_TCP);
   await mesh.beside(await ca.identity("orders"), (await tcpService(echoBytes)).port, AS_TCP);
   await web.sees(2);
   for (let i = 0; i < 6; i++) expect(String(await allOf(web.connect().end("x")))).toBe("x");
 });
 
-test("each port of an instance gets an inbound port", async () => {
+test("each port of an instance gets an inbound port [full]", async () => {
   const mesh = await aJoinedMesh();
   const [http, tcp] = [await aServer(echo), await tcpService(echoBytes)];
   const ports = `[{ name: a, port: ${http.port} }, { name: b, port: ${tcp.port}, protocol: tcp }]`;
@@ -137,7 +137,7 @@ test("each port of an instance gets an inbound port", async () => {
   expect(String(await allOf(web.connect().end("x")))).toBe("x");
 });
 
-test("a caller refuses an endpoint with another service's certificate, and sends it nothing", async () => {
+test("a caller refuses an endpoint with another service's certificate, and sends it nothing [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
   const mesh = await aJoinedMesh();
@@ -152,7 +152,7 @@ test("a caller refuses an endpoint with another service's certificate, and sends
   expect(body).toContain(`it is ${idOf("carts")}, and not ${idOf("orders")}`);
 });
 
-test("a caller refuses an endpoint of another CA", async () => {
+test("a caller refuses an endpoint of another CA [full]", async () => {
   const mesh = await aJoinedMesh();
   await mesh.beside(await (await testAuthority()).identity("orders"), (await aServer(echo)).port);
   const web = await mesh.agent(await ca.identity("web"));
@@ -163,7 +163,7 @@ test("a caller refuses an endpoint of another CA", async () => {
   });
 });
 
-test("a refused caller is told why, and the program sees nothing", async () => {
+test("a refused caller is told why, and the program sees nothing [full]", async () => {
   let requestCount = 0;
   const { port } = await aServer((_, response) => response.end(String(++requestCount)));
   const { inbound, identities } = await aPair(port);
@@ -194,7 +194,7 @@ test("a refused caller is told why, and the program sees nothing", async () => {
 });
 
 test.each(["plaintext", "TLS"])(
-  "a refused caller without a certificate is asked to connect again: %s",
+  "a refused caller without a certificate is asked to connect again: %s [full]",
   async (kind) => {
     const { inbound } = await aPair((await aServer(echo)).port);
     const to = { host: "127.0.0.1", port: inbound };
@@ -213,7 +213,7 @@ test.each(["plaintext", "TLS"])(
   },
 );
 
-test("in strict mode no plaintext is sent, unless the service's Access says so", async () => {
+test("in strict mode no plaintext is sent, unless the service's Access says so [full]", async () => {
   const mesh = await aJoinedMesh();
   await registered(mesh.address, "old", (await aServer(echo)).port);
   const identity = await ca.identity("web");
@@ -231,7 +231,7 @@ test("in strict mode no plaintext is sent, unless the service's Access says so",
   expect((await web.ask()).status).toBe(200);
 });
 
-test("probes go to the program itself, so they pass in strict mode", async () => {
+test("probes go to the program itself, so they pass in strict mode [full]", async () => {
   let isHealthy = true;
   const { port } = await aServer((_, response) => response.writeHead(isHealthy ? 200 : 500).end());
   const mesh = await aJoinedMesh();
@@ -248,7 +248,7 @@ test("probes go to the program itself, so they pass in strict mode", async () =>
   );
 });
 
-test("an agent does not start for a service that it did not join for, unless the instance has no inbound port", async () => {
+test("an agent does not start for a service that it did not join for, unless the instance has no inbound port [full]", async () => {
   const mesh = await aJoinedMesh();
   const identity = await ca.identity("web");
   await expect(mesh.beside(identity, 8080)).rejects.toThrow(

@@ -103,7 +103,7 @@ describe("a server's certificate", () => {
     );
   });
 
-  test("is asked for by no plaintext client, who is told so", async () => {
+  test("is asked for by no plaintext client, who is told so [full]", async () => {
     const { address } = await serve(ca.issue());
     await expect(list(address, {})).rejects.toThrow(
       `${address} uses TLS, but this client uses plaintext; name the CA`,
@@ -160,7 +160,7 @@ describe("client certificates", () => {
     expect(principals).toEqual([]);
   });
 
-  test("are not needed where the server does not ask", async () => {
+  test("are not needed where the server does not ask [full]", async () => {
     const { address } = await serve(ca.issue());
     expect(await list(address, { ca: ca.path, ...ca.issue() })).toBe(0);
   });

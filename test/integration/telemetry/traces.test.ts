@@ -63,7 +63,7 @@ test("caller, agent, the agent beside the instance, and the instance are one tra
   expect(server.attributes).toMatchObject({ "url.path": "/a", "network.peer.port": port });
 });
 
-test("what nothing records stays as it is", async () => {
+test("what nothing records stays as it is [full]", async () => {
   const collector = await aCollector();
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: o-1, port: ${port}, inbound: "127.0.0.1:0"`], {
@@ -84,7 +84,7 @@ test("what nothing records stays as it is", async () => {
   expect(collector.spans).toHaveLength(2);
 });
 
-test("a retry shows each attempt, below the request", async () => {
+test("a retry shows each attempt, below the request [full]", async () => {
   const collector = await aCollector();
   const { port: broken } = await aServer((request) => request.socket.destroy());
   const { port } = await aServer(echo);
@@ -108,7 +108,7 @@ test("a retry shows each attempt, below the request", async () => {
   expect(seen).toContain(`00-${TRACE}-${attempts[1]?.spanId}-01`);
 });
 
-test("gRPC calls are named by their method, and show the code that the client sees", async () => {
+test("gRPC calls are named by their method, and show the code that the client sees [full]", async () => {
   const collector = await aCollector();
   const [server] = await echoServers("a");
   const ports = `ports: [{ name: grpc, port: ${server.port}, protocol: grpc }]`;
@@ -130,7 +130,7 @@ test("gRPC calls are named by their method, and show the code that the client se
   expect(received.attributes).not.toHaveProperty("error.type");
 });
 
-test("an agent begins traces only when it is told to", async () => {
+test("an agent begins traces only when it is told to [full]", async () => {
   const collector = await aCollector();
   const { port } = await aServer(echo);
   const agent = await anAgentWith([`id: o-1, port: ${port}`], {

@@ -45,7 +45,7 @@ test("the control plane knows what clients see of a service, and which service a
   expect(asked.status).toBe(404);
 });
 
-test("each request has one outcome, and its operation names the failing path", async () => {
+test("each request has one outcome, and its operation names the failing path [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer(({ url = "" }, response) => {
     if (url !== "/hang") response.writeHead(url.startsWith("/pay") ? 500 : 200).end();
@@ -73,7 +73,7 @@ test("each request has one outcome, and its operation names the failing path", a
   );
 });
 
-test("a long stream is no slow request", async () => {
+test("a long stream is no slow request [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   const { port } = await aServer((_request, response) => {
     response.write("first");
@@ -93,7 +93,7 @@ test("a long stream is no slow request", async () => {
   expect(await seconds()).toBeLessThanOrEqual(headMs / 1_000);
 });
 
-test("with `operations: false`, requests count and no path leaves the program", async () => {
+test("with `operations: false`, requests count and no path leaves the program [full]", async () => {
   const { address, adminAddress } = await aControlPlaneServer();
   await registered(address, "a", (await aServer((_request, response) => response.end())).port);
   const mesh = await aMesh(address, { operations: false });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ALL_FAULTS } from "../../simulation/features/all.ts";
 import { repositoryFile } from "./text-fences.ts";
 
-/** test/faults.md names the tests of each fault in docs/reference/guarantees.md. Every named test must exist. */
+/** test/faults.md names the tests of each fault in docs/reference/guarantees.md. Every named file must exist. */
 
 const WANTED = [
   ...["A1", "A2", "A3", "A4", "A5", "A6", "A7", "A8", "A10"],
@@ -34,22 +34,16 @@ function read(path: string): string {
   return readFileSync(repositoryFile(path), "utf8");
 }
 
-/** Steps of the compose test, which are found by their titles. */
-const composeSteps = `${read("scripts/compose-faults.mjs")}${read("scripts/compose-test.mjs")}`;
-
 /** For each kind of reference, a check that its target exists. */
 const KINDS: Readonly<Record<string, (name: string) => boolean>> = {
   simulation: (names) => names.split(", ").every((name) => ALL_FAULTS.includes(name)),
   e2e: (name) => globSync(repositoryFile(`test/e2e/*/${name}.ts`)).length > 0,
   bench: (name) => existsSync(repositoryFile(`bench/${name}/${name}.ts`)),
-  compose: (step) => composeSteps.includes(step),
 };
 
 function exists(reference: string): boolean {
-  const [, path, name] = /^`([^`]+\.test\.ts)` "(.+)"$/.exec(reference) ?? [];
-  if (path !== undefined && name !== undefined) {
-    return existsSync(repositoryFile(path)) && read(path).includes(name);
-  }
+  const [, path] = /^`([^`]+)`$/.exec(reference) ?? [];
+  if (path !== undefined) return existsSync(repositoryFile(path));
   const [, kind = "", what = ""] = /^(\w+): (.+)$/.exec(reference) ?? [];
   return KINDS[kind]?.(what) ?? false;
 }
@@ -72,7 +66,7 @@ test.each(sections)("what $id names exists", ({ references }) => {
 });
 
 test("a reference to a missing test is found", () => {
-  expect(exists('`src/core/registry/expiry.test.ts` "no such test"')).toBe(false);
+  expect(exists("`src/core/registry/no-such.test.ts`")).toBe(false);
   expect(exists("simulation: meteorite")).toBe(false);
   expect(exists("e2e: nowhere")).toBe(false);
 });

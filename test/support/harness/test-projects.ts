@@ -1,7 +1,12 @@
 /** Which test file belongs to which project of vitest. */
 
 /** `npm run test:full` runs these files, and in other files the tests whose titles end in `[full]`. */
-const FULL = ["test/**/*.full.test.ts"];
+const SLOW = ["test/**/*.full.test.ts"];
+
+/** It also runs these files, one at a time. They generate load, or fail if a program reports a busy machine. */
+const ALONE = ["test/**/*.alone.test.ts"];
+
+const FULL = [...SLOW, ...ALONE];
 
 /** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
 const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
@@ -26,5 +31,6 @@ export const PROJECTS = {
   integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...PRISTINE]),
   isolated: files(PRISTINE),
   e2e: files(["test/e2e/**/*.test.ts"], FULL),
-  full: files(FULL),
+  full: files(SLOW),
+  alone: files(ALONE),
 };

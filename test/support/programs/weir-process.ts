@@ -21,7 +21,12 @@ export class WeirProcess extends RunningProcess {
   ) {
     super(process.execPath, [script, ...args], {
       ...(cwd === undefined ? {} : { cwd }),
-      env: { PATH: process.env["PATH"], NODE_COMPILE_CACHE: COMPILE_CACHE, ...env },
+      env: {
+        PATH: process.env["PATH"],
+        TMPDIR: process.env["TMPDIR"],
+        NODE_COMPILE_CACHE: COMPILE_CACHE,
+        ...env,
+      },
     });
   }
 }

@@ -1,7 +1,7 @@
 /** Runs docker-compose.yml under its own project name, causes faults in it, and queries its containers. */
 import { spawn, spawnSync } from "node:child_process";
-import { LOAD, NATS_PROBLEMS, PICKS, RECORDS, REQUEST, RIGHTS } from "./compose-asks.mjs";
-import { root } from "./run-step.mjs";
+import { root } from "../../scripts/run-step.mjs";
+import { LOAD, NATS_PROBLEMS, PICKS, RECORDS, REQUEST, RIGHTS } from "./asks.mjs";
 
 /** Includes pulling four images and installing packages. */
 const UP_TIMEOUT_S = 300;

@@ -6,15 +6,8 @@
  * `--only drains,policies,faults,secure` runs only those parts.
  */
 import { availableParallelism } from "node:os";
-import { agreement, runFaults, runPolicies } from "./compose-faults.mjs";
-import {
-  AGENTS,
-  ComposeProject,
-  composeEngine,
-  NATS,
-  NoEngine,
-  REPLICAS,
-} from "./compose-project.mjs";
+import { agreement, runFaults, runPolicies } from "./faults.mjs";
+import { AGENTS, ComposeProject, composeEngine, NATS, NoEngine, REPLICAS } from "./project.mjs";
 
 const only = process.argv[process.argv.indexOf("--only") + 1] ?? "";
 const isWanted = (part) => !process.argv.includes("--only") || only.split(",").includes(part);

@@ -63,7 +63,7 @@ test("any replica issues, a token counts once across them, and no key crosses NA
   expect(heard.filter((text) => text.includes(key) || text.includes("PRIVATE KEY"))).toEqual([]);
 }, 180_000);
 
-test("a client of NATS can write neither rights nor the CA [full]", async () => {
+test("a client of NATS can write neither rights nor the CA", async () => {
   const { cluster, bucket } = await twoReplicas("strict");
   const spec = { grants: [{ to: ["caller/anonymous"], verbs: ["list"], on: ["*"] }] };
   const value = {
@@ -94,7 +94,7 @@ test("a client of NATS can write neither rights nor the CA [full]", async () => 
   );
 }, 180_000);
 
-test("strict waits for every replica, and keeps what those that had not joined wrote [full]", async () => {
+test("strict waits for every replica, and keeps what those that had not joined wrote", async () => {
   const { cluster, second, flags, token } = await twoReplicas("permissive", false);
   const policy = { kind: "Policy", namespace: "default", name: "orders" };
   const spec = JSON.stringify({ balancing: "round_robin" });
@@ -122,7 +122,7 @@ test("strict waits for every replica, and keeps what those that had not joined w
   await waitUntil("a new replica has the policy", () => copy().includes("round_robin"));
 }, 180_000);
 
-test("a revoked replica cannot open the next root, and a second init is named [full]", async () => {
+test("a revoked replica cannot open the next root, and a second init is named", async () => {
   const { nats, cluster, second } = await twoReplicas("strict");
   const { replicas } = await cluster.api().identity.getAuthority({});
   const name = replicas.find(({ replicaId }) => replicaId === "two")?.holder ?? "";
@@ -154,7 +154,7 @@ test("a revoked replica cannot open the next root, and a second init is named [f
   expect((await cluster.api().identity.getAuthority({})).problem).toBe("");
 }, 180_000);
 
-test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing [full]", async () => {
+test("a replica without the CA serves no caller, and a copy of another one is named and changes nothing", async () => {
   const { nats, cluster, second, bucket } = await twoReplicas("strict");
   const emptied = await replicaIn(join(cluster.folder, "empty"), {
     nats: nats.url,

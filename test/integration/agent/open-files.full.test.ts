@@ -14,7 +14,7 @@ import { ask } from "../../support/proxy/http-client.ts";
 const LIMIT = 160;
 
 test.runIf(process.platform === "linux")(
-  "an agent that is out of file descriptors says so, and blames no instance [full]",
+  "an agent that is out of file descriptors says so, and blames no instance",
   async () => {
     const { address } = await aControlPlaneServer();
     let probeCount = 0;

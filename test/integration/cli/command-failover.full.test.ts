@@ -7,10 +7,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const LIMIT_MS = 60_000;
 
-function weir(...args: string[]) {
-  const process = new WeirProcess(args);
-  return process;
-}
+const weir = (...args: string[]) => new WeirProcess(args);
 
 async function aReplica(id: string, nats: string) {
   const address = `127.0.0.1:${await freePort()}`;

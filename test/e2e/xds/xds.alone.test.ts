@@ -1,16 +1,12 @@
 import { expect, test } from "vitest";
 import { envoyBinary } from "../harness/envoy-binary.ts";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { needs } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { xds } from "./xds.ts";
 
 test("gRPC programs and Envoy, none of them made for Weir, follow a service by xDS", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const tools = Promise.all([pythonPrograms(), envoyBinary()]);
-    const failure = await tools.then(() => undefined, String);
-    context.skip(failure !== undefined, `grpcio or Envoy cannot be had: ${failure}`);
-  }
+  await needs(context, pythonPrograms, envoyBinary);
   const { result, shortfalls } = await xds(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ clients: 3, failed: 0 });

@@ -24,7 +24,7 @@ const ROLES: Record<string, (address: NewAddress, folder: string) => Promise<obj
     ...(await application(address)),
     workloadDir: join(folder, "w"),
   }),
-  "a sidecar [full]": async (address, folder) => ({
+  "a sidecar": async (address, folder) => ({
     ...(await application(address)),
     sidecar: {
       host: "127.0.0.1",
@@ -33,23 +33,23 @@ const ROLES: Record<string, (address: NewAddress, folder: string) => Promise<obj
       probes: [],
     },
   }),
-  "a machine agent [full]": async (address) => ({
+  "a machine agent": async (address) => ({
     programs: [{ service: "web", ...(await application(address)) }],
   }),
-  "a gateway [full]": async (address) => ({
+  "a gateway": async (address) => ({
     route: "edge",
     http: await address(),
     https: await address(),
     probes: await address(),
     acme: `http://127.0.0.1:${await freePort()}/directory`,
   }),
-  "a server [full]": async (address) => ({
+  "a server": async (address) => ({
     listen: await address(),
     consul: await address(),
     eureka: await address(),
   }),
   ...(IS_LINUX && {
-    "an agent with workers [full]": async (address) => ({ listen: await address(), workers: 2 }),
+    "an agent with workers": async (address) => ({ listen: await address(), workers: 2 }),
   }),
 };
 

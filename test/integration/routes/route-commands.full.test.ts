@@ -95,7 +95,7 @@ test("a rollout without requests is stalled, and an operator ends it", async () 
 
 const example = (name: string) => readFileSync(repositoryFile(`examples/rollout/${name}`), "utf8");
 
-test("the shell steps of both pipelines promote a good version, and remove a bad one [full]", async () => {
+test("the shell steps of both pipelines promote a good version, and remove a bad one", async () => {
   const steps = Array.from(example("Jenkinsfile").matchAll(/ sh '(.*)'/g), ([, line = ""]) => line);
   const ofGithub: { run?: string }[] = parse(example("github-actions.yml")).jobs.rollout.steps;
   expect(ofGithub.flatMap(({ run }) => run ?? [])).toEqual(steps);

@@ -1,5 +1,5 @@
 /** Causes faults in docker-compose.yml one after the other, and checks the mesh during and after each. */
-import { AGENTS, NATS, REPLICAS, SERVICES } from "./compose-project.mjs";
+import { AGENTS, NATS, REPLICAS, SERVICES } from "./project.mjs";
 
 /** Downtime of a killed container, long enough for all streams to move elsewhere. */
 const KILLED_MS = 6_000;

@@ -78,7 +78,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 ThreadingHTTPServer(("127.0.0.1", ${port}), Handler).serve_forever()`;
-  const python = new RunningProcess("python3", ["-c", program], { cwd: scratchFolder() });
+  new RunningProcess("python3", ["-c", program], { cwd: scratchFolder() });
   const probe = "probe: { http: /, interval: 50ms }";
   const agent = await anAgent(address, [
     `id: o-1, port: ${port}, inbound: "127.0.0.1:0", ${probe}`,

@@ -134,7 +134,7 @@ test("services that disagree, are alone, are backups, weigh nothing, or serve no
   expect(run.ids).toContain("no-agents");
 });
 
-test("a fleet that goes silent freezes expiry, and the instances that are silent are named [full]", async () => {
+test("a fleet that goes silent freezes expiry, and the instances that are silent are named", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   // At once: one that came a second before the others would expire before they count as silent.
@@ -160,7 +160,7 @@ test("a fleet that goes silent freezes expiry, and the instances that are silent
   expect(run.of("lease-overdue")).toContain("overdue for 4 of 4 instances");
 });
 
-test("agents that reject, are silent, are two in one, are old, or went without a word [full]", async () => {
+test("agents that reject, are silent, are two in one, are old, or went without a word", async () => {
   const { grpcAddress } = await aServer();
   const api = anApi(grpcAddress);
   await api.put({ id: "a" });

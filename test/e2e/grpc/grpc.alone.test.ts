@@ -1,14 +1,11 @@
 import { expect, test } from "vitest";
 import { pythonPrograms } from "../harness/grpc-programs.ts";
+import { needs } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { grpc } from "./grpc.ts";
 
 test("Python's gRPC client loses no call and no stream while every instance is drained and replaced", async (context) => {
-  // With CI=true a missing tool is a failure.
-  if (process.env["CI"] !== "true") {
-    const failure = await pythonPrograms().then(() => undefined, String);
-    context.skip(failure !== undefined, `grpcio cannot be had: ${failure}`);
-  }
+  await needs(context, pythonPrograms);
   const { result, shortfalls } = await grpc(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);
   expect(result.figures).toMatchObject({ failed: 0, retries: 0, replaced: 3 });

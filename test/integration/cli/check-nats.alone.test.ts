@@ -101,7 +101,7 @@ describe.skipIf(findNatsServer() === undefined)("weir check on a cluster", () =>
     await waitUntil(async () => expect(await found()).toEqual(["jetstream-off"]));
   });
 
-  test("two replicas that are well, and one of them killed [full]", async () => {
+  test("two replicas that are well, and one of them killed", async () => {
     const nats = await natsServer({ hasJetStream: true });
     const [here, there] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
     const one = await aReplica("one", nats.url, { listen: here, advertise: here });

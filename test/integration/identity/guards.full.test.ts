@@ -80,7 +80,7 @@ test("a client of NATS can neither delete an Access nor put a former one back", 
   );
 }, 180_000);
 
-test("a new replica serves no service from a stream that lacks an Access, until it is repaired [full]", async () => {
+test("a new replica serves no service from a stream that lacks an Access, until it is repaired", async () => {
   const { cluster, another, streams } = await guardedMesh();
   const agent = await cluster.member("service", "default/orders");
   const second = await another("two");
@@ -106,7 +106,7 @@ test("a new replica serves no service from a stream that lacks an Access, until 
   await expect(list()).resolves.toEqual({ services: [] });
 }, 180_000);
 
-test("a restored replica serves no caller until it has read what was revoked since [full]", async () => {
+test("a restored replica serves no caller until it has read what was revoked since", async () => {
   const consul = `127.0.0.1:${await freePort()}`;
   const { nats, cluster } = await guardedMesh({ consul });
   const token = await cluster.token("reader", ["consul"], { bearer: true });

@@ -1,0 +1,68 @@
+import { appendFileSync } from "node:fs";
+import type { Reporter, SerializedError, TestModule, TestSpecification, Vitest } from "vitest/node";
+import type { TestEvent } from "../../../scripts/test/results.ts";
+
+/** Enough to find the line of a test through its helpers. */
+const SHOWN_FRAMES = 4;
+
+/**
+ * Writes the results for `scripts/test.mjs` to the file in WEIR_TEST_EVENTS, one JSON line per event. A file that fails without a
+ * failed test, because it cannot be loaded or its set-up fails, counts as one failure, and so does an error outside of any test.
+ * Tests that `--testNamePattern` leaves out do not count.
+ */
+export class SuiteReporter implements Reporter {
+  #chosen: RegExp | undefined;
+
+  onInit({ config }: Vitest): void {
+    this.#chosen = config.testNamePattern;
+  }
+
+  onTestRunStart(files: readonly TestSpecification[]): void {
+    emit({ type: "start", fileCount: files.length });
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    const file = module.relativeModuleId;
+    let passed = 0;
+    let hasFailedTest = false;
+    for (const test of module.children.allTests()) {
+      const [name, result] = [test.fullName, test.result()];
+      if (result.state === "passed") passed++;
+      else if (result.state === "failed") {
+        hasFailedTest = true;
+        emit({ type: "failed", file, name, cause: causeOf(result.errors) });
+      } else if (this.#chosen?.test(name) !== false) {
+        const note = (result.state === "skipped" && result.note) || "";
+        emit({ type: "skipped", file, name, note });
+      }
+    }
+    const errors = [module, ...module.children.allSuites()].flatMap((suite) => suite.errors());
+    if (errors.length > 0 || (module.state() === "failed" && !hasFailedTest))
+      emit({ type: "failed", file, name: "", cause: causeOf(errors) });
+    emit({ type: "file", file, passed, durationMs: module.diagnostic().duration });
+  }
+
+  onTestRunEnd(_: readonly TestModule[], unhandled: readonly SerializedError[]): void {
+    for (const error of unhandled) {
+      const file = String(error["VITEST_TEST_PATH"] ?? "");
+      emit({ type: "failed", file, name: "outside of any test", cause: causeOf([error]) });
+    }
+  }
+}
+
+function emit(event: TestEvent): void {
+  const path = process.env["WEIR_TEST_EVENTS"];
+  if (path) appendFileSync(path, `${JSON.stringify(event)}\n`);
+}
+
+function causeOf(errors: readonly SerializedError[]): string {
+  const parts = errors.flatMap(({ message, diff, stack = "", cause }) => {
+    const frames = stack
+      .split("\n")
+      .filter((line) => /^\s+at (?!.*(node:|node_modules|<anonymous>\)))/.test(line));
+    const because = cause?.message === undefined ? [] : [`caused by: ${cause.message}`];
+    const own = frames.filter((frame) => !message.includes(frame)).slice(0, SHOWN_FRAMES);
+    return [message, ...own, ...because, ...(typeof diff === "string" ? [diff] : [])];
+  });
+  return parts.join("\n");
+}
