@@ -28,20 +28,24 @@ const MARK = /\[full\]/;
 /** Each step prints this many lines, however slow the machine is. */
 const PROGRESS_LINES = 8;
 
+const USAGE = "Usage: npm test [-- --verbose]. To run some of the tests: npx vitest run PATH\n";
+
 const { full: isFull, verbose: isVerbose } = flags();
 const logName = `node_modules/.cache/weir-tests/${isFull ? "full" : "quick"}.log`;
 const logPath = join(root, logName);
 const results = new Results();
+const interruption = new AbortController();
 const print = (text) => process.stdout.write(text);
 
 function flags() {
   const flag = { type: "boolean", default: false };
   try {
-    return parseArgs({ options: { full: flag, verbose: flag } }).values;
+    const { values } = parseArgs({ options: { full: flag, verbose: flag, help: flag } });
+    if (!values.help) return values;
+    process.stdout.write(USAGE);
+    process.exit(0);
   } catch (error) {
-    process.stderr.write(
-      `${error.message}\nUsage: npm test [-- --verbose]. To run some of the tests: npx vitest run PATH\n`,
-    );
+    process.stderr.write(`${error.message}\n${USAGE}`);
     process.exit(2);
   }
 }
@@ -52,7 +56,6 @@ function ownTemporaryFolder() {
   // Some tests run programs as another user.
   chmodSync(folder, 0o1777);
   process.on("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
-  process.on("SIGINT", () => process.exit(130));
   return folder;
 }
 
@@ -104,11 +107,21 @@ async function runStep(title, args) {
     appendFileSync(logPath, stripVTControlCharacters(text));
     if (isVerbose) print(text);
   };
-  await runVitest(args, { env: environment, onEvent, onOutput });
+  // A forgotten `.only` would hide the other tests of its file.
+  await runVitest([...args, "--allowOnly=false"], {
+    env: environment,
+    signal: interruption.signal,
+    onEvent,
+    onOutput,
+  });
 }
 
 // The full suite keeps its downloads in the system's folder for the next run.
-if (!isFull) environment.TMPDIR = ownTemporaryFolder();
+if (!isFull) {
+  const folder = ownTemporaryFolder();
+  // Vitest and buf would write to the home directory.
+  Object.assign(environment, { TMPDIR: folder, XDG_DATA_HOME: folder, XDG_CACHE_HOME: folder });
+}
 mkdirSync(dirname(logPath), { recursive: true });
 writeFileSync(logPath, "");
 for (const { name, version } of programsOfSuite(isFull).filter((one) => !findProgram(one)))
@@ -120,7 +133,15 @@ if (isFull) {
   for (const name of await runCheck({ isCovered: true }))
     results.add({ type: "failed", file: "npm run check", name, cause: "Its report is above." });
 }
-for (const [title, args] of isFull ? fullSteps() : quickSteps()) await runStep(title, args);
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
+  process.on(signal, () => interruption.abort(signal));
+process.stdout.on("error", ({ code }) => interruption.abort(code));
+for (const [title, args] of isFull ? fullSteps() : quickSteps())
+  if (!interruption.signal.aborted) await runStep(title, args);
+if (interruption.signal.aborted) {
+  const name = `The run was interrupted by ${interruption.signal.reason}`;
+  results.add({ type: "failed", file: "", name, cause: "The remaining tests did not run." });
+}
 if (results.failed > 0) print(`\nThe whole output is in ${logName}.\n`);
 const allowedSkips = process.env.CI === "true" ? ALLOWED_SKIPS : undefined;
 const { text, isGood } = results.summary({ isVerbose, allowedSkips });

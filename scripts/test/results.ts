@@ -103,10 +103,13 @@ function skipLine({ file, name, note }: Skip): string {
 }
 
 function skipsByFile(skips: readonly Skip[]): string[] {
-  const lines = [...Map.groupBy(skips, ({ file }) => file)].map(([file, ofFile]) => {
-    const note = ofFile.find((skip) => skip.note !== "")?.note.split("\n")[0];
-    return `  ${ofFile.length} in ${file}${note ? ` (${note})` : ""}`.slice(0, SHOWN_LINE_LENGTH);
-  });
+  const groups = Map.groupBy(
+    skips,
+    ({ file, note }) => `${file}${note && ` (${note.split("\n")[0]})`}`,
+  );
+  const lines = [...groups].map(([where, { length }]) =>
+    `  ${length} in ${where}`.slice(0, SHOWN_LINE_LENGTH),
+  );
   return shortened(lines, SHOWN_SKIPPED_FILES, "files");
 }
 

@@ -16,6 +16,8 @@ export interface VitestOptions {
   /** The path of the Node that runs vitest. Default: this one. */
   readonly node?: string;
   readonly env: NodeJS.ProcessEnv;
+  /** Stops vitest. */
+  readonly signal?: AbortSignal;
   readonly onEvent: (event: TestEvent) => void;
   /** Receives the output of vitest and of the programs that the tests run in its workers. */
   readonly onOutput?: (text: string) => void;
@@ -24,7 +26,7 @@ export interface VitestOptions {
 /** Runs vitest to its end. An exit code that no failed test explains is reported as a failure too. */
 export async function runVitest(
   args: readonly string[],
-  { node = process.execPath, env, onEvent, onOutput }: VitestOptions,
+  { node = process.execPath, env, signal, onEvent, onOutput }: VitestOptions,
 ): Promise<void> {
   const folder = mkdtempSync(join(env["TMPDIR"] ?? tmpdir(), "weir-events-"));
   const eventsPath = join(folder, "events");
@@ -44,6 +46,8 @@ export async function runVitest(
     env: { ...env, WEIR_TEST_EVENTS: eventsPath },
     stdio: ["ignore", "pipe", "pipe"],
   });
+  const stop = (): void => void child.kill("SIGTERM");
+  signal?.addEventListener("abort", stop);
   let lastLines: string[] = [];
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8").on("data", (text: string) => {
@@ -53,12 +57,13 @@ export async function runVitest(
   }
   const reading = setInterval(readEvents, READ_EVENTS_MS);
   const exit = await new Promise((resolve) =>
-    child.on("close", (code, signal) => resolve(code ?? signal)),
+    child.on("close", (code, killedBy) => resolve(code ?? killedBy)),
   );
+  signal?.removeEventListener("abort", stop);
   clearInterval(reading);
   readEvents();
   rmSync(folder, { recursive: true });
-  if (exit !== 0 && !hasFailure)
+  if (exit !== 0 && !hasFailure && !signal?.aborted)
     onEvent({
       type: "failed",
       file: "",

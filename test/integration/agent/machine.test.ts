@@ -242,7 +242,8 @@ test("an open TCP connection of a removed program delays no other change, and en
   await waitUntil(async () => expect(await call(web, "web.weir")).toBe("web for web"));
   socket.write("b");
   await waitUntil(() => expect(heard).toBe("ab"));
-  await waitUntil(() => expect(socket.destroyed).toBe(true));
+  // The deadline must stay below the default closeTimeout of 20 s.
+  await waitUntil(() => expect(socket.destroyed).toBe(true), { timeoutMs: 15_000 });
   expect(await call(web, "web.weir")).toBe("web for web");
 });
 

@@ -15,6 +15,8 @@ import {
 } from "../../support/nats/nats-replicas.ts";
 import { findNatsServer, type NatsServerProcess } from "../../support/nats/nats-server.ts";
 
+/** Whole replicas over a real NATS server that fails, or on which somebody else speaks. */
+
 /** A minute in six seconds: a machine that is busy stalls a process for longer than one would think. */
 const FAST = 10;
 

@@ -23,6 +23,8 @@ import { aControlPlaneServer } from "../../support/mesh/mesh.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { aCaller } from "../../support/security/rights.ts";
 
+/** The controller between a real control plane and a fake API server. `test:conformance -- kubernetes-services` has a real one. */
+
 const EXPORTED = { "weir.mesh/export": "true" };
 
 /** Short waits are twenty times shorter, and the time can jump. */

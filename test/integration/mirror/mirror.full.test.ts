@@ -9,6 +9,8 @@ import {
   hasZookeeper,
 } from "../../support/third-party/other-registries.ts";
 
+/** Mirrors between a real control plane and real registries. `npm run test:clients -- mirror` adds real programs. */
+
 const REGISTRIES = [
   {
     kind: "etcd",

@@ -13,6 +13,8 @@ import { natsCredentials } from "../../support/nats/nats-credentials.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
+/** docs/tasks/nats.md: every configuration of NATS that it shows, with replicas that it lets in. */
+
 const DOC = "docs/tasks/nats.md";
 
 beforeEach(() => {

@@ -10,6 +10,8 @@ import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/ht
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawEndpoint } from "../../support/proxy/raw-endpoint.ts";
 
+/** Clients and services that speak different versions of HTTP. */
+
 async function proxyTo(port: number, protocol: "http1" | "http2"): Promise<TestProxy> {
   const proxy = await startProxy([endpointAt("orders-0", port, undefined, protocol)]);
   onTestFinished(() => proxy.stop());

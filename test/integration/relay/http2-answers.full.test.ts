@@ -14,6 +14,8 @@ import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 import { rawHttp2Endpoint } from "../../support/proxy/raw-http2-endpoint.ts";
 
+/** Answers of HTTP/2 that no program of good faith gives. */
+
 type Part = Omit<Frame, "id">;
 
 function headers(fields: Readonly<Record<string, string>>, isEnd = false): Part {

@@ -15,6 +15,8 @@ import { ask } from "../../support/proxy/http-client.ts";
 import { Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, startServer, type TestProxy } from "../../support/proxy/proxy.ts";
 
+/** Windows grow with the distance, and within bounds. */
+
 const MB = 1_000_000;
 const PIECE = Buffer.alloc(50_000, "x");
 

@@ -12,6 +12,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { echoHttp2, Http2Client, startHttp2Server } from "../../support/proxy/http2-programs.ts";
 import { endpointAt, startProxy, type TestProxy } from "../../support/proxy/proxy.ts";
 
+/** HTTP/2 that is not gRPC, between programs that speak it. */
+
 type Listener = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
 async function proxyTo(...listeners: readonly Listener[]): Promise<TestProxy> {

@@ -16,6 +16,8 @@ import { type CallOptions, grpcStatusOf, startCall } from "../../support/proxy/r
 import { echoOnce, type Upgrades, webSocketInstance } from "../../support/proxy/web-sockets.ts";
 import { testAuthority } from "../../support/security/test-identity.ts";
 
+/** Each client protocol to each instance protocol, through one agent and through two, with each event. */
+
 const WAYS = ([1, 2, "2 joined"] as const).flatMap((agents) =>
   (
     [

@@ -11,6 +11,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { natsCluster } from "../../support/nats/nats-cluster.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 
+/** A replica's copy of the policies that is damaged, and a stream that was restored from an old backup. */
+
 const orders = serviceKey("default", "orders");
 const balancing = (store: NatsStore): string | undefined => balancingIn(store, orders);
 

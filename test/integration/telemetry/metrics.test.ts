@@ -25,6 +25,8 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { anInstance } from "../../support/registry/builders.ts";
 import { TestCa } from "../../support/security/certificates.ts";
 
+/** The figures of a real server after real calls. */
+
 const HELLO = { clientId: "c", softwareVersion: "1" };
 
 let server: RunningServer;

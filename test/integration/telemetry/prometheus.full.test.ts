@@ -23,6 +23,8 @@ import {
 } from "../../support/telemetry/grafana-dashboards.ts";
 import { findPrometheus, Prometheus } from "../../support/third-party/prometheus.ts";
 
+/** packaging/prometheus and packaging/grafana with a real Prometheus, two replicas, an agent and its requests. */
+
 const FOLDER = repositoryFile("packaging/prometheus");
 
 async function aReplica(replicaId: string, nats: string): Promise<RunningServer> {

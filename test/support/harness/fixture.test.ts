@@ -28,6 +28,28 @@ test("a failed clean-up is reported, and everything else still stops", async () 
   expect(child.signalCode).toBe("SIGTERM");
 });
 
+test("a clean-up that hangs is reported, and the processes still end", async () => {
+  const fixture = new Fixture();
+  const child = fixture.spawn("sleep", ["600"], {});
+  fixture.defer(() => new Promise(() => undefined));
+  await expect(fixture.close(10)).rejects.toThrow("a clean-up ends");
+  expect(child.signalCode).toBe("SIGKILL");
+});
+
+test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)(
+  "%s ends a detached process of the fixture too",
+  async (signal) => {
+    const program = `
+    import { Fixture } from "${new URL("fixture.ts", import.meta.url)}";
+    // The child inherits standard output, so the pipe closes only when both processes have ended.
+    Fixture.current.spawn("sleep", ["600"], { detached: true, stdio: "inherit" });
+    console.log("started");`;
+    const running = new RunningProcess(process.execPath, ["--input-type=module", "-e", program]);
+    await running.line(/started/);
+    expect(await running.end(signal)).toBe(signal);
+  },
+);
+
 test.runIf(IS_LINUX)("a daemon whose parent has exited ends with the fixture", async () => {
   const fixture = new Fixture();
   const parent = fixture.spawn("sh", ["-c", "sleep 600 >/dev/null 2>&1 & echo $!"], {});

@@ -4,9 +4,16 @@ import { randomUUID } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitUntil } from "./wait-until.ts";
 
 /** All descendants of a fixture's processes inherit this variable, so the fixture finds them after their parent has ended. */
 const MARK = "TEST_FIXTURE_ID";
+
+/** Shorter than vitest's timeout, which would abandon the fixture with its processes running. */
+const CLEAN_UP_MS = 120_000;
+
+/** Node emits no `exit` event for these signals. Vitest ends a worker with SIGTERM. */
+const SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
 
 const CURRENT = new AsyncLocalStorage<Fixture>();
 
@@ -57,7 +64,10 @@ export class Fixture {
   spawn(command: string, args: readonly string[], options: OwnedSpawnOptions): ChildProcess {
     // A test that has timed out keeps running.
     if (this.#isClosed) throw new Error(`cannot start ${command}, because its test has ended`);
-    if (!this.#hasSpawned) process.on("exit", this.#killAll).once("SIGTERM", this.#onTerminated);
+    if (!this.#hasSpawned) {
+      process.on("exit", this.#killAll);
+      for (const signal of SIGNALS) process.on(signal, this.#onSignal);
+    }
     this.#hasSpawned = true;
     const { graceMs = 0, env = process.env, ...others } = options;
     const child = spawn(command, args, { ...others, env: { ...env, [MARK]: this.#id } });
@@ -68,22 +78,18 @@ export class Fixture {
   }
 
   /** @throws the first error of a clean-up, after everything else has been stopped */
-  async close(): Promise<void> {
+  async close(cleanUpMs = CLEAN_UP_MS): Promise<void> {
     const failures: unknown[] = [];
     for (let cleanUp = this.#cleanUps.pop(); cleanUp; cleanUp = this.#cleanUps.pop()) {
       try {
-        await cleanUp();
+        await withDeadline("a clean-up ends", cleanUp, cleanUpMs);
       } catch (error) {
         failures.push(error);
       }
     }
     this.#isClosed = true;
     await Promise.all([...this.#processes].map(([child, owned]) => end(child, owned)));
-    if (this.#hasSpawned) this.#killAll();
-    process.off("exit", this.#killAll).off("SIGTERM", this.#onTerminated);
-    // The retries wait for a killed descendant that is still completing a write.
-    for (const folder of this.#folders)
-      rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    this.#release();
     if (failures.length > 0) throw failures[0];
   }
 
@@ -98,14 +104,28 @@ export class Fixture {
     }
   };
 
-  /** Vitest ends a worker with this signal, for which Node emits no `exit` event. */
-  readonly #onTerminated = (): void => {
-    this.#killAll();
-    process.kill(process.pid, "SIGTERM");
+  readonly #onSignal = (signal: NodeJS.Signals): void => {
+    this.#release();
+    if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
   };
+
+  #release(): void {
+    if (this.#hasSpawned) this.#killAll();
+    process.off("exit", this.#killAll);
+    for (const signal of SIGNALS) process.off(signal, this.#onSignal);
+    // The retries wait for a killed descendant that is still completing a write.
+    for (const folder of this.#folders)
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  }
 }
 
 const OF_THIS_PROCESS = new Fixture();
+
+async function withDeadline(what: string, task: () => unknown, timeoutMs: number): Promise<void> {
+  const outcome = (async () => task())();
+  await waitUntil(what, () => Promise.allSettled([outcome]), { timeoutMs });
+  await outcome;
+}
 
 async function end(child: ChildProcess, { graceMs, ended }: OwnedProcess): Promise<void> {
   child.kill(graceMs > 0 ? "SIGTERM" : "SIGKILL");

@@ -17,6 +17,13 @@ test("a server that still listens is reported with its origin, and closed", asyn
   expect(server.listening).toBe(false);
 });
 
+test("a server that has not begun to listen yet is reported too", async () => {
+  const check = new LeakCheck();
+  const server = check.enter(() => createServer().listen(0, "127.0.0.1"));
+  await expect(check.finish(0)).rejects.toThrow("the server at");
+  expect(server.listening).toBe(false);
+});
+
 test("a process that no fixture owns is reported and killed", async () => {
   const check = new LeakCheck();
   const child = check.enter(() => spawn("sleep", ["600"]));

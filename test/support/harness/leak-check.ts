@@ -3,15 +3,18 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { ChildProcess } from "node:child_process";
 import type { Socket as UdpSocket } from "node:dgram";
 import { subscribe } from "node:diagnostics_channel";
+import { type EventEmitter, errorMonitor } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
 import type { Server } from "node:net";
+import { join } from "node:path";
 import timers from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import { waitUntil } from "./wait-until.ts";
 
 /** Clean-ups may return before their server or process has ended. */
 const SETTLE_MS = 10_000;
 
-const TEST_CODE = /^(?!.*\/node_modules\/).*\/(test\/.*|[^/]*\.test\.ts):\d+/;
+const ROOT = join(import.meta.dirname, "../../../");
 
 interface Resource {
   describe(): string;
@@ -55,7 +58,7 @@ export class LeakCheck {
 
   #leaks(): Resource[] {
     for (const resource of this.#resources) {
-      if (!resource.isTimer || !TEST_CODE.test(callers(resource)[0] ?? "")) continue;
+      if (!resource.isTimer || !isTestCode(callers(resource)[0] ?? "")) continue;
       resource.stop();
       this.#resources.delete(resource);
     }
@@ -63,9 +66,15 @@ export class LeakCheck {
   }
 }
 
+/** The clone itself may be below a folder named `test`. */
+function isTestCode(frame: string): boolean {
+  const [, path = ""] = frame.replace(pathToFileURL(ROOT).href, ROOT).split(ROOT);
+  return /^(test\/|src\/.*\.test\.ts:)/.test(path);
+}
+
 function callers({ origin }: Resource): string[] {
   const frames = (origin.stack ?? "").split("\n").slice(1);
-  return frames.filter((frame) => !/[( ]node:/.test(frame));
+  return frames.filter((frame) => !/[( ]node:|node_modules\/vitest\//.test(frame));
 }
 
 /** V8 formats the stack only when it is read. */
@@ -88,10 +97,16 @@ function observeProcess(message: unknown): void {
 
 function observeServer(message: unknown): void {
   const { server } = message as { readonly server: Server };
+  let isStarting = true;
+  for (const event of ["listening", "close", errorMonitor]) {
+    (server as EventEmitter).once(event, () => {
+      isStarting = false;
+    });
+  }
   CURRENT.getStore()?.add({
     origin: originAbove(observeServer),
     describe: () => `the server at ${JSON.stringify(server.address())}`,
-    isRunning: () => server.listening,
+    isRunning: () => isStarting || server.listening,
     stop: () => server.close(),
   });
 }

@@ -13,7 +13,7 @@ export class RunningProcess {
   #exit: number | string | undefined;
 
   /** @param options `detached` starts a process group, and signals go to the whole group. */
-  constructor(command: string, args: readonly string[], options: SpawnOptions) {
+  constructor(command: string, args: readonly string[], options: SpawnOptions = {}) {
     this.#isGroup = options.detached === true;
     this.child = Fixture.current.spawn(command, args, {
       ...options,
@@ -48,7 +48,9 @@ export class RunningProcess {
   }
 
   /** Sends a signal and waits for the end. */
-  async end(signal: "SIGTERM" | "SIGINT" | "SIGKILL" = "SIGTERM"): Promise<number | string> {
+  async end(
+    signal: "SIGTERM" | "SIGINT" | "SIGHUP" | "SIGKILL" = "SIGTERM",
+  ): Promise<number | string> {
     const { pid, exitCode, signalCode } = this.child;
     const isAlive = pid !== undefined && exitCode === null && signalCode === null;
     if (this.#isGroup && isAlive) process.kill(-pid, signal);

@@ -1,4 +1,5 @@
 import { appendFileSync } from "node:fs";
+import { relative } from "node:path";
 import type { Reporter, SerializedError, TestModule, TestSpecification, Vitest } from "vitest/node";
 import type { TestEvent } from "../../../scripts/test/results.ts";
 
@@ -44,7 +45,7 @@ export class SuiteReporter implements Reporter {
 
   onTestRunEnd(_: readonly TestModule[], unhandled: readonly SerializedError[]): void {
     for (const error of unhandled) {
-      const file = String(error["VITEST_TEST_PATH"] ?? "");
+      const file = relative(".", String(error["VITEST_TEST_PATH"] ?? "."));
       emit({ type: "failed", file, name: "outside of any test", cause: causeOf([error]) });
     }
   }

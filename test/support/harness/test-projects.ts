@@ -1,10 +1,10 @@
 /** Which test file belongs to which project of vitest. */
 
 /** `npm run test:full` runs these files, and in other files the tests whose titles end in `[full]`. */
-const SLOW = ["test/**/*.full.test.ts"];
+const SLOW = ["{src,test}/**/*.full.test.ts"];
 
 /** It also runs these files, one at a time. They generate load, or fail if a program reports a busy machine. */
-const ALONE = ["test/**/*.alone.test.ts"];
+const ALONE = ["{src,test}/**/*.alone.test.ts"];
 
 const FULL = [...SLOW, ...ALONE];
 
