@@ -44,6 +44,7 @@ export class Migration {
   /** The last one knows all services. */
   #mirrors: readonly Mirror[] = [];
   #progress = "";
+  #isStopped = false;
   #cancelPoll: () => void = () => undefined;
   #cancelProgress: () => void = () => undefined;
 
@@ -68,6 +69,7 @@ export class Migration {
 
   /** Leaves everything as it is. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     this.#cancelPoll();
     this.#cancelProgress();
     this.#api.close();
@@ -76,6 +78,7 @@ export class Migration {
 
   async #poll(): Promise<void> {
     const { pairs, left } = await pairsNow(this.#config, this.#deps, this.#api, this.#pairs);
+    if (this.#isStopped) return;
     if (pairs.length > this.#pairs.length) {
       for (const [service, why] of left)
         this.#deps.log.warn({ service, why }, "a service cannot come along");
@@ -92,6 +95,7 @@ export class Migration {
   }
 
   #pollAgain(): void {
+    if (this.#isStopped) return;
     const { clock, log } = this.#deps;
     this.#cancelPoll = clock.after(POLL_MS, () => {
       this.#poll()

@@ -25,6 +25,7 @@ export class Backups implements BackupService {
   readonly #guard: Guard;
   readonly #options: BackupsOptions;
   #latest: Backup | undefined;
+  #isStopped = false;
   #cancelExpiry: () => void = () => undefined;
 
   constructor(guard: Guard, options: BackupsOptions) {
@@ -72,12 +73,16 @@ export class Backups implements BackupService {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#cancelExpiry();
     this.#latest = undefined;
   }
 
   #keep(): void {
     this.#cancelExpiry();
-    this.#cancelExpiry = this.#options.clock.after(KEEP_MS, () => this.stop());
+    if (this.#isStopped) return;
+    this.#cancelExpiry = this.#options.clock.after(KEEP_MS, () => {
+      this.#latest = undefined;
+    });
   }
 }

@@ -31,6 +31,7 @@ export class SnapshotScheduler {
   #cancel: () => void;
   #failure = "";
   #writtenCount = -1;
+  #isStopped = false;
 
   constructor(options: {
     readonly clock: Clock;
@@ -79,6 +80,7 @@ export class SnapshotScheduler {
 
   /** Writes the last snapshot. */
   async stop(): Promise<void> {
+    this.#isStopped = true;
     this.#cancel();
     await this.write();
   }
@@ -92,6 +94,7 @@ export class SnapshotScheduler {
       }
       const startedMs = this.#clock.nowMs();
       void this.write().then(() => {
+        if (this.#isStopped) return;
         const pauseMs = pauseAfterWriteMs(
           this.#clock.nowMs() - startedMs,
           this.#registry.instanceCount,

@@ -68,6 +68,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   readonly #lanes: Promise<unknown>[] = [];
   #writeCount = 0;
   #opened: Opened | undefined;
+  #isClosed = false;
   #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
   /** Why resources cannot be changed now, apart from the alarm. */
@@ -190,6 +191,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     this.#lose(withoutConnection({ message: "this server is shutting down" }));
     await this.#link.close();
     await this.#copy.lastGood.stop();
@@ -307,6 +309,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     const bucket = new NatsBucket(stream, this.#options);
     this.#copy.stop();
     await this.#copy.check(bucket);
+    if (this.#isClosed) return this.#copy.stop();
     this.#opened = { bucket, room: new StreamRoom(bucket, this.#options) };
     this.#trouble = undefined;
     this.#verifyLater(this.#opened);
