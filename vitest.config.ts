@@ -52,6 +52,7 @@ export default defineConfig({
       { resolve, test: { name: "unit", ...PROJECTS.unit, ...shared } },
       { test: { name: "contract", ...PROJECTS.contract, ...shared } },
       { test: { name: "simulation", ...PROJECTS.simulation, ...computing, ...long } },
+      { test: { name: "long-simulation", ...PROJECTS.longSimulation, ...computing, ...long } },
       { resolve, test: { name: "integration", ...PROJECTS.integration, ...shared, ...waiting } },
       { resolve, test: { name: "isolated", ...PROJECTS.isolated, ...patient, ...waiting } },
       { resolve, test: { name: "e2e", ...PROJECTS.e2e, ...shared, ...waiting, ...long } },

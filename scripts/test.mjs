@@ -25,6 +25,8 @@ import { runVitest } from "./test/run-vitest.ts";
 /** Ends the title of a test of `test:full` in a file of quick tests. */
 const MARK = /\[full\]/;
 
+const FULL_PROJECTS = ["long-simulation", "full", "alone"];
+
 /** Each step prints this many lines, however slow the machine is. */
 const PROGRESS_LINES = 8;
 
@@ -66,7 +68,7 @@ function quickSteps() {
   const unmarked = ["--hideSkippedTests", `--testNamePattern=^(?!.*${MARK.source})`];
   const computing = ["unit", "contract", "simulation"];
   // Named by exclusion, so that no project is forgotten.
-  const others = [...computing, "full", "alone"].map((name) => `!${name}`);
+  const others = [...computing, ...FULL_PROJECTS].map((name) => `!${name}`);
   return [
     ["Unit, contract and simulation tests", [...projects(...computing), ...unmarked]],
     ["Integration tests", [...projects(...others), ...unmarked]],
@@ -80,8 +82,11 @@ function fullSteps() {
   );
   const pattern = ["--hideSkippedTests", `--testNamePattern=${MARK.source}`];
   return [
-    ["Tests marked [full]", [...projects("!full", "!alone"), ...pattern, ...marked]],
-    ["Slow tests", projects("full")],
+    [
+      "Tests marked [full]",
+      [...projects(...FULL_PROJECTS.map((name) => `!${name}`)), ...pattern, ...marked],
+    ],
+    ["Slow tests", projects("long-simulation", "full")],
     ["Tests that run alone", projects("alone")],
   ];
 }

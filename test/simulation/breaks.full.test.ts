@@ -3,14 +3,24 @@ import { ALL_BREAKS, FEATURES, wholePlanOf } from "./features/all.ts";
 import { run } from "./run.ts";
 
 /** Most are found by the first few. */
-const SEEDS = 1_000;
+const SEEDS = Array.from({ length: 1_000 }, (_, i) => i + 1);
+
+/** Tried first, to save a long search. If a change of the simulation outdates one, the search still finds another. */
+const LIKELY_SEEDS: Readonly<Record<string, readonly number[]>> = {
+  "clock-forgets": [43],
+  "delay-as-offset": [121],
+  "epoch-swap": [13],
+  "return-as-newest": [181],
+  "token-date": [141],
+};
 
 test.each(Object.entries(ALL_BREAKS))(
   "the planted fault %s is found",
   async (name, planted) => {
     const feature = FEATURES.find(({ breaks = {} }) => name in breaks);
     let found: string | undefined;
-    for (let seed = 1; seed <= SEEDS && found === undefined; seed++) {
+    for (const seed of [...(LIKELY_SEEDS[name] ?? []), ...SEEDS]) {
+      if (found !== undefined) break;
       if (feature?.isIn(seed) !== false)
         found = (await run(wholePlanOf(seed), { planted })).violation;
     }

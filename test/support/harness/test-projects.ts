@@ -6,6 +6,9 @@ const SLOW = ["{src,test}/**/*.full.test.ts"];
 /** It also runs these files, one at a time. They generate load, or fail if a program reports a busy machine. */
 const ALONE = ["{src,test}/**/*.alone.test.ts"];
 
+/** These files only compute, so they would starve the servers of the other slow tests. */
+const LONG_SIMULATIONS = ["test/simulation/**/*.full.test.ts"];
+
 const FULL = [...SLOW, ...ALONE];
 
 /** A simulation beside its source. Under the coverage of unit tests it takes many times as long. */
@@ -31,6 +34,7 @@ export const PROJECTS = {
   integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...PRISTINE]),
   isolated: files(PRISTINE),
   e2e: files(["test/e2e/**/*.test.ts"], FULL),
-  full: files(SLOW),
+  longSimulation: files(LONG_SIMULATIONS),
+  full: files(SLOW, LONG_SIMULATIONS),
   alone: files(ALONE),
 };
