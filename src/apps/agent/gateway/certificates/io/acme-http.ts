@@ -107,7 +107,10 @@ export function acmeHttp(
       "accept-language": "en",
       ...(body !== undefined && { "content-type": "application/jose+json" }),
     };
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    // The timer of `AbortSignal.timeout` would outlive the request, and with it a stopped gateway.
+    const deadline = new AbortController();
+    const { signal } = deadline;
+    const timer = setTimeout(() => deadline.abort(), TIMEOUT_MS).unref();
     try {
       // An error after the response headers also fails the response, which reports it.
       const sent = request(url, { method, headers, agent, signal }).on("error", () => undefined);
@@ -115,6 +118,8 @@ export function acmeHttp(
       return await readResponse(response);
     } catch (error) {
       throw signal.aborted ? new Error(`no response within ${TIMEOUT_MS / 1_000} s`) : error;
+    } finally {
+      clearTimeout(timer);
     }
   };
 }
