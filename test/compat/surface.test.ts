@@ -15,6 +15,11 @@ const ADVICE =
 /** Some fields appear only once traffic was reported or an alarm raised. Only a real break waits this long. */
 const ROUNDS = 45;
 
+function expectKept(name: Parameters<typeof recorded>[0], present: typeof commandLines): void {
+  expect(recorded(name)).not.toEqual([]);
+  expect(broken(name, present()), ADVICE).toEqual([]);
+}
+
 describe("nothing that was recorded is removed or changed:", () => {
   test("protos", () => {
     expect(brokenProtos()).toBe("");
@@ -23,11 +28,9 @@ describe("nothing that was recorded is removed or changed:", () => {
   test.each([
     ["commands", commandLines],
     ["settings", settingLines],
-    ["library", libraryLines],
-  ] as const)("%s", (name, present) => {
-    expect(recorded(name)).not.toEqual([]);
-    expect(broken(name, present()), ADVICE).toEqual([]);
-  });
+  ] as const)("%s", expectKept);
+
+  test("library [full]", () => expectKept("library", libraryLines));
 
   test.skipIf(findNatsServer() === undefined)(
     "JSON of commands and admin pages, and metrics [full]",

@@ -109,7 +109,7 @@ test("a server reads its file and its alarms again, and names what needs a resta
   expect(await page("/alarms")).toMatchObject({ channels: [{ name: "webhook" }] });
 }, 120_000);
 
-test("an agent that reopened its Watch for a reload does not delay drains after it has stopped", async () => {
+test("an agent that reopened its Watch for a reload does not delay drains after it has stopped [full]", async () => {
   const { listen: controlPlane, page } = await aControlPlane();
   const agent = await anAgent(controlPlane, "subscribe: [app]", { id: "caller" });
   const listed = async () => JSON.stringify(await page("/agents"));
@@ -121,7 +121,7 @@ test("an agent that reopened its Watch for a reload does not delay drains after 
   await waitUntil(async () => expect(await listed()).not.toContain("caller"));
 });
 
-test("an agent whose log reader has gone still reloads", async () => {
+test("an agent whose log reader has gone still reloads [full]", async () => {
   const [cwd, first, second] = [scratchFolder(), await anAddress(), await anAddress()];
   const write = (admin: string) =>
     writeFileSync(join(cwd, "weir.yaml"), `listen: 127.0.0.1:0\nadmin: ${admin}`);
@@ -139,7 +139,7 @@ test("an agent whose log reader has gone still reloads", async () => {
   expect(await weir.end("SIGTERM")).toBe(0);
 });
 
-test("a SIGHUP while the settings are being read is applied after the start", async () => {
+test("a SIGHUP while the settings are being read is applied after the start [full]", async () => {
   const cwd = scratchFolder();
   const file = join(cwd, "weir.yaml");
   execFileSync("mkfifo", [file]);

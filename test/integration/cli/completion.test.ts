@@ -73,14 +73,25 @@ async function offered(line: string, controlPlane = server): Promise<string[]> {
   return stdout.split("\n").filter((word) => word !== "");
 }
 
+async function expectOffers({ line, offers }: { line: string; offers: string[] }): Promise<void> {
+  // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
+  const sorted = async () => (await offered(line)).sort();
+  await waitUntil(async () => expect(await sorted()).toEqual([...offers].sort()), {
+    timeoutMs: 150_000,
+  });
+}
+
 test.each([
   { line: "weir d", offers: ["delete", "demo", "dev", "diff", "drain"] },
+  { line: "weir drain ", offers: ["films", "orders"] },
+])("bash completes `$line` to $offers", expectOffers);
+
+test.each([
   { line: "weir config ", offers: ["server", "agent", "gateway", "kubernetes", "help"] },
   { line: "weir drain --d", offers: ["--deadline"] },
   { line: "weir check --fail-on ", offers: ["error", "warning"] },
   { line: "weir services -o j", offers: ["json"] },
   { line: "weir completion ", offers: ["bash", "zsh", "fish"] },
-  { line: "weir drain ", offers: ["films", "orders"] },
   { line: "weir drain -o json o", offers: ["orders"] },
   { line: "weir drain orders ", offers: ["127.0.0.1:8081", "127.0.0.1:9091"] },
   // Bash replaces only what stands behind the last colon.
@@ -90,13 +101,7 @@ test.each([
   { line: "weir server --state-dir set", offers: ["settings", "setup"] },
   { line: "weir server --listen ", offers: [] },
   { line: "weir agent -- ls ", offers: [] },
-])("bash completes `$line` to $offers", async ({ line, offers }) => {
-  // Completion offers no names that take longer than a second, so a busy machine may need another Tab.
-  const sorted = async () => (await offered(line)).sort();
-  await waitUntil(async () => expect(await sorted()).toEqual([...offers].sort()), {
-    timeoutMs: 150_000,
-  });
-});
+])("bash completes `$line` to $offers [full]", expectOffers);
 
 test("without a control plane bash offers no names, and prints nothing into the line [full]", async () => {
   expect(await offered("weir drain ", "127.0.0.1:1")).toEqual([]);

@@ -1,7 +1,7 @@
 import type { Verb } from "../../../src/ports/authorizer.ts";
 
 /**
- * Every way into a control plane, and the right that it needs. access.test.ts and callers.test.ts fail for one that is
+ * Every way into a control plane, and the right that it needs. access.full.test.ts and callers.full.test.ts fail for one that is
  * missing. A request that names `orders` needs its right for that service, and any other for all.
  */
 

@@ -101,7 +101,7 @@ async function openStream({ address }: SecureServer) {
   return { ends };
 }
 
-test("a swap, half done for a while, refuses none of hundreds of connections and ends no stream", async () => {
+test("a swap, half done for a while, refuses none of hundreds of connections and ends no stream [full]", async () => {
   const server = await aSecureServer({ tls: live });
   const stream = await openStream(server);
   const clients = connecting(server.address);
