@@ -27,7 +27,7 @@ export const traefikBinary = () => condaProgram("traefik", "3.7.1");
 export function registryFailover(scale: Scale, say: (line: string) => void): Promise<Run> {
   const steadyMs = scale.isSmall ? 2_000 : STEADY_MS;
   return Stage.run(say, async (stage) => {
-    const { replicas, ports } = await startReplicas(stage);
+    const { replicas, ports } = await startReplicas(stage, scale);
     const consul = await balancer(stage, ports);
     const port = await freePort();
     const [failing] = await Promise.all(
@@ -119,7 +119,7 @@ class ListCheck {
   }
 }
 
-async function startReplicas(stage: Stage) {
+async function startReplicas(stage: Stage, { settleAfter }: Scale) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
   const ports = [await freePort(), await freePort(), await freePort()] as const;
@@ -128,6 +128,7 @@ async function startReplicas(stage: Stage) {
       ...{
         id: `replica-${at + 1}`,
         nats: nats.url,
+        settleAfter,
         args: ["--consul", `127.0.0.1:${port}`],
         cut() {},
         heal() {},
