@@ -1,6 +1,7 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
+import { LongestFirst } from "./test/support/harness/longest-first.ts";
 import { SuiteReporter } from "./test/support/harness/suite-reporter.ts";
 import { PROJECTS } from "./test/support/harness/test-projects.ts";
 
@@ -46,6 +47,7 @@ const resolve = {
 export default defineConfig({
   test: {
     reporters: ["default", new SuiteReporter()],
+    sequence: { sequencer: LongestFirst },
     // The default leaves one core to the runner, which is half of a small machine.
     maxWorkers: Math.max(2, availableParallelism() - 1),
     projects: [

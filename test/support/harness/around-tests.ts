@@ -1,7 +1,14 @@
 /** Vitest loads this file before each test file. Every test, and every file with its `beforeAll`, gets a fixture and a leak check. */
+import { join } from "node:path";
 import { aroundAll, aroundEach, vi } from "vitest";
 import { Fixture } from "./fixture.ts";
 import { LeakCheck } from "./leak-check.ts";
+
+// Compiling is a fifth of the start of `weir`, and most of the start of a program in TypeScript.
+process.env["NODE_COMPILE_CACHE"] ??= join(
+  import.meta.dirname,
+  "../../../node_modules/.cache/compiled",
+);
 
 async function withFixture(run: () => Promise<void>): Promise<void> {
   const [fixture, leaks] = [new Fixture(), new LeakCheck()];

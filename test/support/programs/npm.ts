@@ -15,7 +15,9 @@ export function terminalEnvironment(more: Record<string, string> = {}): Record<s
       entry[1] !== undefined && !OF_THE_OUTER_NPM.test(entry[0]),
   );
   const PATH = `${dirname(process.execPath)}:${process.env["PATH"] ?? ""}`;
-  return { ...Object.fromEntries(inherited), PATH, ...more };
+  // The tests' compile cache would keep an entry for every file of every temporary installation.
+  const { NODE_COMPILE_CACHE: _, ...kept } = Object.fromEntries(inherited);
+  return { ...kept, PATH, ...more };
 }
 
 /** Runs a program to its end. @returns standard output. @throws Error with both streams. */

@@ -1,0 +1,30 @@
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+
+/** Each takes many times as long as the average file of its suite. */
+const LONGEST = [
+  "package-from-checkout.full",
+  "upgrade.full",
+  "own-nats.full",
+  "failing-starts.full",
+  "runtimes.full",
+  "compat/clients.full",
+  "lost-quorum.full",
+  "outcomes.full",
+  "registry-failover.full",
+  "integration/alarms/alarms",
+  "integration/cluster/leader",
+  "example-agent",
+];
+
+/**
+ * In a fresh clone, vitest knows no durations and starts the largest files first. A long file that starts last leaves the other
+ * workers idle for minutes.
+ */
+export class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const isLong = ({ moduleId }: TestSpecification): boolean =>
+      LONGEST.some((name) => moduleId.endsWith(`/${name}.test.ts`));
+    const sorted = await super.sort(files);
+    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+  }
+}
