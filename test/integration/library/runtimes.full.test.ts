@@ -37,7 +37,11 @@ test.each([
   async (_, ...of) => {
     const { node, undici } = await installed(...of);
     const { PATH, HOME, TMPDIR } = process.env;
-    const env = { PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici };
+    const env = {
+      ...{ PATH: dirname(node) + delimiter + PATH, HOME, TMPDIR, WEIR_TEST_UNDICI: undici },
+      // This test has one of the suite's workers, and each further one would load all modules again.
+      VITEST_MAX_WORKERS: "1",
+    };
     const results = new Results();
     const args = ["--project=unit", "--project=integration", "--project=isolated", ...TESTS];
     await runVitest(args, { node, env, onEvent: (event) => results.add(event) });
