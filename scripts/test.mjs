@@ -1,6 +1,7 @@
 /**
- * `npm test` runs the quick tests, and `npm run test:full` (`--full`) runs the check and all other tests. Both print their progress,
+ * `npm test` runs the quick tests, and `npm run test:full` (`--full`) runs all other tests and the static checks. Both print their progress,
  * then the skipped and failed tests, and last the line `N passed, N failed, N skipped`. `--verbose` also prints the log.
+ * `--coverage` also fails if the unit and contract tests cover too little of `core`; vitest.config.ts has the thresholds.
  */
 import {
   appendFileSync,
@@ -15,12 +16,12 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
-import { runCheck } from "./check.mjs";
 import { findProgram, programsOfSuite } from "./pinned-programs.ts";
 import { environment, root } from "./run-step.mjs";
 import { ALLOWED_SKIPS } from "./test/allowed-skips.ts";
 import { Results } from "./test/results.ts";
 import { runVitest } from "./test/run-vitest.ts";
+import { runStaticChecksWhenIdle } from "./test/static-checks.ts";
 
 /** Ends the title of a test of `test:full` in a file of quick tests. */
 const MARK = /\[full\]/;
@@ -30,9 +31,10 @@ const FULL_PROJECTS = ["long-simulation", "full", "alone"];
 /** Each step prints this many lines, however slow the machine is. */
 const PROGRESS_LINES = 8;
 
-const USAGE = "Usage: npm test [-- --verbose]. To run some of the tests: npx vitest run PATH\n";
+const USAGE =
+  "Usage: npm test [-- --verbose --coverage]. To run some of the tests: npx vitest run PATH\n";
 
-const { full: isFull, verbose: isVerbose } = flags();
+const { full: isFull, verbose: isVerbose, coverage: isCovered } = flags();
 const logName = `node_modules/.cache/weir-tests/${isFull ? "full" : "quick"}.log`;
 const logPath = join(root, logName);
 const results = new Results();
@@ -42,7 +44,10 @@ const print = (text) => process.stdout.write(text);
 function flags() {
   const flag = { type: "boolean", default: false };
   try {
-    const { values } = parseArgs({ options: { full: flag, verbose: flag, help: flag } });
+    const { values } = parseArgs({
+      options: { full: flag, verbose: flag, coverage: flag, help: flag },
+    });
+    if (values.full && values.coverage) throw new Error("Only npm test measures coverage.");
     if (!values.help) return values;
     process.stdout.write(USAGE);
     process.exit(0);
@@ -69,8 +74,18 @@ function quickSteps() {
   const computing = ["unit", "contract", "simulation"];
   // Named by exclusion, so that no project is forgotten.
   const others = [...computing, ...FULL_PROJECTS].map((name) => `!${name}`);
+  // Under coverage, simulations take many times as long.
+  const covered = [
+    [
+      "Unit and contract tests, with coverage",
+      [...projects("unit", "contract"), "--coverage", ...unmarked],
+    ],
+    ["Simulation tests", [...projects("simulation"), ...unmarked]],
+  ];
   return [
-    ["Unit, contract and simulation tests", [...projects(...computing), ...unmarked]],
+    ...(isCovered
+      ? covered
+      : [["Unit, contract and simulation tests", [...projects(...computing), ...unmarked]]]),
     ["Integration tests", [...projects(...others), ...unmarked]],
   ];
 }
@@ -87,7 +102,6 @@ function fullSteps() {
       [...projects(...FULL_PROJECTS.map((name) => `!${name}`)), ...pattern, ...marked],
     ],
     ["Slow tests", projects("long-simulation", "full")],
-    ["Tests that run alone", projects("alone")],
   ];
 }
 
@@ -133,16 +147,20 @@ for (const { name, version } of programsOfSuite(isFull).filter((one) => !findPro
   print(
     `${name} ${version} is not installed, so its tests are skipped. The set-up needs Go or access to github.com to get it.\n`,
   );
-if (isFull) {
-  // `npm test` counts the check's tests. Here they run for their coverage.
-  for (const name of await runCheck({ isCovered: true }))
-    results.add({ type: "failed", file: "npm run check", name, cause: "Its report is above." });
-}
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
   process.on(signal, () => interruption.abort(signal));
 process.stdout.on("error", ({ code }) => interruption.abort(code));
 for (const [title, args] of isFull ? fullSteps() : quickSteps())
   if (!interruption.signal.aborted) await runStep(title, args);
+if (isFull && !interruption.signal.aborted) {
+  // One test at a time leaves most of the machine idle.
+  const checks = runStaticChecksWhenIdle(interruption.signal);
+  await runStep("Tests that run alone", projects("alone"));
+  const { isGood, report } = await checks;
+  print(`Static checks\n${report}`);
+  const failure = { file: "npm run check", name: "static checks", cause: "Their report is above." };
+  if (!isGood) results.add({ type: "failed", ...failure });
+}
 if (interruption.signal.aborted) {
   const name = `The run was interrupted by ${interruption.signal.reason}`;
   results.add({ type: "failed", file: "", name, cause: "The remaining tests did not run." });
