@@ -8,64 +8,16 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { connect, type StreamInfo } from "nats";
 import { describe, expect, onTestFinished, test } from "vitest";
-import {
-  findProgram,
-  installProgram,
-  NATS_SERVER,
-  OLD_NATS_SERVER,
-} from "../../../scripts/pinned-programs.ts";
-import { freePorts } from "../../support/harness/free-port.ts";
-import { scratchFolder } from "../../support/harness/scratch-folder.ts";
+import { findProgram, OLD_NATS_SERVER } from "../../../scripts/pinned-programs.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { findNatsServer, NatsServerProcess } from "../../support/nats/nats-server.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
-
-/** Only ends a wait for what never comes. */
-const LIMIT_MS = 90_000;
+import { aSite, LIMIT_MS } from "./own-nats-site.ts";
 
 const natsFlag = `--nats-program=${findNatsServer()}`;
-
-/** Replicas on loopback, each in a folder of its name, and their operator's commands. */
-async function aSite() {
-  const cwd = scratchFolder();
-  const env = { PATH: dirname(await installProgram(NATS_SERVER)) };
-  const ports = {
-    a: await freePorts(4),
-    b: await freePorts(4),
-    c: await freePorts(4),
-    d: await freePorts(4),
-    e: await freePorts(4),
-  };
-  type Id = keyof typeof ports;
-  const at = (id: Id, offset = 0) => `127.0.0.1:${ports[id] + offset}`;
-  const weir = async (...args: string[]): Promise<string> => {
-    const command = new WeirProcess(args, { cwd });
-    if ((await command.exited) !== 0) throw new Error(command.stderr);
-    return command.stdout;
-  };
-  const ask = (id: Id, ...args: string[]) =>
-    waitUntil(args.join(" "), () => weir(...args, "--server", at(id)), { timeoutMs: LIMIT_MS });
-  const start = (id: Id, ...more: string[]): WeirProcess => {
-    const places = ["--listen", at(id), "--admin", at(id, 1), "--state-dir", id];
-    const args = ["server", "--replica-id", id, "--settle-after=0s", ...places, ...more];
-    const server = new WeirProcess(args, { cwd, env });
-    return server;
-  };
-  const found = async (...more: string[]): Promise<string> => {
-    const args = ["--cluster", "--state-dir=a", "--advertise", at("a"), "-o", "json", ...more];
-    return JSON.parse(await weir("init", ...args)).cluster.token;
-  };
-  const apply = (id: Id, name: string, timeout: string) => {
-    const route = { kind: "Route", name, spec: { rules: [{ timeout }] } };
-    writeFileSync(join(cwd, "route.yaml"), JSON.stringify(route, undefined, 2));
-    return ask(id, "apply", "-f", "route.yaml");
-  };
-  const resources = async (id: Id) => JSON.parse(await ask(id, "get", "-o", "json"));
-  return { cwd, at, weir, ask, start, found, apply, resources };
-}
 
 /** The files of a replica's NATS server. */
 function natsMemberOf(
@@ -119,20 +71,6 @@ describe.skipIf(!findNatsServer())("a cluster that runs its own NATS", () => {
       expect(await resources("a")).toEqual(before);
       await apply("a", "orders", "2s");
     },
-  );
-
-  test(
-    "starts as one replica, which says that it would not survive a loss",
-    async () => {
-      const { start, found, ask, weir } = await aSite();
-      await found();
-      await expect(weir("server", "--state-dir=a", "--nats=127.0.0.1:1")).rejects.toThrow(
-        "runs a NATS server itself",
-      );
-      await start("a").line(/connected to NATS/);
-      expect(await ask("a", "members")).toContain("any one machine: no: it has 1 of 3 replicas");
-    },
-    LIMIT_MS,
   );
 
   test(

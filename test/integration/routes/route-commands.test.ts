@@ -34,7 +34,7 @@ spec:
       timeout: 2s
 `;
 
-test("apply warns of what is not meant, explain names a request's rule, and a bad document changes nothing", async () => {
+test("apply warns of what is not meant, explain names a request's rule, and a bad document changes nothing [full]", async () => {
   const { mesh, terminal } = await anOperator();
   const agent = await anAgent(mesh.address, "subscribe: [orders]");
   terminal.write("route.yaml", ROUTE);
@@ -95,7 +95,7 @@ test("a rollout without requests is stalled, and an operator ends it", async () 
 
 const example = (name: string) => readFileSync(repositoryFile(`examples/rollout/${name}`), "utf8");
 
-test("the shell steps of both pipelines promote a good version, and remove a bad one", async () => {
+test("the shell steps of both pipelines promote a good version, and remove a bad one [full]", async () => {
   const steps = Array.from(example("Jenkinsfile").matchAll(/ sh '(.*)'/g), ([, line = ""]) => line);
   const ofGithub: { run?: string }[] = parse(example("github-actions.yml")).jobs.rollout.steps;
   expect(ofGithub.flatMap(({ run }) => run ?? [])).toEqual(steps);
