@@ -51,9 +51,6 @@ export function alarms({ alarms: scale }: Scale, say: (line: string) => void): P
   });
 }
 
-/** True whenever other programs keep the replicas from a core, so they are no false alarms. */
-const OF_THE_MACHINE: ReadonlySet<string> = new Set(["WeirReplicaOverloaded"]);
-
 /** A job of its own, because it speaks TLS; the alerts know it by its label. */
 function scrapeOf(adminAddress: string): object {
   return {
@@ -115,7 +112,7 @@ async function tried(stage: Stage, fault: Fault, told: Told): Promise<Trial> {
   ]);
   const hasResolved = ended.every(Number.isFinite);
   const all = [...told.prometheus.take(), ...told.weir.take()];
-  const others = all.filter((one) => one !== alert && one !== rule && !OF_THE_MACHINE.has(one));
+  const others = all.filter((one) => one !== alert && one !== rule);
   const seconds = firedMs.map((ms) => `${(ms / 1_000).toFixed(0)} s`).join(" and ");
   const more = others.length === 0 ? "" : `; also ${others.join(", ")}`;
   stage.note(`${name}: told after ${seconds}${hasResolved ? "" : ", not resolved"}${more}`);

@@ -157,8 +157,6 @@ function faultsOf(
       faults.push(`${outcome}: ${truth} of ${all}, and a share of ${share} in weir stat`);
   }
   const fired = new Set(alerts.flatMap((one) => (one.service === service ? one.name : [])));
-  // They depend on the machine.
-  for (const name of ["WeirServiceSlow", "service-slow"]) fired.delete(name);
   const [got, wanted] = [[...fired].sort().join(), alertsFor(counts, situation.isGone).join()];
   if (got !== wanted) faults.push(`fires [${got}] instead of [${wanted}]`);
   const failing = protocol === "grpc" ? "shop.Orders/Fail INTERNAL" : "GET /Fail/:id 500";
