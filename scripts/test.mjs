@@ -26,7 +26,7 @@ import { runStaticChecksWhenIdle } from "./test/static-checks.ts";
 /** Ends the title of a test of `test:full` in a file of quick tests. */
 const MARK = /\[full\]/;
 
-const FULL_PROJECTS = ["long-simulation", "full", "alone"];
+const FULL_PROJECTS = ["long-simulation", "full", "isolated", "alone"];
 
 /** Each step prints this many lines, however slow the machine is. */
 const PROGRESS_LINES = 8;
@@ -101,7 +101,7 @@ function fullSteps() {
       "Tests marked [full]",
       [...projects(...FULL_PROJECTS.map((name) => `!${name}`)), ...pattern, ...marked],
     ],
-    ["Slow tests", projects("long-simulation", "full")],
+    ["Slow tests", projects("long-simulation", "full", "isolated")],
   ];
 }
 

@@ -158,7 +158,7 @@ test.each(["weir:Orders", "weir:orders:8080", "weir://orders", "weir:/orders", "
   },
 );
 
-test("what the user says of methods counts, with the user's durations [full]", async () => {
+test("what the user says of methods counts, with the user's durations", async () => {
   const [a] = await echoServers("a");
   const mesh = new ChannelMesh();
   mesh.open();
@@ -171,7 +171,7 @@ test("what the user says of methods counts, with the user's durations [full]", a
   expect(await client.say("hold")).toMatch(/^4: Deadline exceeded/);
 });
 
-test("a channel that went idle wakes up with the endpoints of then [full]", async () => {
+test("a channel that went idle wakes up with the endpoints of then", async () => {
   const [a, b] = await echoServers("a", "b");
   const mesh = new ChannelMesh();
   mesh.open();

@@ -77,7 +77,9 @@ async function expectLibraryWorks(project: string, controlPlane: string): Promis
     await mesh.close();`;
   writeFileSync(join(project, "program.ts"), text);
   const options = ["--module", "NodeNext", "--target", "ES2022", "--strict", "program.ts"];
-  await runIn(project, repositoryFile("node_modules/.bin/tsc"), ["--ignoreConfig", ...options]);
+  // package.full.test.ts checks the declarations themselves.
+  const tsc = repositoryFile("node_modules/.bin/tsc");
+  await runIn(project, tsc, ["--ignoreConfig", "--skipLibCheck", ...options]);
   expect(await runIn(project, process.execPath, ["program.js"])).toBe("served\n");
 }
 

@@ -43,7 +43,7 @@ test("a library program serves and fetches with its identity", async () => {
 }, 60_000);
 
 test.each(["grpc", "http1"] as const)(
-  "calls of %s pass in strict mode, and none fails while both sides renew [full]",
+  "calls of %s pass in strict mode, and none fails while both sides renew",
   async (protocol) => {
     const { web, orders, identities } = await joinedLibraries();
     const [server] = await echoServers("ok");

@@ -16,8 +16,8 @@ const UNCOVERED = ["src/data-plane/upstream/explained-picks.test.ts"];
 
 /** Integration tests that need a process in which the library has never been loaded. */
 const PRISTINE = [
-  "test/integration/library/grpc-mesh-open-close.test.ts",
-  "test/integration/security/mutual-tls-library.test.ts",
+  "test/integration/library/grpc-mesh-open-close.full.test.ts",
+  "test/integration/security/mutual-tls-library.full.test.ts",
 ];
 
 function files(include: string[], exclude: string[] = []) {
@@ -25,16 +25,13 @@ function files(include: string[], exclude: string[] = []) {
 }
 
 export const PROJECTS = {
-  unit: files(
-    ["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"],
-    [...UNCOVERED, ...FULL, ...PRISTINE],
-  ),
+  unit: files(["src/**/*.test.ts", "test/{support,fuzz}/**/*.test.ts"], [...UNCOVERED, ...FULL]),
   contract: files(["test/contract/**/*.test.ts"], FULL),
   simulation: files(["test/simulation/**/*.test.ts", ...UNCOVERED], FULL),
-  integration: files(["test/{integration,compat}/**/*.test.ts"], [...FULL, ...PRISTINE]),
+  integration: files(["test/{integration,compat}/**/*.test.ts"], FULL),
   isolated: files(PRISTINE),
   e2e: files(["test/e2e/**/*.test.ts"], FULL),
   longSimulation: files(LONG_SIMULATIONS),
-  full: files(SLOW, LONG_SIMULATIONS),
+  full: files(SLOW, [...LONG_SIMULATIONS, ...PRISTINE]),
   alone: files(ALONE),
 };
