@@ -1,7 +1,8 @@
 /**
  * `npm run check` runs the static checks and the unit tests. It continues after a failed step, and ends
- * with a list of the failed ones. `--static` leaves out the tests.
+ * with a list of the failed ones. `--background` runs only the static checks, at the lowest priority.
  */
+import { constants, setPriority } from "node:os";
 import { staticSteps } from "./check-steps.mjs";
 import { environment } from "./run-step.mjs";
 import { Results } from "./test/results.ts";
@@ -32,8 +33,12 @@ async function runStep(step) {
   return result.isGood;
 }
 
+// Static checks depend on no timer, so waiting for the CPU cannot change their result.
+const isBackground = process.argv.includes("--background");
+if (isBackground) setPriority(constants.priority.PRIORITY_LOW);
+
 // The longest steps start first, so that the others fill the time beside them.
-const waiting = [...(process.argv.includes("--static") ? [] : [testStep]), ...staticSteps];
+const waiting = [...(isBackground ? [] : [testStep]), ...staticSteps];
 const failures = [];
 const worker = async () => {
   for (let step = waiting.shift(); step !== undefined; step = waiting.shift()) {

@@ -16,11 +16,12 @@ export const environment = {
  *
  * @returns its exit code (1 when it could not start or was killed), standard output, and both streams together.
  */
-export function runCommand(command, args) {
+export function runCommand(command, args, { signal } = {}) {
   return new Promise((resolve) => {
     const child = spawn(command, args, {
       cwd: root,
       env: environment,
+      signal,
       stdio: ["ignore", "pipe", "pipe"],
     });
     let stdout = "";

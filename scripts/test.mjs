@@ -17,11 +17,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs, stripVTControlCharacters } from "node:util";
 import { findProgram, programsOfSuite } from "./pinned-programs.ts";
-import { environment, root } from "./run-step.mjs";
+import { environment, root, runCommand } from "./run-step.mjs";
 import { ALLOWED_SKIPS } from "./test/allowed-skips.ts";
 import { Results } from "./test/results.ts";
 import { runVitest } from "./test/run-vitest.ts";
-import { runStaticChecksWhenIdle } from "./test/static-checks.ts";
 
 /** Ends the title of a test of `test:full` in a file of quick tests. */
 const MARK = /\[full\]/;
@@ -154,12 +153,14 @@ for (const [title, args] of isFull ? fullSteps() : quickSteps())
   if (!interruption.signal.aborted) await runStep(title, args);
 if (isFull && !interruption.signal.aborted) {
   // One test at a time leaves most of the machine idle.
-  const checks = runStaticChecksWhenIdle(interruption.signal);
+  const checks = runCommand(process.execPath, ["scripts/check.mjs", "--background"], {
+    signal: interruption.signal,
+  });
   await runStep("Tests that run alone", projects("alone"));
-  const { isGood, report } = await checks;
-  print(`Static checks\n${report}`);
+  const { code, everything } = await checks;
+  print(`Static checks\n${everything}`);
   const failure = { file: "npm run check", name: "static checks", cause: "Their report is above." };
-  if (!isGood) results.add({ type: "failed", ...failure });
+  if (code !== 0) results.add({ type: "failed", ...failure });
 }
 if (interruption.signal.aborted) {
   const name = `The run was interrupted by ${interruption.signal.reason}`;
