@@ -3,7 +3,7 @@
 /** `npm run test:full` runs these files, and in other files the tests whose titles end in `[full]`. */
 const SLOW = ["{src,test}/**/*.full.test.ts"];
 
-/** It also runs these files, one at a time. They send more than 100 requests a second, or fail if a program reports a busy machine. */
+/** It also runs these files, one at a time. They generate load, or fail if a program reports a busy machine. */
 const ALONE = ["{src,test}/**/*.alone.test.ts"];
 
 /** These files only compute, so they would starve the servers of the other slow tests. */
