@@ -109,6 +109,23 @@ test("slow start ramps a new instance in ten steps, and again after it was unhea
   expect(ramp()).toEqual(steps);
 });
 
+test("slow start ramps an instance with the weight 1, and then restores the weights", () => {
+  const clock = new FakeClock();
+  const plane = aControlPlane(clock);
+  register(plane, "old", { weight: 1 });
+  clock.advance(60_000);
+  configure(plane, { slowStartMs: 20_000 });
+  register(plane, "new", { weight: 1 });
+  const shares = new Set<number>();
+  for (let second = 0; second < 22; second++) {
+    const { old = 0, new: fresh = 0 } = weightsAt(plane);
+    shares.add(fresh / old);
+    clock.advance(1_000);
+  }
+  expect([...shares]).toEqual([0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 1]);
+  expect(weightsAt(plane)).toEqual({ old: 1, new: 1 });
+});
+
 test("weights follow load with at most one update a second, and are static without recent figures", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);

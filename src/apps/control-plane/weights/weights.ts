@@ -11,6 +11,7 @@ import type { Traffic } from "../traffic/traffic.ts";
 import {
   baseWeight,
   explainWeight,
+  scaleFor,
   startFactor,
   type WeightParts,
   type WeightSettings,
@@ -39,6 +40,8 @@ export class Weights implements RegistryObserver {
   readonly #controller: LoadController;
   /** Services with a new factor, or with an instance in its slow start. */
   #due = new Set<ServiceKey>();
+  /** The services whose weights are multiplied now. */
+  readonly #scales = new Map<ServiceKey, number>();
   /** When an instance last became healthy after it was not, as wall time. */
   readonly #recoveredAtMs = new WeakMap<InstanceRecord, number>();
 
@@ -69,6 +72,7 @@ export class Weights implements RegistryObserver {
     const settings = { ...(this.#settings.get(key) ?? PLAIN), ...change };
     if (Object.values(settings).some(Boolean)) this.#settings.set(key, settings);
     else if (!this.#settings.delete(key)) return;
+    this.#rescale(key);
     this.#options.discovery.reweigh(key);
     this.#options.discovery.publish();
   }
@@ -76,6 +80,14 @@ export class Weights implements RegistryObserver {
   upserted(record: InstanceRecord, former: EndpointState | undefined): void {
     if (former === "unhealthy" && record.endpoint.state === "healthy")
       this.#recoveredAtMs.set(record, this.#options.clock.wallMs());
+    const { key } = record.service;
+    const settings = this.#settings.get(key);
+    if (settings === undefined || this.#scales.has(key)) return;
+    if (scaleFor([this.#partsOf(key, record.endpoint, settings)]) === 1) return;
+    // Without the other instances' new weights, this one would get its full share at first.
+    if (!this.#rescale(key)) return;
+    this.#options.discovery.reweigh(key);
+    this.#options.discovery.publish();
   }
 
   removed({ service, id }: InstanceRecord): void {
@@ -104,7 +116,7 @@ export class Weights implements RegistryObserver {
     const settings = this.#settings.get(key);
     if (settings === undefined) return endpoint.weight;
     const parts = this.#partsOf(key, endpoint, settings);
-    if (parts.startFactor < 1) this.#due.add(key);
+    if (parts.startFactor < 1 || this.#scales.has(key)) this.#due.add(key);
     return weightOf(parts);
   }
 
@@ -114,7 +126,20 @@ export class Weights implements RegistryObserver {
       ...baseWeight(endpoint, settings),
       loadFactor: isAuto ? this.#controller.factorOf(key, endpoint) : undefined,
       startFactor: slowStartMs === 0 ? 1 : startFactor(this.#ageMs(key, endpoint), slowStartMs),
+      scale: this.#scales.get(key) ?? 1,
     };
+  }
+
+  /** @returns whether the weights of the service are multiplied from now on */
+  #rescale(key: ServiceKey): boolean {
+    const settings = this.#settings.get(key) ?? PLAIN;
+    const service =
+      settings.slowStartMs === 0 ? undefined : this.#options.registry.services.get(key);
+    const records = [...(service?.records.values() ?? [])];
+    const scale = scaleFor(records.map(({ endpoint }) => this.#partsOf(key, endpoint, settings)));
+    if (scale === 1) this.#scales.delete(key);
+    else this.#scales.set(key, scale);
+    return scale > 1;
   }
 
   /** From its first registration, which all replicas know alike, or from its recovery. */
@@ -131,7 +156,10 @@ export class Weights implements RegistryObserver {
     const due = this.#due;
     if (due.size === 0) return;
     this.#due = new Set();
-    for (const key of due) this.#options.discovery.reweigh(key);
+    for (const key of due) {
+      this.#rescale(key);
+      this.#options.discovery.reweigh(key);
+    }
     this.#options.discovery.publish();
   }
 }

@@ -5,6 +5,9 @@ import type { ExplainedWeight, WeightSource } from "../../../../core/model/weigh
 /** Each step of a slow start is an update for every client. */
 const SLOW_START_STEPS = 10;
 
+/** From this weight on, rounding changes a step of a slow start by at most a tenth. */
+const SMALL_WEIGHT = 50;
+
 /** The weight of the instances that have all of these labels. */
 export interface LabelWeight {
   readonly match: Readonly<Record<string, string>>;
@@ -32,6 +35,8 @@ export interface WeightParts {
   /** `undefined` without a current measurement. */
   readonly loadFactor: number | undefined;
   readonly startFactor: number;
+  /** Multiplies all weights of the service. Default: 1. */
+  readonly scale?: number;
 }
 
 export function baseWeight(
@@ -55,14 +60,31 @@ export function startFactor(ageMs: number, slowStartMs: number): number {
   return Math.max(1, Math.floor((SLOW_START_STEPS * ageMs) / slowStartMs)) / SLOW_START_STEPS;
 }
 
+/**
+ * Weights are integers, so a small one has no room for the steps of a slow start. Multiplying all weights of the service
+ * makes room and keeps their proportions.
+ *
+ * @param parts of all instances of the service
+ */
+export function scaleFor(parts: readonly WeightParts[]): number {
+  const isTooCoarse = ({ base, startFactor }: WeightParts): boolean =>
+    startFactor < 1 && base < SMALL_WEIGHT && base % SLOW_START_STEPS !== 0;
+  if (!parts.some(isTooCoarse)) return 1;
+  const largest = parts.reduce(
+    (most, { base, loadFactor = 1 }) => Math.max(most, base * loadFactor),
+    1,
+  );
+  return Math.max(1, Math.min(SLOW_START_STEPS, Math.floor(MAX_WEIGHT / largest)));
+}
+
 /** Only a registration or an operator makes a weight 0, which takes an instance out. */
-export function weightOf({ base, loadFactor = 1, startFactor }: WeightParts): number {
+export function weightOf({ base, loadFactor = 1, startFactor, scale = 1 }: WeightParts): number {
   if (base === 0) return 0;
-  return Math.min(MAX_WEIGHT, Math.max(1, Math.round(base * loadFactor * startFactor)));
+  return Math.min(MAX_WEIGHT, Math.max(1, Math.round(base * scale * loadFactor * startFactor)));
 }
 
 export function explainWeight(parts: WeightParts, isAuto: boolean): ExplainedWeight {
-  const { base, source, rule, loadFactor, startFactor } = parts;
+  const { base, source, rule, loadFactor, startFactor, scale = 1 } = parts;
   const labels = Object.entries(rule?.match ?? {}).map((pair) => pair.join("="));
   const origin = {
     registration: "registered",
@@ -73,5 +95,6 @@ export function explainWeight(parts: WeightParts, isAuto: boolean): ExplainedWei
   if (loadFactor !== undefined) why.push(`x ${loadFactor.toFixed(2)} by load`);
   else if (isAuto) why.push("no recent load figures");
   if (startFactor < 1) why.push(`x ${startFactor} in slow start`);
+  if (scale > 1) why.push(`x ${scale} for all instances during a slow start`);
   return { weight: weightOf(parts), source, why: why.join(", ") };
 }
