@@ -4,7 +4,7 @@
  * when its process ends.
  */
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
+import net, { connect, createServer } from "node:net";
 import type { HostPort } from "../../core/model/host-port.ts";
 
 const pathOf = ({ host, port }: HostPort): string => `\0weir-port-${host}:${port}`;
@@ -22,11 +22,23 @@ export function reservePort(bound: HostPort): () => void {
       retry = setTimeout(() => server.listen(pathOf(bound)), RETRY_MS).unref();
   });
   server.listen(pathOf(bound));
+  const placeholder = bindWithoutListening(bound);
   return () => {
+    if (!isReleased) placeholder?.close();
     isReleased = true;
     clearTimeout(retry);
     server.close();
   };
+}
+
+/** The kernel gives a bound port to no outgoing connection, and refuses connections to it while no socket listens. */
+function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
+  try {
+    return new net.BoundSocket({ ...bound, reusePort: true });
+  } catch {
+    // Node has this class since 24.19. Without it, the listener retries until the port is free again.
+    return undefined;
+  }
 }
 
 /** @throws an error with the code EADDRINUSE if a suspended listener has this address, or this port on all addresses */
