@@ -3,6 +3,7 @@ import type { ProbePlan } from "../client/health-monitor.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { AUTO, LOOPBACK } from "../client/own-address.ts";
 import type { SettingViolation } from "../config/parse-settings.ts";
+import { readStatusRanges } from "../core/health/status-ranges.ts";
 import { withoutBrackets, withoutPort } from "../core/model/host-port.ts";
 import type { Address, Locality, Port, ServiceDefaults } from "../core/model/instance.ts";
 import { NO_METADATA } from "../core/model/instance.ts";
@@ -116,6 +117,7 @@ export function probePlan(probe: ProbeSettings, host: string, port: number): Pro
     target = {
       ...{ kind: "http", ...named, path: http },
       ...(lists.length > 0 && { headers: Object.fromEntries(lists) }),
+      ...(probe.statuses !== undefined && { statuses: readStatusRanges(probe.statuses) }),
       ...(probe.tls && { tls: { serverName: withoutPort(probe.host ?? host), isTrusted: true } }),
     };
   else if (grpc !== undefined) target = { kind: "grpc", ...named, service: grpc };
@@ -145,6 +147,9 @@ function violationsOf(
   }
   if (probe?.http === undefined && (probe?.tls ?? probe?.headers) !== undefined) {
     found.push({ path: [...path, "probe"], description: "tls and headers need http" });
+  }
+  if (probe?.http === undefined && probe?.statuses !== undefined) {
+    found.push({ path: [...path, "probe"], description: "statuses needs http" });
   }
   if (instance.address.kind === "unix" && probe !== undefined && probe.none !== true) {
     const description = "unix sockets cannot be probed yet; set { none: true }";

@@ -5,6 +5,7 @@ import { idField, nameField, oneOf, serviceField, wholeNumber } from "../config/
 import { isHashOn, readBalancing } from "../core/balancing/balancing.ts";
 import { DEFAULT_POLICY } from "../core/balancing/policy.ts";
 import { CLOSE_OCCASIONS } from "../core/balancing/unwanted-connections.ts";
+import { readStatusRanges } from "../core/health/status-ranges.ts";
 
 /** Node's timers take at most 31 bits of milliseconds. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
@@ -31,6 +32,15 @@ const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
 });
 
+/** `200`, `200-299,401` or a list of such entries. */
+export const statusesField = z
+  .union([z.string(), z.number(), z.array(z.union([z.string(), z.number()]))])
+  .transform(String)
+  .refine((text) => readStatusRanges(text) !== undefined, {
+    error: ({ input }) =>
+      `${JSON.stringify(input)} must list HTTP statuses from 200 to 599, like 200 or 200-299,401`,
+  });
+
 /** The defaults notice a dead process within 7 s, at the cost of a probe every 2 s. */
 export const probeSchema = z.strictObject({
   http: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
@@ -50,6 +60,8 @@ export const probeSchema = z.strictObject({
       z.string().regex(/^[\t\x20-\x7e]*$/, { error: "must be one line of ASCII" }),
     )
     .optional(),
+  // For `http`. Default: 200-399.
+  statuses: statusesField.optional(),
   // Default: the instance's first port.
   port: wholeNumber(1, 65_535).optional(),
   interval: timeout.default(2_000),

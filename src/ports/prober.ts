@@ -1,10 +1,12 @@
+import type { StatusRange } from "../core/health/status-ranges.ts";
+
 /** The Host or `:authority` of a probe, for servers that check it. */
 interface NamedTarget {
   /** The same as in requests through the mesh. Defaults to host and port. */
   readonly authority?: string;
 }
 
-/** A request for `path`; any status from 200 to 399 is healthy. */
+/** A request for `path`. */
 export interface HttpProbeTarget extends NamedTarget {
   readonly kind: "http";
   readonly host: string;
@@ -15,6 +17,8 @@ export interface HttpProbeTarget extends NamedTarget {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, readonly string[]>>;
   readonly body?: string;
+  /** The healthy statuses. Default: 200 to 399. */
+  readonly statuses?: readonly StatusRange[] | undefined;
   /** Speaks TLS. Default: plaintext. */
   readonly tls?: {
     /** In the certificate. */

@@ -1,13 +1,10 @@
 import { request as secureRequest } from "node:https";
 import { isIP } from "node:net";
+import { isHealthyStatus } from "../../core/health/status-ranges.ts";
 import type { HttpProbeTarget, Prober } from "../../ports/prober.ts";
 import { lookupHost } from "../host-lookup.ts";
 import { request } from "../node-http.ts";
 import { settleProbe } from "../settle-probe.ts";
-
-/** The range that Kubernetes treats as healthy; it includes redirects, for example to a login page. */
-const MIN_HEALTHY_STATUS = 200;
-const MAX_HEALTHY_STATUS = 399;
 
 /** Sends one request on a new connection and reads only the status. */
 export const httpProber: Prober<HttpProbeTarget> = {
@@ -28,7 +25,7 @@ export const httpProber: Prober<HttpProbeTarget> = {
       const probe = tls === undefined ? request(at) : secureRequest({ ...at, ...tlsOptions(tls) });
       probe.on("error", fail);
       probe.on("response", ({ statusCode = 0, headers: { location } }) => {
-        const ok = statusCode >= MIN_HEALTHY_STATUS && statusCode <= MAX_HEALTHY_STATUS;
+        const ok = isHealthyStatus(statusCode, target.statuses);
         const asked = ok || authority === undefined ? "" : ` to Host: ${authority}`;
         settle(ok, `${method} ${path} answered ${statusCode}${asked}`, {
           status: statusCode,

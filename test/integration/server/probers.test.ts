@@ -244,3 +244,13 @@ describe("grpc prober", () => {
     expect((await grpcProber.probe(target, PATIENT_MS, never())).ok).toBe(false);
   });
 });
+
+test.each([
+  [401, true],
+  [200, false],
+])("a probe that accepts only 401 finds the status %d healthy: %s", async (code, ok) => {
+  const { port } = await listen(createHttpServer((_, response) => response.writeHead(code).end()));
+  const statuses = [{ first: 401, last: 401 }];
+  const target = { kind: "http", host, port, path: "/", statuses } as const;
+  expect(await httpProber.probe(target, PATIENT_MS, never())).toMatchObject({ ok });
+});

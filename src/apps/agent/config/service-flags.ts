@@ -4,6 +4,7 @@ import { setting } from "../../../config/setting.ts";
 import { idField, oneOf, serviceField, wholeNumber } from "../../../config/word-fields.ts";
 import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
 import { inboundField, sourceAddressField } from "../../../data-plane/inbound-settings.ts";
+import { statusesField } from "../../../data-plane/settings-schema.ts";
 import { type AgentSettings, agentInstanceSchema, defaultId } from "./schema.ts";
 
 /** The flags that describe one entry of `instances`. */
@@ -22,6 +23,21 @@ export const joinSchema = z.strictObject({
     z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
     "<path> HTTP path of the application's health check",
     { default: "a TCP connection check" },
+  ),
+  healthStatuses: setting(
+    statusesField.optional(),
+    "<statuses> HTTP statuses with which --health counts as healthy, for example 200 or 200-299,401",
+    { default: "200-399" },
+  ),
+  priority: setting(
+    wholeNumber(0, 127).optional(),
+    "<n> priority of the instance; an instance with a higher number is a backup for those with a lower number",
+    { default: "0" },
+  ),
+  weight: setting(
+    wholeNumber(0, 10_000).optional(),
+    "<n> weight of the instance, which sets its share of the requests within its priority",
+    { default: "100" },
   ),
   address: setting(
     z.string().min(1).optional(),
@@ -75,6 +91,7 @@ export function joinedInstance(
   const { settings, placeOf } = parseSettings(joinSchema, { flags, env: {} });
   const { service, port, protocol, health, address, inbound, sourceAddress, instance, metadata } =
     settings;
+  const { healthStatuses: statuses, priority, weight } = settings;
   const isAsked = Object.values(settings).some((value) => value !== undefined);
   if (!isAsked) return undefined;
   if (service === undefined || port === undefined) {
@@ -84,7 +101,13 @@ export function joinedInstance(
       path[0] === missing ? `--${missing}` : placeOf(path),
     );
   }
+  if (statuses !== undefined && health === undefined) {
+    const description = "needs the path of a health check; add --health /healthz";
+    throw settingsError([{ path: ["healthStatuses"], description }], placeOf);
+  }
   return agentInstanceSchema.parse({
+    priority,
+    weight,
     service,
     id: instance,
     metadata,
@@ -92,7 +115,7 @@ export function joinedInstance(
     ...(address === undefined ? {} : { address }),
     ...(inbound === undefined ? {} : { inbound }),
     ...(sourceAddress === undefined ? {} : { sourceAddress }),
-    ...(health === undefined ? {} : { probe: { http: health } }),
+    ...(health === undefined ? {} : { probe: { http: health, ...(statuses && { statuses }) } }),
   });
 }
 

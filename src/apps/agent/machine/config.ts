@@ -24,8 +24,7 @@ import { joinedInstance, joinSchema } from "../config/service-flags.ts";
 const MAX_PROGRAMS = 64;
 
 const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
-const { port, protocol, health, address: ownAddress, inbound, sourceAddress } = joinSchema.shape;
-const SHORTHAND = { port, protocol, health, address: ownAddress, inbound, sourceAddress };
+const SHORTHAND = joinSchema.omit({ service: true, instance: true, metadata: true }).shape;
 
 const entrySchema = z.strictObject({
   service: serviceField,

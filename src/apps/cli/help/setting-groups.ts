@@ -74,6 +74,9 @@ const GROUPS = {
     ],
     Registration: [
       "protocol",
+      "healthStatuses",
+      "priority",
+      "weight",
       "metadata",
       "instance",
       "address",
