@@ -39,3 +39,12 @@ export async function ownAddress(
       "give the address by which other machines reach this one, for example an agent's --address 10.0.0.7",
   );
 }
+
+/** An address that distinguishes this machine from others, even while the control plane is local or has no route. */
+export async function machineAddress(
+  controlPlanes: readonly string[],
+  network: LocalNetwork,
+): Promise<string> {
+  const address = await ownAddress("auto", controlPlanes, network).catch(() => LOOPBACK);
+  return isThisMachine(address) ? (network.firstAddress?.() ?? LOOPBACK) : address;
+}

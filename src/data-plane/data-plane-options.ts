@@ -32,7 +32,6 @@ export interface DataPlaneOptions {
   readonly trustForwardedFor?: readonly string[];
   /** Forwards requests of local programs to hosts outside the mesh. Default: `false`. */
   readonly passesOutside?: boolean;
-  readonly maxInFlight?: number;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracer | undefined;
   /** What local instances served since the last call. Default: it is not known. */

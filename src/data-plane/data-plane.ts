@@ -6,6 +6,7 @@ import { InstanceLocator } from "../client/instance-locator.ts";
 import type { LocalInstance } from "../client/local-instance.ts";
 import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
+import { machineAddress } from "../client/own-address.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
 import { StateSaver } from "../client/state-saver.ts";
 import { PROVEN, type ProbeState, UNPROVEN } from "../core/health/probe-state.ts";
@@ -20,7 +21,7 @@ import type { FilterDependencies } from "../ports/filter-dependencies.ts";
 import type { LastKnownGood } from "../ports/last-known-good.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import type { MeshIdentity } from "../ports/mesh-identity.ts";
-import type { Prober } from "../ports/prober.ts";
+import type { Prober, TunnelProber } from "../ports/prober.ts";
 import type { AgentHello } from "../ports/watch-source.ts";
 import { repeat } from "../timing/repeat.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
@@ -28,7 +29,7 @@ import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
 import { TrustedProxies } from "./request/client-address.ts";
 import { OutsideHosts } from "./request/outside-hosts.ts";
-import { DEFAULT_MAX_IN_FLIGHT, RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
+import { RequestPath, SERVICE_WAIT_MS } from "./request/request-path.ts";
 import { Sessions, type Signer } from "./request/sessions.ts";
 import { servicesIn, UndeclaredNames } from "./request/undeclared-names.ts";
 import { settingsFor } from "./settings.ts";
@@ -56,6 +57,7 @@ export interface DataPlaneDependencies extends StreamDependencies {
   /** The service that requests come from, where the instances are another process's. */
   readonly source?: (() => string) | undefined;
   readonly prober: Prober;
+  readonly tunnelProber?: TunnelProber;
   readonly lastKnownGood: LastKnownGood;
   /** Makes the tokens of sessions. Default: there are no sessions. */
   readonly signer?: Signer;
@@ -115,7 +117,7 @@ export class DataPlane {
   };
 
   constructor(options: DataPlaneOptions, deps: DataPlaneDependencies) {
-    const { clock, random, log, prober, lastKnownGood, retirePool } = deps;
+    const { clock, random, log, prober, lastKnownGood } = deps;
     const { config, routes, routeHosts, trustForwardedFor = [], passesOutside } = options;
     const { accessLog = new AccessLog(log) } = options;
     this.#options = options;
@@ -133,7 +135,7 @@ export class DataPlane {
     this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
     this.#restore();
-    this.#ejections = new Ejections({ clock, random, prober, retirePool });
+    this.#ejections = new Ejections(deps);
     this.path = new RequestPath({
       clock,
       random,
@@ -149,8 +151,8 @@ export class DataPlane {
       sessions: deps.signer && new Sessions(deps.signer),
       tracing: options.tracing,
       filters: deps.filters && { deps: deps.filters, log, newId: deps.newId },
-      maxInFlight: options.maxInFlight ?? DEFAULT_MAX_IN_FLIGHT,
     });
+    if (network !== undefined) this.#findMachineAddress(network);
     this.#monitor = new HealthMonitor({
       clock,
       random,
@@ -325,6 +327,15 @@ export class DataPlane {
       .map((key) => `nothing is known of ${key} yet (${server})`);
     const knowsNothing = subscribeAll && !isConnected && this.table.size === 0;
     return knowsNothing ? [...missing, `no service is known yet (${server})`] : missing;
+  }
+
+  #findMachineAddress(network: LocalNetwork): void {
+    const { keys } = this.path;
+    // Requests may arrive while the name of the control plane is being resolved.
+    keys.machineAddress = network.firstAddress?.() ?? keys.machineAddress;
+    void machineAddress(this.#options.config.controlPlane, network).then((address) => {
+      keys.machineAddress = address;
+    });
   }
 
   #hello(runId: string): Hello {

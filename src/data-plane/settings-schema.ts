@@ -189,9 +189,10 @@ export const dataPlaneShape = {
   pool: setting(
     z
       .strictObject({
+        // As many as there can be requests in flight, so that only an operator's limit makes a request wait.
         maxConnectionsPerEndpoint: setting(
-          wholeNumber(1, 65_535).default(256),
-          "<n> maximum number of connections to each instance",
+          wholeNumber(1, 65_535).default(10_000),
+          "<n> maximum number of connections to each instance; further requests wait",
         ),
         // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
         maxEndpoints: setting(

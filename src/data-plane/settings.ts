@@ -18,6 +18,10 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
   WatchPlan & {
     /** In a pod that sets no `timeouts.request`: its calls to cluster DNS names had none before it had an agent. */
     readonly sparesUndeclared?: boolean;
+    /** Set if `timeouts.connect` is not the default. See `ServiceSettings`. */
+    readonly limitsPoolWait?: boolean;
+    /** Set if workers share an operator's `pool.maxConnectionsPerEndpoint`. */
+    readonly isLimitShared?: boolean;
   };
 
 export function watchPlan({ namespace, subscribe, services }: DataPlaneSettings): WatchPlan {
@@ -58,6 +62,7 @@ export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0):
     connectTimeoutMs: timeouts.connect,
     requestTimeoutMs: override?.timeout ?? timeouts.request,
     ...(config.sparesUndeclared && override?.timeout === undefined && { sparesUndeclared: true }),
+    ...(config.limitsPoolWait && { limitsPoolWait: true }),
     idleTimeoutMs: timeouts.idle,
     retryAttempts: override?.retries ?? retries.attempts,
     retryBudget: {
@@ -66,6 +71,7 @@ export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0):
       minPerSecond: retries.minPerSecond,
     },
     maxConnectionsPerEndpoint: pool.maxConnectionsPerEndpoint,
+    ...(config.isLimitShared && { isLimitShared: true }),
     closeConnectionsOn: override?.closeConnectionsOn ?? config.closeConnectionsOn,
     locality,
     ...(pool.maxEndpoints !== undefined && { subset: { size: pool.maxEndpoints, seed } }),

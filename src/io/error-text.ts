@@ -1,4 +1,5 @@
 import { fileShortage } from "./open-files.ts";
+import { portShortage } from "./port-shortage.ts";
 
 /** One line for a connection's error, with its code. */
 export function errorText(error: unknown): string {
@@ -12,11 +13,16 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   // When all addresses of a name fail, the first error is reported.
   const first = error instanceof AggregateError ? error.errors[0] : undefined;
-  const message = fileShortage(code) ?? (first instanceof Error ? first : error).message;
+  const message = socketShortage(error, code) ?? (first instanceof Error ? first : error).message;
   return { code, message: message === "" ? error.name : message };
 }
 
 /** How an attempt ends whose connect has failed. */
 export function connectEnd(error: unknown): "connect-failed" | "no-socket" {
-  return fileShortage(errorParts(error).code) === undefined ? "connect-failed" : "no-socket";
+  return socketShortage(error) === undefined ? "connect-failed" : "no-socket";
+}
+
+/** @returns the cause, if this process or its machine lacks what a new connection needs. The peer is then not at fault. */
+export function socketShortage(error: unknown, code = errorParts(error).code): string | undefined {
+  return fileShortage(code) ?? portShortage(error);
 }

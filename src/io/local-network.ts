@@ -3,17 +3,21 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readFileSync, readlinkSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
 import { splitHostPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 import { systemNameResolver } from "./host-lookup.ts";
+import { interfaceAddresses } from "./interface-addresses.ts";
 import { listeningAddresses } from "./listening-addresses.ts";
 
 /** Asks the operating system. */
 export const systemNetwork: LocalNetwork = {
   machine: machineId(),
   has: hasAddress,
+  firstAddress() {
+    const outward = interfaceAddresses().filter(({ internal, scopeid }) => !internal && !scopeid);
+    return (outward.find(({ family }) => family === "IPv4") ?? outward[0])?.address;
+  },
   listeningAt: listeningAddresses,
 
   async routeTo(destination) {
@@ -32,14 +36,7 @@ export const systemNetwork: LocalNetwork = {
 };
 
 function hasAddress(ip: string): boolean {
-  try {
-    return Object.values(networkInterfaces()).some((entries) =>
-      entries?.some(({ address }) => address === ip),
-    );
-  } catch {
-    // Sandboxes may forbid the list of interfaces.
-    return false;
-  }
+  return interfaceAddresses().some(({ address }) => address === ip);
 }
 
 /** On Linux, a loopback interface belongs to one network namespace of one running kernel. Host names are neither unique nor constant. */

@@ -1,7 +1,6 @@
 import { peerTimeout } from "../core/resilience/peer-timeout.ts";
 import type { ProbeResult } from "../ports/prober.ts";
-import { errorParts } from "./error-text.ts";
-import { fileShortage } from "./open-files.ts";
+import { socketShortage } from "./error-text.ts";
 import { systemClock } from "./system-clock.ts";
 
 /** Callbacks that end a running probe. */
@@ -34,7 +33,7 @@ export function settleProbe(
       resolve({ ok, detail, ...more });
     };
     const fail = (error: unknown): void => {
-      const shortage = fileShortage(errorParts(error).code);
+      const shortage = socketShortage(error);
       if (shortage) settle(false, `the probe was not sent: ${shortage}`, { isUnsent: true });
       else settle(false, describeFailure(error), wasRefused(error) ? { isRefused: true } : {});
     };

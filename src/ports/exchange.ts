@@ -44,6 +44,8 @@ export interface AttemptLimits {
   /** Maximum pause while a body is transferred. */
   readonly idleTimeoutMs: number;
   readonly maxConnectionsPerEndpoint: number;
+  /** That limit applies to all processes of the agent together. Default: it applies to this process. */
+  readonly isLimitShared?: boolean;
 }
 
 /** Receives the outcome of an attempt. */
@@ -78,6 +80,12 @@ export interface AttemptListener {
 
   /** The attempt has become a TCP connection or an upgraded connection, which lasts until `attemptEnded`. */
   connectionOpened?(connection: MeteredConnection): void;
+
+  /** The instance has replied on a TCP connection. Called at most once. */
+  replied?(): void;
+
+  /** Asked when the attempt finds no free connection in time. With `false`, it ends as `pool-full`. Default: it waits until its timeout. */
+  keepsWaiting?(): boolean;
 
   /**
    * Asked at the head of the final response, before the client gets any of it. If the answer is `true`, the response is dropped
@@ -178,6 +186,8 @@ export interface Exchange {
   readonly timeoutMs?: number;
   /** Whether a retry can still send the same body. */
   readonly canReplay: boolean;
+  /** Whether the client has sent its complete request. Default: it is not known. */
+  readonly isUploaded?: boolean;
   /** Body bytes relayed to the client so far. */
   readonly bytesRelayed: number;
   /** As the client sent it, `""` if it sent none. Missing where a request cannot be part of a trace. */

@@ -12,6 +12,8 @@ export interface LocalNetwork {
   readonly machine: string;
   /** Whether an interface has this IP address. */
   has(ip: string): boolean;
+  /** An IP address of this machine besides loopback, if it has one. */
+  firstAddress?(): string | undefined;
   /** The IP addresses on which programs listen at a TCP port. Empty or missing where that is unknown. */
   listeningAt?(port: number): Promise<readonly string[]>;
   /**

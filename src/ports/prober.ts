@@ -1,4 +1,5 @@
 import type { StatusRange } from "../core/health/status-ranges.ts";
+import type { AttemptTarget } from "./exchange.ts";
 
 /** The Host or `:authority` of a probe, for servers that check it. */
 interface NamedTarget {
@@ -72,3 +73,10 @@ export interface ProbeResult {
 export interface Prober<Target extends ProbeTarget = ProbeTarget> {
   probe(target: Target, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult>;
 }
+
+/** Opens and closes a TCP connection to an application through the agent beside it. It behaves like `Prober.probe`. */
+export type TunnelProber = (
+  target: AttemptTarget,
+  timeoutMs: number,
+  signal: AbortSignal,
+) => Promise<ProbeResult>;

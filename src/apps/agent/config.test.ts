@@ -32,7 +32,7 @@ test("without any setting, the documented defaults apply", () => {
     policy: "adaptive",
     retries: { attempts: 2, budgetPercent: 20, minPerSecond: 10 },
     timeouts: { connect: 1_000, request: 15_000, idle: 300_000 },
-    pool: { maxConnectionsPerEndpoint: 256 },
+    pool: { maxConnectionsPerEndpoint: 10_000 },
     accessLog: "off",
     subscribeAll: false,
     instances: [],
@@ -262,6 +262,28 @@ test("one instance needs no file: --service and --port", () => {
   expect(sources.find(({ name }) => name === "instances")).toMatchObject({ source: "--service" });
 });
 
+test("a standby and the statuses of its health check need no file", () => {
+  const health = { health: "/up", healthStatuses: "200,401-403" };
+  const flags = { service: "db", port: "80", priority: "1", weight: "200", ...health };
+  const statuses = [
+    { first: 200, last: 200 },
+    { first: 401, last: 403 },
+  ];
+  expect(agentConfigFrom({ flags, env: {} }).instances).toMatchObject([
+    { instance: { priority: 1, weight: 200 }, probe: { target: { statuses } } },
+  ]);
+});
+
+test.each([
+  ["http: /, statuses: 299-200", "must list HTTP statuses"],
+  ["http: /, statuses: [200, 2xx]", "must list HTTP statuses"],
+  ["http: /, statuses: []", "must list HTTP statuses"],
+  ["tcp: true, statuses: 200", "statuses needs http"],
+])("the probe { %s } is rejected", (probe, message) => {
+  const text = `instances: [{ service: a, id: b, port: 1, probe: { ${probe} } }]`;
+  expect(() => fromFile(text)).toThrow(message);
+});
+
 test("the probe of an instance in another namespace uses the host name of its requests", () => {
   const config = fromFile("instances: [{ service: shop/a, id: b, port: 1, probe: { http: / } }]");
   expect(config.instances[0]?.probe?.target).toMatchObject({ authority: "a.shop.weir" });
@@ -298,6 +320,8 @@ test.each([
   },
   { flags: { service: "hello", port: "no" }, says: "--port: port: must be a whole number" },
   { flags: { service: "a", port: "1", health: "up" }, says: "--health: health: must be a path" },
+  { flags: { service: "a", port: "1", healthStatuses: "200" }, says: "add --health" },
+  { flags: { priority: "1" }, says: "add --service" },
   { flags: { service: "a", port: "1", address: "0.0.0.0" }, says: "--service: instances[0]" },
 ])("$flags is refused: $says", ({ flags, says }) => {
   expect(() => agentConfigFrom({ flags, env: {} })).toThrow(says);

@@ -60,6 +60,7 @@ export class Pick {
     this.#isEnded = true;
     const nowMs = this.#clock.nowMs();
     const choice = this.#service.choiceOf(this.#routing?.decision.backend.subset);
+    if (outcome === "failure") this.#routing?.offerFallback(this.#service, nowMs);
     this.#service.end(this.load, outcome, this.#startedAtMs, nowMs, nowMs, nowMs, choice);
     const latencyMs = nowMs - this.#startedAtMs;
     this.#routing?.count(outcome, latencyMs);

@@ -11,7 +11,7 @@ export interface Ejection {
   readonly why: string;
   /** Monotonic time of the failure. */
   readonly sinceMs: number;
-  /** When it ends by itself; left out while connecting to the endpoint is tried in the background. */
+  /** When the endpoint gets a trial request; left out while connecting to the endpoint is tried in the background. */
   readonly untilMs?: number;
 }
 
@@ -33,6 +33,10 @@ export class EndpointLoad {
   respondedAtMs = Number.NEGATIVE_INFINITY;
   /** When a request to the endpoint last succeeded. */
   succeededAtMs = Number.NEGATIVE_INFINITY;
+  /** When a request to the endpoint last failed. */
+  failedAtMs = Number.NEGATIVE_INFINITY;
+  /** When its application last began a response. For TCP, an accepted connection is not a response. */
+  answeredAtMs = Number.NEGATIVE_INFINITY;
   /** When the agent beside the endpoint last rejected a request as overloaded. */
   shedAtMs = Number.NEGATIVE_INFINITY;
   /** Moving average of the time to the first byte, for operators. 0 is unknown. */
@@ -73,10 +77,14 @@ export class EndpointLoad {
   sessionDrain: { readonly isOver: boolean } | undefined;
   /** Connecting takes longer than within a data centre, so it always gets the whole connect timeout. */
   isFar = false;
-  /** When an ejection last ended only because the agent beside the endpoint accepted a probe. */
-  unprovenSinceMs = Number.NEGATIVE_INFINITY;
+  /** Its ejection time is over, and it may take one request. */
+  isOnTrial = false;
+  /** Its application has not answered since its last ejection, so no failback may rely on it. */
+  isUnproven = false;
   /** When this agent last cut its long connections. What began before and then fails is not the endpoint's fault. */
   cutAtMs = Number.NEGATIVE_INFINITY;
+  /** The same for the connections of upstreams that select this instance, which a failback spares. */
+  pinnedCutAtMs = Number.NEGATIVE_INFINITY;
   /** Breaks off the running calls that no connection pool carries: those of gRPC's channels. */
   calls: Set<(why: string) => void> | undefined;
 
@@ -89,12 +97,17 @@ export class EndpointLoad {
     this.respondedAtMs = nowMs;
   }
 
+  /** Whether this agent has cut an attempt. @param isPinned the attempt's upstream selects this instance */
+  wasCut(beganAtMs: number, isPinned = false): boolean {
+    return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
+  }
+
   /** Whether clients with a session still get here, although it drains. */
   get keepsSessions(): boolean {
     return this.sessionDrain?.isOver === false;
   }
 
-  /** Whether it is ejected because this agent cannot connect to it. Other ejections end by themselves. */
+  /** Whether it is ejected because this agent cannot connect to it. Other ejections end with a trial request. */
   get isUnreachable(): boolean {
     return this.ejection !== undefined && this.ejection.untilMs === undefined;
   }

@@ -77,6 +77,7 @@ export class Scorekeeper {
     } else {
       load.unanswered = 0;
       load.failuresInARow = outcome === "failure" ? load.failuresInARow + 1 : 0;
+      if (outcome === "failure") load.failedAtMs = nowMs;
       load.successRate += ((outcome === "failure" ? 0 : 1) - load.successRate) / OUTCOMES;
       load.errorsInARow = outcome === "success" ? 0 : load.errorsInARow + 1;
       load.errors.add(outcome === "success" ? 0 : 1, TURNS);

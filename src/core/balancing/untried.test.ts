@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed, equalLoads } from "../../../test/support/proxy/loads.ts";
+import { isUsable } from "./candidates.ts";
 import { EndpointLoad } from "./endpoint-load.ts";
-import { pickUntried, usableOf } from "./untried.ts";
+import { pickUntried } from "./untried.ts";
 
 const random = seededRandom(1);
 
@@ -37,5 +38,5 @@ test("backups are usable; draining, unhealthy and weightless endpoints are not",
     endpointNamed("unhealthy", { state: "unhealthy" }),
     endpointNamed("weightless", { weight: 0 }),
   ].map((endpoint) => new EndpointLoad(endpoint));
-  expect(usableOf(loads).map(({ endpoint }) => endpoint.id)).toEqual(["backup"]);
+  expect(loads.filter(isUsable).map(({ endpoint }) => endpoint.id)).toEqual(["backup"]);
 });

@@ -1,5 +1,4 @@
 import type { Random } from "../model/random.ts";
-import { isUsable } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { weightOf } from "./weights.ts";
 
@@ -22,11 +21,6 @@ export function pickUntried(
     if (best === undefined || isBetter(load, best)) best = load;
   }
   return best;
-}
-
-/** Endpoints that a retry may use besides the candidates: backups included. */
-export function usableOf(loads: Iterable<EndpointLoad>): readonly EndpointLoad[] {
-  return [...loads].filter(isUsable);
 }
 
 function isBetter(a: EndpointLoad, b: EndpointLoad): boolean {

@@ -39,7 +39,8 @@ export function whyUnwanted(
     last !== undefined &&
     isUsable(last) &&
     (now ?? load).endpoint.priority > last.endpoint.priority;
-  return isSpare && occasions.includes("failback") ? FAILBACK : "";
+  if (!isSpare || !occasions.includes("failback")) return "";
+  return service.candidates.some(({ isUnproven }) => isUnproven) ? "" : FAILBACK;
 }
 
 function isSameServer(a: Endpoint, b: Endpoint): boolean {

@@ -140,7 +140,8 @@ test("a lasting overload keeps the queue at one quota, but a burst or a pause lo
   run(100, 24);
   arrive(24);
   expect(queue.stats.waiting).toBe(POLICY.perTurn);
-  run(1_500);
+  // Shedding ends when the queue has been empty for a quarter of a second.
+  run(30);
   rejected.length = 0;
   arrive(2_000);
   run(250);

@@ -51,8 +51,9 @@ const OVERLOADED_WAIT_MS = 500;
 /**
  * After a long backlog, the queue is kept at one quota for a while, because waiting work survives garbage collections and makes
  * them expensive. The period ends even while work is rejected, since clients that retry at once would prolong it for ever.
+ * It also ends when the queue has drained. Each turn empties such a short queue, so it must stay empty for a moment.
  */
-const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3 };
+const SHEDDING = { backlogMs: 1_000, forMs: 10_000, displaced: 3, drainedMs: 250 };
 
 /**
  * Limits how much new work starts in each turn of the event loop. Work that has started is never delayed, so it finishes before more
@@ -124,6 +125,7 @@ export class AdmissionQueue {
   enqueue(work: WaitingWork): void {
     const sinceMs = this.#loop.nowMs();
     const count = this.#waiting.push({ work, sinceMs });
+    if (count === 1 && sinceMs - this.#turnAtMs >= SHEDDING.drainedMs) this.#shedsUntilMs = 0;
     this.awaitTurn();
     // A rejection can enqueue its client's next request, so recursion could exhaust the stack.
     if (this.#isTrimming) return;

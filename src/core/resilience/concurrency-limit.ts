@@ -24,6 +24,10 @@ export class ConcurrencyLimit {
     this.#wasReached = true;
   }
 
+  end(): void {
+    this.#limit = Number.POSITIVE_INFINITY;
+  }
+
   /** Probes for more capacity, or ends the limit after a second in which it was not needed. */
   secondPassed(): void {
     this.#limit *= this.#wasReached ? GROWTH_PER_SECOND : Number.POSITIVE_INFINITY;

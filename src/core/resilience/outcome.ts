@@ -12,7 +12,7 @@ import {
  * - `responded`: the whole response was relayed.
  * - `connect-failed`: nothing was sent; any request may be retried.
  * - `pool-full`: the same, because all connections allowed for the endpoint are in use.
- * - `no-socket`: the same, because this process has no file descriptor left. The endpoint is not at fault.
+ * - `no-socket`: the same, because this process has no file descriptor left, or its machine no local port. The endpoint is not at fault.
  * - `refused`: the endpoint reported that it did not process the request; any request may be retried.
  * - `reset`: the connection broke before a response was relayed; idempotent requests may be retried.
  * - `timed-out`: the endpoint took longer than allowed; no response was relayed.

@@ -3,6 +3,9 @@ import type { CloseReason } from "./connection-counts.ts";
 /** A server's own timeout for unused connections is longer than this. */
 const IMMEDIATE_MS = 1_000;
 
+/** A server that sends more before the client's first bytes delivers data. The greetings of SMTP, MySQL and NATS are shorter. */
+const MAX_GREETING_BYTES = 4_096;
+
 /** The first byte of a WebSocket Close frame. Source: RFC 6455, 5.5.1. */
 const CLOSE_FRAME = 0x88;
 
@@ -24,7 +27,7 @@ export interface MeteredConnection {
   readonly receivedBytes: number;
   /** Whether the client has sent application data. */
   readonly isAsked: boolean;
-  /** Whether the instance has sent application data, or is known to owe none. */
+  /** Whether the instance has sent application data, or is known to owe none. A greeting does not answer a client that then asks. */
   readonly isAnswered: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
@@ -34,18 +37,28 @@ export class ConnectionMeter implements MeteredConnection {
   sentBytes = 0;
   receivedBytes = 0;
   isAsked = false;
-  isAnswered = false;
   closeEvent: CloseEvent | undefined;
+  /** Called once, when the instance has sent more than a greeting. */
+  onReply: (() => void) | undefined;
+  #hasGreeted = false;
+  #hasReplied = false;
+
+  get isAnswered(): boolean {
+    return this.#hasReplied || (this.#hasGreeted && !this.isAsked);
+  }
 
   sent(bytes: Uint8Array): void {
-    if (this.sentBytes === 0 && isCancelRequest(bytes)) this.isAnswered = true;
+    if (this.sentBytes === 0 && isCancelRequest(bytes)) this.#hasReplied = true;
     this.sentBytes += bytes.length;
     this.isAsked ||= bytes.length > 0;
   }
 
   received(bytes: Uint8Array): void {
     this.receivedBytes += bytes.length;
-    this.isAnswered ||= bytes.length > 0;
+    if (this.#hasReplied || bytes.length === 0) return;
+    this.#hasGreeted = true;
+    this.#hasReplied = this.isAsked || this.receivedBytes > MAX_GREETING_BYTES;
+    if (this.#hasReplied) this.onReply?.();
   }
 
   /** Only the first event counts, because the later events are its consequences. */

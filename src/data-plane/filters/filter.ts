@@ -13,8 +13,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
 import type { CallResult, FilterDependencies, OwnCall } from "../../ports/filter-dependencies.ts";
 import type { Log } from "../../ports/log.ts";
-import { affinityKey } from "../request/affinity-key.ts";
-import type { TrustedProxies } from "../request/client-address.ts";
+import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 
 /** What ends a request; `undefined` lets it go on. */
 export type Verdict = OwnResponse | undefined;
@@ -57,7 +56,7 @@ export class FilterContext {
 
   /** Behind trusted proxies, the one that they passed on, which may be any text. */
   get clientAddress(): string {
-    return affinityKey(this.exchange, "ip", this.trustedProxies);
+    return clientAddressOf(this.exchange, this.trustedProxies);
   }
 
   /** What is added to the response is also added to an error of the mesh. */

@@ -88,14 +88,14 @@ test("a flood of unknown keys causes one download in five seconds", async () => 
   expect(server.downloads).toBe(12);
 });
 
-test("a slow key server holds up no token of a known key, and at most 1,000 others", async () => {
+test("a slow key server holds up no token of a known key, and at most 5,000 others", async () => {
   const { server, start } = aKeyServer();
   server.keys = "a,b";
   const { ask } = start();
   await ask("a");
   const { promise, resolve } = Promise.withResolvers<void>();
   server.held = promise;
-  const waiting = Array.from({ length: 1_000 }, () => ask("c"));
+  const waiting = Array.from({ length: 5_000 }, () => ask("c"));
   await settled();
   expect([await ask("b"), await ask("c")]).toEqual(["good", "undecided"]);
   server.keys = "c";

@@ -20,8 +20,8 @@ const DOWNLOAD_BURST = 3;
 
 const LIMITS = { timeoutMs: 3_000, maxBodyBytes: 1_024 * 1_024 };
 
-/** Requests that wait for a download; more are judged without it. */
-const MAX_WAITING = 1_000;
+/** Requests that wait for a download may take half of a process's requests in flight, as a service may. More are judged without it. */
+const MAX_WAITING = 5_000;
 
 /** The tokens of one of the cache's two generations: about 5,000 of the usual size. */
 const MAX_CACHED_CHARACTERS = 4 * 1_024 * 1_024;

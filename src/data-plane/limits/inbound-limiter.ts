@@ -2,8 +2,7 @@ import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
 import type { Admitted } from "../request/access-gate.ts";
-import { affinityKey } from "../request/affinity-key.ts";
-import type { TrustedProxies } from "../request/client-address.ts";
+import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 import type { Origins, ServiceLimits } from "./service-limits.ts";
 
 /** Callers are known by their certificates only. */
@@ -12,7 +11,7 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): Origins {
     place: "instances",
     callerOf: ({ caller }) => parseSpiffeId(caller?.id ?? "")?.name ?? "",
     addressOf: (exchange) =>
-      trusted ? affinityKey(exchange, "ip", trusted()) : exchange.clientAddress,
+      trusted ? clientAddressOf(exchange, trusted()) : exchange.clientAddress,
   };
 }
 

@@ -1,6 +1,7 @@
 import { BlockList, isIP } from "node:net";
 import { networkParts } from "../../config/networks.ts";
 import { withoutIpv4Mapping } from "../../core/model/ip-address.ts";
+import type { Exchange } from "../../ports/exchange.ts";
 
 /** Networks of proxies whose X-Forwarded-For header is trusted. */
 export class TrustedProxies {
@@ -39,6 +40,11 @@ export class TrustedProxies {
     if (version === 0) return address === "";
     return this.#networks.check(address, version === 6 ? "ipv6" : "ipv4");
   }
+}
+
+/** The address from which a request came, behind any trusted proxies. It is `""` for a Unix socket. */
+export function clientAddressOf(exchange: Exchange, trusted: TrustedProxies): string {
+  return trusted.clientOf(exchange.clientAddress, exchange.header("x-forwarded-for"));
 }
 
 /** Some proxies write `192.0.2.1:4711` or `[2001:db8::1]:4711`. */

@@ -4,10 +4,13 @@ import type { ReasonFlag } from "../../ports/exchange.ts";
 import { upstreamAdvice } from "./refusals.ts";
 
 /**
- * Attempts of one request whose connects all fail. Each of them ejects an endpoint, so that later requests skip it; after ten
- * in a row the service is down rather than some of its machines.
+ * Attempts of one request whose connects all fail. Each of them ejects an endpoint, so that later requests skip it. A backup or
+ * a fallback comes after all other endpoints, so the limit only bounds the work of one request.
  */
-export const MAX_CONNECT_ATTEMPTS = 10;
+export const MAX_CONNECT_ATTEMPTS = 100;
+
+/** An error message describes the first attempts of its request. */
+export const MAX_DESCRIBED_ATTEMPTS = 11;
 
 /**
  * An endpoint that has requests and answers none for this long may be gone: on open connections, nothing else shows it
@@ -70,7 +73,8 @@ export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
     status: 503,
     reason: "UO",
     what: "no socket is left for a connection to an endpoint",
-    advice: "Raise the limit of open files (ulimit -n; systemd: LimitNOFILE).",
+    advice:
+      "Raise the limit of open files (ulimit -n; systemd: LimitNOFILE), or widen the range of local ports (net.ipv4.ip_local_port_range).",
   },
   refused: {
     status: 503,

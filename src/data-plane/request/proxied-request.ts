@@ -1,7 +1,6 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { LoadReport } from "../../core/balancing/load-report.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
-import { hash32 } from "../../core/model/hash.ts";
 import { formatAddress } from "../../core/model/instance.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { publicMessage } from "../../core/model/public-request.ts";
@@ -17,24 +16,32 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 import { portNameFor } from "../../core/routing/port-choice.ts";
 import { pinnedKey } from "../../core/routing/same-place.ts";
 import type { Handling } from "../../core/routing/service-rules.ts";
-import type { MeteredConnection } from "../../core/telemetry/connection-meter.ts";
+import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptListener, Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 import type { InvalidResponses } from "../telemetry/invalid-responses.ts";
 import type { RequestTrace, Tracer } from "../telemetry/request-trace.ts";
-import { excuseFor, isLate, TIMER_JITTER_MS } from "../upstream/busy-endpoint.ts";
+import {
+  isLate,
+  TIMER_JITTER_MS,
+  type Verdict,
+  verdictOnAbandoned,
+  verdictOnConnection,
+  verdictOnFailure,
+} from "../upstream/attempt-verdict.ts";
 import { usableInstance, whyNoDestination } from "../upstream/destination.ts";
 import type { Ejections, Suspect } from "../upstream/ejections.ts";
 import type { EndpointChoice } from "../upstream/endpoint-choice.ts";
 import { requestTimeoutOf } from "../upstream/service-settings.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { whyNoEndpoint } from "../upstream/why-empty.ts";
-import { affinityKey } from "./affinity-key.ts";
+import type { AffinityKeys } from "./affinity-key.ts";
 import {
   FAILURES,
   type FailedEnd,
   IDEMPOTENT,
   MAX_CONNECT_ATTEMPTS,
+  MAX_DESCRIBED_ATTEMPTS,
   MAX_SILENCE_MS,
   MAYBE_DEAD,
   messageOf,
@@ -49,6 +56,7 @@ export interface ProxiedRequestContext extends SentContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly ejections: Ejections;
+  readonly keys: AffinityKeys;
   readonly invalidResponses: InvalidResponses;
   /** Keeps clients at their endpoints, if the service's policy says so. */
   readonly sessions: Sessions | undefined;
@@ -79,7 +87,6 @@ export class ProxiedRequest implements AttemptListener {
   #droppedStatus = 0;
   #deadlineAtMs = 0;
   #attemptEndsAtMs = 0;
-  #affinity = 0;
   /** The endpoint of the client's session. */
   #home: EndpointLoad | undefined;
   #load: EndpointLoad | undefined;
@@ -127,10 +134,6 @@ export class ProxiedRequest implements AttemptListener {
     this.#deadlineAtMs = nowMs + Math.min(timeoutMs, ofRule ?? timeoutMs);
     // Only requests add to the retry budget; retries do not.
     service.retryBudget.deposit(nowMs);
-    if (service.isHashing) {
-      const { trustedProxies } = this.#context;
-      this.#affinity = hash32(affinityKey(this.#exchange, service.settings.hashOn, trustedProxies));
-    }
     const { session } = service.settings;
     if (session !== undefined) {
       const home = this.#context.sessions?.endpointOf(this.#exchange, service, session);
@@ -162,11 +165,32 @@ export class ProxiedRequest implements AttemptListener {
     this.#firstByteAtMs = this.#context.clock.nowMs();
     this.#load.responded(this.#firstByteAtMs);
     this.#load.unanswered = 0;
+    if (this.#exchange.traffic !== "tcp") this.#load.answeredAtMs = this.#firstByteAtMs;
   }
 
   connectionOpened(connection: MeteredConnection): void {
     this.#connection = connection;
-    if (this.#load !== undefined) this.#service?.stats.connectionOpened(this.#load, connection);
+    const [service, load] = [this.#service, this.#load];
+    if (service === undefined || load === undefined) return;
+    service.stats.connectionOpened(load, connection);
+    // In a protocol without replies, an accepted connection is the only sign of life.
+    if (this.#exchange.traffic !== "tcp" || (!service.hasReplies && load.isUnproven))
+      service.answered(load, this.#attemptAtMs, this.#context.clock.nowMs());
+  }
+
+  replied(): void {
+    if (this.#service === undefined || this.#load === undefined) return;
+    this.#service.hasReplies = true;
+    this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
+  }
+
+  /** A request leaves the queue of its endpoint only for another endpoint. */
+  keepsWaiting(): boolean {
+    const [service, load] = [this.#service, this.#load];
+    if (service === undefined || load === undefined || service.settings.limitsPoolWait)
+      return false;
+    if (!this.#exchange.canReplay || this.#attempts > this.#retryAttemptsOf(service)) return true;
+    return !this.#hasUntried(service, [...(this.#tried ?? []), load]);
   }
 
   refusedBy(cause: string): void {
@@ -192,17 +216,11 @@ export class ProxiedRequest implements AttemptListener {
     // Recorded before a retry, so that its pick takes it into account.
     const { traffic } = this.#exchange;
     const outcome = this.#outcomeOf(end, status, nowMs);
+    const verdict = this.#verdictOn(service, load, end, status, outcome, nowMs);
     const respondedAtMs = this.#respondedAtMs ?? nowMs;
     const beganAtMs = this.#attemptAtMs;
     this.#countClose(service, load, nowMs);
-    const excuse =
-      outcome === "failure"
-        ? excuseFor(
-            { end, status, refusedBy: this.#refusal?.cause, beganAtMs, nowMs },
-            load,
-            service,
-          )
-        : undefined;
+    if (outcome === "failure" || verdict === "silent") this.#routing?.offerFallback(service, nowMs);
     service.end(
       load,
       outcome,
@@ -211,7 +229,7 @@ export class ProxiedRequest implements AttemptListener {
       respondedAtMs,
       this.#firstByteAtMs,
       this.#choice,
-      excuse,
+      verdict,
     );
     const told = this.#refusal;
     const refusal = outcome === "client_error" ? told : undefined;
@@ -230,7 +248,7 @@ export class ProxiedRequest implements AttemptListener {
     }
     if (end === "protocol-error")
       this.#context.invalidResponses.report(service.key, load.endpoint.id, detail, nowMs);
-    if (excuse !== "busy") this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
+    if (verdict !== "serving") this.#judge({ service, load, traffic }, end, outcome, detail, nowMs);
     this.#note(load, service, detail);
     if (this.#retries(end, service, nowMs)) this.#begin(service, nowMs);
     else this.#giveUp(end, status, nowMs, told);
@@ -269,7 +287,19 @@ export class ProxiedRequest implements AttemptListener {
 
   #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
     if (this.#connection === undefined) return;
-    stats.connectionClosed(load, this.#connection, this.#firstByteAtMs ?? nowMs, nowMs);
+    // To a relay, a connection that this process cuts looks like a reset by the instance.
+    const reason = this.#wasCut
+      ? "mesh"
+      : closeReasonOf(this.#connection, nowMs - (this.#firstByteAtMs ?? nowMs));
+    stats.connectionClosed(load, this.#connection, reason);
+  }
+
+  get #isPinned(): boolean {
+    return this.#route?.destination?.instance !== undefined;
+  }
+
+  get #wasCut(): boolean {
+    return this.#load?.wasCut(this.#attemptAtMs, this.#isPinned) === true;
   }
 
   get #handling(): Handling | undefined {
@@ -344,7 +374,29 @@ export class ProxiedRequest implements AttemptListener {
   #outcomeOf(end: AttemptEnd, status: number, nowMs: number): AttemptOutcome {
     const { timeoutMs = Number.POSITIVE_INFINITY } = this.#exchange;
     if (isLate(end, status) && this.#exchange.isDelayed) return "cancelled";
-    return outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
+    const outcome = outcomeOfAttempt(end, status, timeoutMs, nowMs - this.#startedAtMs);
+    return outcome === "failure" && this.#wasCut ? "cancelled" : outcome;
+  }
+
+  #verdictOn(
+    service: UpstreamService,
+    load: EndpointLoad,
+    end: AttemptEnd,
+    status: number,
+    outcome: AttemptOutcome,
+    nowMs: number,
+  ): Verdict | undefined {
+    const { traffic, isUploaded, isDelayed } = this.#exchange;
+    const beganAtMs = this.#attemptAtMs;
+    if (this.#wasCut) return undefined;
+    if (traffic === "tcp" && this.#connection !== undefined)
+      return verdictOnConnection(this.#connection, nowMs - beganAtMs, service.hasReplies);
+    if (outcome === "failure") {
+      const refusedBy = this.#refusal?.cause;
+      return verdictOnFailure({ end, status, refusedBy, beganAtMs, nowMs }, load, service);
+    }
+    const isAbandoned = end === "client-gone" && isUploaded === true && isDelayed !== true;
+    return isAbandoned ? verdictOnAbandoned(load, beganAtMs, nowMs) : undefined;
   }
 
   #targetOf(service: UpstreamService, { endpoint }: EndpointLoad) {
@@ -370,9 +422,10 @@ export class ProxiedRequest implements AttemptListener {
       return only;
     }
     if (this.#home !== undefined && this.#tried === undefined) return this.#home;
-    const { random, sessions } = this.#context;
+    const { random, sessions, keys } = this.#context;
     const tried = this.#tried ?? NOTHING_TRIED;
-    const load = service.pick(nowMs, random, this.#affinity, tried, this.#choice);
+    const key = service.isHashing ? keys.hashOf(this.#exchange, service.settings.hashOn) : 0;
+    const load = service.pick(nowMs, random, key, tried, this.#choice);
     const { session } = service.settings;
     if (session !== undefined && load !== undefined) {
       sessions?.begin(this.#exchange, service, session, load);
@@ -420,15 +473,23 @@ export class ProxiedRequest implements AttemptListener {
 
   /** An endpoint that cannot be connected uses up no attempt while others are left. */
   #hasAttempts(end: AttemptEnd, service: UpstreamService): boolean {
-    const retryAttempts = this.#handling?.retries?.attempts ?? service.settings.retryAttempts;
+    const retryAttempts = this.#retryAttemptsOf(service);
     if (this.#attempts <= retryAttempts) return true;
-    if (
-      end !== "connect-failed" ||
-      retryAttempts === 0 ||
-      this.#route?.destination?.instance !== undefined
-    )
-      return false;
-    return this.#attempts < MAX_CONNECT_ATTEMPTS && service.hasUntried(this.#tried ?? []);
+    if (end !== "connect-failed" || retryAttempts === 0) return false;
+    return this.#attempts < MAX_CONNECT_ATTEMPTS && this.#hasUntried(service, this.#tried ?? []);
+  }
+
+  #retryAttemptsOf({ settings }: UpstreamService): number {
+    return this.#handling?.retries?.attempts ?? settings.retryAttempts;
+  }
+
+  /** Backups and the other backends of a Route count. */
+  #hasUntried(service: UpstreamService, tried: readonly EndpointLoad[]): boolean {
+    if (this.#isPinned) return false;
+    return (
+      this.#routing?.canRetry(service, tried, this.#context.clock.nowMs()) ??
+      service.choiceOf(undefined).canServe(tried)
+    );
   }
 
   #isSafeAfter(end: FailedEnd): boolean {
@@ -444,6 +505,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#tried.push(load);
     const port = this.#targetOf(service, load)?.port ?? 0;
     const where = `${load.endpoint.id} at ${formatAddress(load.endpoint.address, port)}`;
+    if (this.#tried.length > MAX_DESCRIBED_ATTEMPTS) return;
     this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
   }
 
@@ -451,7 +513,7 @@ export class ProxiedRequest implements AttemptListener {
   #giveUp(end: FailedEnd, status: number, nowMs: number, refusal?: RequestResult): void {
     const failure = FAILURES[end];
     // A connection that this agent closed on purpose has worked until then.
-    const wasCut = this.#connection && this.#load && this.#attemptAtMs <= this.#load.cutAtMs;
+    const wasCut = this.#connection !== undefined && this.#wasCut;
     if (failure.status === 0)
       return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS : undefined);
     const outside = this.#route === undefined ? this.#exchange.host : undefined;

@@ -200,8 +200,8 @@ test.each([
   { hashOn: "ip", trusted: ["10.0.0.0/8"], differs: true },
   { hashOn: "header:X-User", trusted: [], differs: true },
   { hashOn: "cookie:session", trusted: [], differs: true },
-  { hashOn: "cookie:other", trusted: [], differs: false },
-])("source_hash on $hashOn behind $trusted tells clients apart: $differs", (expected) => {
+  { hashOn: "cookie:other", trusted: [], differs: true },
+])("source_hash on $hashOn behind $trusted spreads requests: $differs", (expected) => {
   const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
   const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
   const targets = Array.from({ length: 20 }, (_, i) => {
@@ -215,6 +215,19 @@ test.each([
     return exchange.targets[0];
   });
   expect(new Set(targets).size > 1).toBe(expected.differs);
+});
+
+test("source_hash takes a caller on loopback for its machine", () => {
+  const path = pathTo(16, { policy: "source_hash" }).build({});
+  const targetOf = (clientAddress: string) => {
+    const exchange = Object.assign(new ScriptedExchange(["responded"]), { clientAddress });
+    path.handle(exchange);
+    return exchange.targets[0];
+  };
+  for (const machine of ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
+    path.keys.machineAddress = machine;
+    expect(["127.0.0.1", "::1", ""].map(targetOf)).toEqual(Array(3).fill(targetOf(machine)));
+  }
 });
 
 /** An exchange whose attempts never end. */

@@ -10,7 +10,6 @@ import {
   type RouteMatch,
   type RouteTable,
 } from "../../core/routing/match.ts";
-import { fieldOf } from "../../core/routing/request-match.ts";
 import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type {
@@ -29,8 +28,8 @@ import type { Tracer } from "../telemetry/request-trace.ts";
 import { portReached } from "../upstream/destination.ts";
 import type { Ejections } from "../upstream/ejections.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
-import { affinityKey } from "./affinity-key.ts";
-import { TrustedProxies } from "./client-address.ts";
+import { AffinityKeys } from "./affinity-key.ts";
+import { clientAddressOf, TrustedProxies } from "./client-address.ts";
 import type { OutsideHosts } from "./outside-hosts.ts";
 import { ProxiedRequest, type ProxiedRequestContext } from "./proxied-request.ts";
 import { OVERLOADED, tooMany, unknownService, unrouted } from "./refusals.ts";
@@ -49,7 +48,7 @@ export interface ServiceLookup extends RoutedServices {
   ): Promise<UpstreamService | undefined>;
 }
 
-/** Bounds memory when endpoints hang: 10,000 requests with 64 KiB of body are 640 MB. */
+/** Bounds the memory of each process when endpoints hang or requests wait: 10,000 requests with 64 KiB of body are 640 MB. */
 export const DEFAULT_MAX_IN_FLIGHT = 10_000;
 
 /** How long a service's first request waits for its endpoints: two round trips and a reconnect. */
@@ -102,6 +101,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   readonly invalidResponses: InvalidResponses;
   readonly caller: () => string;
   readonly origins: Origins;
+  readonly keys = new AffinityKeys(this);
   readonly #table: ServiceLookup;
   readonly #ruled: RuledRequests;
   #routes: RouteTable;
@@ -124,11 +124,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     this.#table = options.table;
     const { table, random, caller = () => "" } = options;
     this.caller = caller;
-    // Not the client's address in place of a missing key: behind a sidecar, all clients have the same one.
     const stickyKey = (exchange: Exchange, field: string): string =>
-      field.includes(":")
-        ? fieldOf(exchange, field)
-        : affinityKey(exchange, field as HashOn, this.trustedProxies);
+      this.keys.keyOf(exchange, field as HashOn);
     const filters = options.filters && this.#filterChain(options.filters);
     // A filter's own request meets none, so that no filter can wait for itself.
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
@@ -136,7 +133,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
     this.#ruled = new RuledRequests(this, router, filters);
     const addressOf = (exchange: Exchange): string =>
-      affinityKey(exchange, "ip", this.trustedProxies);
+      clientAddressOf(exchange, this.trustedProxies);
     this.origins = { place: "callers", callerOf: caller, addressOf };
     this.#routes = options.routes;
     this.#outside = options.outside;

@@ -59,23 +59,48 @@ export class RequestRouting<Request extends RouteRequest> {
    */
   again(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): UpstreamService {
     if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return service;
-    const called = this.#called;
-    const next = this.#router.decide(
+    const next = this.#alternative(tried, nowMs);
+    if (next === undefined) return service;
+    this.#take(next.decision);
+    return next.service;
+  }
+
+  /** Whether a retry would find a usable endpoint besides `tried`, in this backend or in another one. */
+  canRetry(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): boolean {
+    if (service.choiceOf(this.decision.backend.subset).canServe(tried)) return true;
+    const next = this.#alternative(tried, nowMs);
+    return next?.service.choiceOf(next.decision.backend.subset).canServe(tried) === true;
+  }
+
+  /** Tells the service which other service would take this request, so that it may eject all of its endpoints. Call it before a failure is recorded. */
+  offerFallback(service: UpstreamService, nowMs: number): void {
+    const next = this.#alternative([], nowMs, service);
+    if (next === undefined || next.service === service) return;
+    const { subset } = next.decision.backend;
+    service.fallback = () => next.service.choiceOf(subset).usable;
+  }
+
+  #alternative(
+    tried: readonly EndpointLoad[],
+    nowMs: number,
+    avoided?: UpstreamService,
+  ): { readonly decision: Decision; readonly service: UpstreamService } | undefined {
+    const [router, called] = [this.#router, this.#called];
+    const next = router.decide(
       called,
       this.#rules,
       this.#request,
       this.#target,
       nowMs,
       tried,
+      avoided,
     );
-    const other = this.#router.serviceOf(next.backend.service, called);
+    const service = router.serviceOf(next.backend.service, called);
     // The whole service includes versions that should get nothing; they do not get a retry that the others can take.
     const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
     const isResponse = (next.redirect ?? next.backend.status) !== undefined;
-    if (other === undefined || isResponse || isWorse) return service;
-    if (!hasSameFilters(this.decision, next)) return service;
-    this.#take(next);
-    return other;
+    if (service === undefined || isResponse || isWorse) return undefined;
+    return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
   }
 
   /** Whether a session may stay at its endpoint: while that is in any backend of the rule, or its version's sessions drain. */

@@ -66,6 +66,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   /** Of the decision that is being made. */
   #called: UpstreamService | undefined;
   #tried = NOTHING_TRIED;
+  #avoided: UpstreamService | undefined;
   #nowMs = 0;
   /** One request asks for its backend's service several times, so the parts of the latest key are kept. */
   #latest = { key: "", namespace: "", service: "" };
@@ -83,6 +84,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   /**
    * @param rules of `called`
    * @param tried endpoints that failed this request: a backend that has no others counts as empty
+   * @param avoided a service whose backends count as empty
    */
   decide(
     called: UpstreamService,
@@ -91,7 +93,9 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     target: RoutedTarget | undefined,
     nowMs: number,
     tried = NOTHING_TRIED,
+    avoided?: UpstreamService,
   ): Decision {
+    this.#avoided = avoided;
     this.#called = called;
     this.#tried = tried;
     this.#nowMs = nowMs;
@@ -101,6 +105,7 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   /** The part of a mirror that gets the copy of a request. */
   mirrorOf(mirror: Backend, request: Request): Backend {
     this.#tried = NOTHING_TRIED;
+    this.#avoided = undefined;
     return mirrorBackend(mirror, request, this);
   }
 
@@ -120,8 +125,9 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
 
   canServe({ service, subset }: Backend): boolean {
     const upstream = this.serviceOf(service, this.#called);
-    upstream?.restoreDue(this.#nowMs);
-    return upstream?.choiceOf(subset).canServe(this.#tried) === true;
+    if (upstream === undefined || upstream === this.#avoided) return false;
+    upstream.reviewEjections(this.#nowMs);
+    return upstream.choiceOf(subset).canServe(this.#tried);
   }
 
   /** Counts an attempt for each rule that took part in its decision. */

@@ -58,7 +58,8 @@ export class ShadowCopies {
       responseBegan: ignore,
       attemptEnded: (end, status) => {
         const nowMs = this.#clock.nowMs();
-        const outcome = outcomeOfAttempt(end, status, timeoutMs, 0);
+        const result = outcomeOfAttempt(end, status, timeoutMs, 0);
+        const outcome = result === "failure" && load.wasCut(startedAtMs) ? "cancelled" : result;
         this.#inFlight -= 1;
         service.end(load, outcome, startedAtMs, nowMs, nowMs, nowMs, choice);
         const stats = this.#router.serviceOf(rules.service)?.stats.routes;

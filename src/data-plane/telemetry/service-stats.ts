@@ -1,6 +1,7 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { AttemptCounter } from "../../core/telemetry/attempt-counter.ts";
-import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
+import type { CloseReason } from "../../core/telemetry/connection-counts.ts";
+import type { MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 import { ConnectionTracker } from "../../core/telemetry/connection-tracker.ts";
 import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
@@ -51,15 +52,7 @@ export class ServiceStats extends AttemptStats {
     }
   }
 
-  connectionClosed(
-    load: EndpointLoad,
-    connection: MeteredConnection,
-    openedAtMs: number,
-    nowMs: number,
-  ): void {
-    // To a relay, a connection that this process cuts looks like a reset by the instance.
-    const reason =
-      openedAtMs <= load.cutAtMs ? "mesh" : closeReasonOf(connection, nowMs - openedAtMs);
+  connectionClosed(load: EndpointLoad, connection: MeteredConnection, reason: CloseReason): void {
     for (const stats of [this, this.of(load)]) stats.connections?.closed(connection, reason);
   }
 

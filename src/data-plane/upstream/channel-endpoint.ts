@@ -6,7 +6,7 @@ import type { LabelSubset } from "../../core/routing/label-subset.ts";
 import type { ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
-import { excuseFor } from "./busy-endpoint.ts";
+import { verdictOnFailure } from "./attempt-verdict.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
 /** An endpoint with a fixed address; its weight and state are always current. */
@@ -76,7 +76,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   }
 
   end(
-    outcome: AttemptOutcome,
+    result: AttemptOutcome,
     beganAtMs: number,
     respondedAtMs: number | undefined,
     subset?: LabelSubset,
@@ -84,10 +84,15 @@ export class BalancedEndpoint implements ChannelEndpoint {
     const nowMs = this.#clock.nowMs();
     const choice = this.#upstream.choiceOf(subset);
     const { load } = this;
-    const excuse =
+    const outcome = result === "failure" && load.wasCut(beganAtMs) ? "cancelled" : result;
+    const verdict =
       this.#failure &&
-      excuseFor({ ...this.#failure, end: "responded", beganAtMs, nowMs }, load, this.#upstream);
+      verdictOnFailure(
+        { ...this.#failure, end: "responded", beganAtMs, nowMs },
+        load,
+        this.#upstream,
+      );
     this.#failure = undefined;
-    this.#upstream.end(load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice, excuse);
+    this.#upstream.end(load, outcome, beganAtMs, nowMs, respondedAtMs, undefined, choice, verdict);
   }
 }

@@ -4,7 +4,7 @@ import type { Random } from "../../core/model/random.ts";
 import { ejectionMs, failuresInARow } from "../../core/resilience/ejection-time.ts";
 import type { Traffic } from "../../core/routing/port-choice.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { ProbeResult, Prober, TcpProbeTarget } from "../../ports/prober.ts";
+import type { ProbeResult, Prober, TcpProbeTarget, TunnelProber } from "../../ports/prober.ts";
 import { poolKey } from "./attempt-target.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
@@ -15,6 +15,8 @@ export interface EjectionsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
+  /** Asks the agent beside a TCP endpoint to connect to its application. The library has no TCP ports, and leaves it out. */
+  readonly tunnelProber?: TunnelProber | undefined;
   /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
 }
@@ -54,7 +56,7 @@ export class Ejections {
   /** An attempt got no connection in the time that is allowed for it. */
   connectFailed(suspect: Suspect, why: string): void {
     const { service, load } = suspect;
-    if (this.#isStopped || load.ejection !== undefined || !service.hasOthers(load)) return;
+    if (this.#isStopped || load.isUnreachable || !service.hasOthers(load)) return;
     this.#eject(suspect, why);
   }
 
@@ -102,7 +104,7 @@ export class Ejections {
 
   #probe(suspect: Suspect): void {
     const { service, load, traffic } = suspect;
-    const { clock, prober } = this.#deps;
+    const { clock, prober, tunnelProber } = this.#deps;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     const target = service.targetOf(load.endpoint, traffic);
@@ -121,8 +123,12 @@ export class Ejections {
     const { connectTimeoutMs } = service.settings;
     const beganAtMs = clock.nowMs();
     const probe = { kind: "tcp", host: address.value, port } as const;
-    void prober.probe(probe, connectTimeoutMs, abort.signal).then((result) => {
-      if (!abort.signal.aborted) this.#probed(suspect, result, beganAtMs);
+    // Clients of a standby may open no further connection, so a failback cannot wait for a trial.
+    const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
+    const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
+    const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
+    void (tunnel ?? prober.probe(probe, connectTimeoutMs, abort.signal)).then((result) => {
+      if (!abort.signal.aborted) this.#probed(suspect, result, beganAtMs, reachesApplication);
     });
   }
 
@@ -130,6 +136,7 @@ export class Ejections {
     suspect: Suspect,
     { ok, detail, isUnsent, isRefused }: ProbeResult,
     beganAtMs: number,
+    reachesApplication: boolean,
   ): void {
     const { service, load } = suspect;
     const tookMs = this.#deps.clock.nowMs() - beganAtMs;
@@ -142,24 +149,24 @@ export class Ejections {
       const { id, registrationId } = load.endpoint;
       // The machine may have started anew, and would answer nothing on connections from before.
       this.#deps.retirePool(poolKey(service.key, id, registrationId));
-      if (isBehindAgent(load.endpoint)) load.unprovenSinceMs = this.#deps.clock.nowMs();
-      this.#return(suspect);
+      this.#return(suspect, reachesApplication);
     } else if (isUnsent || isOnlyBusy) {
-      if (load.ejection !== undefined) this.#probeLater(suspect);
-    } else if (load.ejection === undefined) this.#eject(suspect, detail);
+      if (load.isUnreachable) this.#probeLater(suspect);
+    } else if (!load.isUnreachable) this.#eject(suspect, detail);
     else {
       this.#historyOf(load).failures++;
       this.#probeLater(suspect);
     }
   }
 
-  #return(suspect: Suspect): void {
+  #return(suspect: Suspect, isProven = true): void {
     const { service, load, traffic } = suspect;
     this.#pending.get(load)?.();
     this.#pending.delete(load);
     this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
     const wereAllEjected = service.candidates[0]?.ejection !== undefined;
-    service.restore(load);
+    if (isProven) service.restore(load);
+    else service.offerTrial(load);
     if (!wereAllEjected) return;
     // The fault was probably this agent's network: the first endpoint to return should not get all requests.
     for (const other of service.loads) {

@@ -2,7 +2,7 @@ import { isUsable, selectLevels } from "../../core/balancing/candidates.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import type { Picker, PolicyByLevel } from "../../core/balancing/policy-by-level.ts";
 import { type Subset, withSubsets } from "../../core/balancing/subset.ts";
-import { pickUntried, usableOf } from "../../core/balancing/untried.ts";
+import { pickUntried } from "../../core/balancing/untried.ts";
 import { mix32 } from "../../core/model/hash.ts";
 import type { Random } from "../../core/model/random.ts";
 
@@ -17,6 +17,7 @@ export class EndpointChoice {
   /** Of the service's endpoints, when they were last selected. */
   version = -1;
   #loads: readonly EndpointLoad[] = [];
+  #usable: readonly EndpointLoad[] | undefined;
   #picker: Picker;
   #isHealthy = false;
 
@@ -30,16 +31,23 @@ export class EndpointChoice {
     const all = selectLevels(loads);
     const levels = limit === undefined ? all : withSubsets(all, limit);
     this.#loads = loads;
+    this.#usable = undefined;
     // `flatMap` copies one item at a time.
     this.candidates = ([] as EndpointLoad[]).concat(...levels.map((level) => level.loads));
     this.#isHealthy = this.candidates.some(isUsable);
     this.#picker = this.policies.update(levels);
   }
 
+  /** The endpoints that are more than a last resort, whether or not they get requests now. The candidates come first. */
+  get usable(): readonly EndpointLoad[] {
+    this.#usable ??= [...new Set([...this.candidates, ...this.#loads])].filter(isUsable);
+    return this.#usable;
+  }
+
   /** Whether it has an endpoint besides `tried` that is more than a last resort. */
   canServe(tried: readonly EndpointLoad[]): boolean {
     if (tried.length === 0) return this.#isHealthy;
-    return this.#loads.some((load) => isUsable(load) && !tried.includes(load));
+    return this.usable.some((load) => !tried.includes(load));
   }
 
   /** See `UpstreamService.pick`. */
@@ -57,7 +65,7 @@ export class EndpointChoice {
     }
     return (
       pickUntried(this.candidates, tried, random) ??
-      pickUntried(usableOf(this.#loads), tried, random) ??
+      pickUntried(this.usable, tried, random) ??
       this.#picker.pick(nowMs, random, key)
     );
   }

@@ -121,8 +121,8 @@ test("connections outlive a new registration of the same server, and end with it
   expect(plain.cut).toEqual(["master"]);
 });
 
-test("calls get time to end, and those that are broken off do not count against the instance", () => {
-  const { clock, has, service, load } = database(BOTH, [BACKUP]);
+test("calls get time to end, and a failback marks only unpinned attempts as cut", () => {
+  const { clock, has, load } = database(BOTH, [BACKUP]);
   const broken: string[] = [];
   const short = () => void broken.push("short");
   load.calls = new Set([short, () => void broken.push("stream")]);
@@ -134,23 +134,24 @@ test("calls get time to end, and those that are broken off do not count against 
   expect(broken).toEqual([]);
   clock.advance(1);
   expect(broken).toEqual(["stream"]);
-  service.end(load, "failure", startedAtMs, clock.nowMs());
-  expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });
+  expect([load.wasCut(startedAtMs), load.wasCut(startedAtMs, true)]).toEqual([true, false]);
 });
 
 test.each([
-  { master: MASTER, cut: ["backup"] },
-  { master: SICK, cut: [] },
-])(
-  "a failback to a master whose agent alone has answered waits for its health check: $cut",
-  ({ master, cut }) => {
-    const db = database(["failback"], [SICK, BACKUP]);
-    Object.assign(db.service.loadOf("master") ?? {}, { unprovenSinceMs: db.clock.nowMs() });
-    db.has([MASTER, BACKUP]);
-    db.clock.advance(7_000);
-    db.has([master, BACKUP]);
+  { outcome: "success", cut: ["backup"] },
+  { outcome: "failure", cut: [] },
+] as const)(
+  "a failback waits for the master's application: $outcome cuts $cut",
+  ({ outcome, cut }) => {
+    const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
+    service.eject(load, { why: "refused", sinceMs: 0 });
+    for (const backup of service.candidates) service.begin(backup, 0);
+    service.offerTrial(load);
+    clock.advance(60_000);
+    service.selectAgain();
     expect(db.cut).toEqual([]);
-    db.clock.advance(3_000);
+    service.begin(load, clock.nowMs());
+    service.end(load, outcome, clock.nowMs(), clock.nowMs());
     expect(db.cut).toEqual(cut);
   },
 );

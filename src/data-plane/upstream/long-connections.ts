@@ -8,9 +8,6 @@ import type { UpstreamService } from "./upstream-service.ts";
 /** Only its duration tells a stream from a request. Requests mostly end within this time; what runs longer is broken off. */
 export const REQUEST_GRACE_MS = 5_000;
 
-/** By then, the default health check has noticed a stopped application behind its agent. */
-const FAILBACK_PROOF_MS = 10_000;
-
 /**
  * Breaks off the TCP connections and WebSockets to one process of an endpoint at once, and the requests that still run after
  * `graceMs`. Later requests use new connections. @param key from `poolKey`
@@ -28,7 +25,6 @@ export class LongConnections {
   readonly #deps: LongConnectionsDependencies;
   /** Endpoints that were cut, for as long as the reason lasts: sessions may still lead new requests there. */
   readonly #unwanted = new WeakMap<EndpointLoad, string>();
-  readonly #postponed = new WeakSet<UpstreamService>();
   readonly #cancels = new Set<() => void>();
 
   constructor(deps: LongConnectionsDependencies) {
@@ -54,33 +50,13 @@ export class LongConnections {
         ? "strict mode allows no plaintext"
         : whyUnwanted(load, service, closeConnectionsOn);
       if (why === "") this.#unwanted.delete(load);
-      else if (why !== FAILBACK || !this.#postponesFailback(service)) this.#cut(service, load, why);
+      else this.#cut(service, load, why);
     }
   }
 
   stop(): void {
     for (const cancel of this.#cancels) cancel();
     this.#cancels.clear();
-  }
-
-  /** Waits for the health check while the only sign of a master's return is that its agent accepts connections. */
-  #postponesFailback(service: UpstreamService): boolean {
-    const { clock } = this.#deps;
-    const sinceMs = service.candidates.reduce(
-      (latest, load) => Math.max(latest, load.unprovenSinceMs),
-      Number.NEGATIVE_INFINITY,
-    );
-    const waitMs = sinceMs + FAILBACK_PROOF_MS - clock.nowMs();
-    if (waitMs <= 0) return false;
-    if (this.#postponed.has(service)) return true;
-    this.#postponed.add(service);
-    const cancel = clock.after(waitMs, () => {
-      this.#cancels.delete(cancel);
-      this.#postponed.delete(service);
-      this.review(service);
-    });
-    this.#cancels.add(cancel);
-    return true;
   }
 
   #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
@@ -94,6 +70,7 @@ export class LongConnections {
     const fields = { service: service.key, instance: id, open: load.inFlight, reason: why };
     log.info(fields, "closing the connections and streams to an instance");
     load.cutAtMs = clock.nowMs();
+    if (why !== FAILBACK) load.pinnedCutAtMs = load.cutAtMs;
     cutPool(poolKey(service.key, id, registrationId), why, REQUEST_GRACE_MS, why === FAILBACK);
     const calls = [...(load.calls ?? [])];
     if (calls.length === 0) return;

@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
-import type { PolicyName } from "../../core/balancing/policy.ts";
+import { OUTLIER_FAILURES } from "../../core/balancing/outlier-evidence.ts";
+import { POLICY_NAMES, type PolicyName } from "../../core/balancing/policy.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
+import { mix32 } from "../../core/model/hash.ts";
 import { serviceKey } from "../../core/model/names.ts";
-import { ONE_CLIENT_FAILURES, OUTLIER_FAILURES } from "./outliers.ts";
+import { ONE_CLIENT_FAILURES, REQUESTS_PER_TRIAL } from "./outliers.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
 const SETTINGS = {
@@ -15,45 +17,56 @@ const SETTINGS = {
   maxConnectionsPerEndpoint: 1,
 } as const;
 
-/** A service in use. @param failing endpoints whose requests fail */
+/** A service in use. @param failing endpoints whose requests fail. @param backups how many of the last endpoints have priority 1 */
 function serviceWith(
   count: number,
   failing: readonly string[],
   policy: PolicyName = "round_robin",
+  backups = 0,
 ) {
   const service = new UpstreamService(serviceKey("default", "orders"), { ...SETTINGS, policy });
-  service.update(Array.from({ length: count }, (_, i) => endpointNamed(`e${i}`)));
+  const endpointOf = (_: unknown, i: number) =>
+    endpointNamed(`e${i}`, { priority: i < count - backups ? 0 : 1 });
+  service.update(Array.from({ length: count }, endpointOf));
   const random = seededRandom(1);
-  /** Sends requests at a time. @returns those that failed */
+  const begin = (nowMs: number, key = 0) => {
+    const load = service.pick(nowMs, random, key, []);
+    if (load === undefined) throw new Error("an endpoint was expected");
+    service.begin(load, nowMs);
+    return load;
+  };
+  /** Sends requests within a millisecond. @returns the number of those that failed */
   const send = (
     requests: number,
-    nowMs: number,
+    fromMs: number,
     failure: AttemptOutcome = "failure",
     clients = 1,
   ): number => {
     let failed = 0;
     for (let i = 0; i < requests; i++) {
-      const load = service.pick(nowMs, random, i % clients, []);
-      if (load === undefined) throw new Error("an endpoint was expected");
-      service.begin(load, nowMs);
+      const nowMs = fromMs + i / requests;
+      const load = begin(nowMs, mix32(i % clients));
       const isFailure = failing.includes(load.endpoint.id);
       if (isFailure) failed += 1;
       service.end(load, isFailure ? failure : "success", nowMs, nowMs);
     }
     return failed;
   };
-  return { service, send };
+  const used = () => service.candidates.map(({ endpoint }) => endpoint.id);
+  return { service, send, begin, used };
 }
+
+const firstIds = (count: number): string[] => Array.from({ length: count }, (_, i) => `e${i}`);
 
 test("an endpoint that fails every request gets none for a while, and then one at a time", () => {
   const { service, send } = serviceWith(4, ["e0"]);
-  expect(send(100, 0)).toBe(OUTLIER_FAILURES);
+  expect(send(200, 0)).toBe(OUTLIER_FAILURES);
   expect(service.stats.ejections).toBe(1);
-  expect(send(100, 3_999)).toBe(0);
-  expect(send(100, 4_000)).toBe(1);
+  expect(send(200, 3_998)).toBe(0);
+  expect(send(200, 4_001)).toBe(1);
   // Twice as long.
-  expect(send(100, 11_999)).toBe(0);
-  expect(send(100, 12_000)).toBe(1);
+  expect(send(200, 11_999)).toBe(0);
+  expect(send(200, 12_002)).toBe(1);
 });
 
 test("an endpoint that has recovered gets its share again", () => {
@@ -61,23 +74,97 @@ test("an endpoint that has recovered gets its share again", () => {
   const { service, send } = serviceWith(4, failing);
   send(100, 0);
   failing.pop();
-  send(100, 4_000);
+  send(100, 4_001);
   expect(service.candidates).toHaveLength(4);
   failing.push("e0");
-  expect(send(100, 4_001)).toBe(OUTLIER_FAILURES);
+  expect(send(100, 4_002)).toBe(OUTLIER_FAILURES);
 });
 
 test.each([
-  { count: 1, failing: ["e0"], out: 0 },
-  { count: 2, failing: ["e0"], out: 1 },
-  { count: 2, failing: ["e0", "e1"], out: 0 },
-  { count: 3, failing: ["e0", "e1", "e2"], out: 0 },
-  { count: 3, failing: ["e0", "e1"], out: 1 },
-  { count: 20, failing: ["e0", "e1", "e2", "e3"], out: 2 },
-])("of $count endpoints at most $out are out", ({ count, failing, out }) => {
-  const { service, send } = serviceWith(count, failing);
+  { count: 1, failing: 1, out: 0 },
+  { count: 2, failing: 1, out: 1 },
+  { count: 2, failing: 2, out: 0 },
+  { count: 3, failing: 3, out: 0 },
+  { count: 3, failing: 2, out: 2 },
+  { count: 20, failing: 4, out: 4 },
+  { count: 20, failing: 19, out: 19 },
+  { count: 20, failing: 20, out: 0 },
+])("if $failing of $count endpoints fail, $out are ejected", ({ count, failing, out }) => {
+  const { service, send } = serviceWith(count, firstIds(failing));
   send(1_000, 0);
   expect(service.candidates).toHaveLength(count - out);
+});
+
+const LAYOUTS = POLICY_NAMES.flatMap((policy) => [1, 3, 12].map((count) => ({ policy, count })));
+
+test.each(LAYOUTS)("$policy: an idle backup replaces $count failing primaries", (layout) => {
+  const { send, used } = serviceWith(layout.count + 1, firstIds(layout.count), layout.policy, 1);
+  send(500, 0, "failure", 500);
+  expect(used()).toEqual([`e${layout.count}`]);
+});
+
+test("a primary that hangs gets one trial request, and returns when that is answered", () => {
+  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  send(10, 0);
+  const trial = begin(4_001);
+  expect([trial.endpoint.id, used()]).toEqual(["e0", ["e1"]]);
+  service.end(trial, "success", 4_001, 5_000);
+  expect(used()).toEqual(["e0"]);
+});
+
+test("a trial that has become a stream ends the ejection", () => {
+  const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  send(10, 0);
+  begin(4_001).answeredAtMs = 4_002;
+  service.reviewEjections(12_002);
+  expect(used()).toEqual(["e0"]);
+});
+
+test("trials take one request in a hundred, but each endpoint gets one within 30 s", () => {
+  const { send } = serviceWith(10, firstIds(5));
+  send(200, 0);
+  expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);
+  expect(send(20, 40_000)).toBe(5);
+});
+
+test("while a primary and its backup both fail, the first one to recover gets the requests", () => {
+  for (const [recovered, afterMs] of [
+    ["e0", 1],
+    ["e1", 5_000],
+  ] as const) {
+    const failing = ["e0", "e1"];
+    const { send, used } = serviceWith(2, failing, "adaptive", 1);
+    send(500, 0);
+    failing.splice(failing.indexOf(recovered), 1);
+    expect(send(100, afterMs)).toBeLessThanOrEqual(1);
+    expect(used()).toEqual([recovered]);
+  }
+});
+
+test("a fallback service counts as an alternative, until it fails too", () => {
+  const failing: string[] = [];
+  const fallback = serviceWith(1, failing);
+  const { service, send } = serviceWith(3, firstIds(3));
+  service.fallback = () => fallback.service.usable;
+  send(30, 0);
+  expect(service.usable).toHaveLength(0);
+  failing.push("e0");
+  fallback.send(OUTLIER_FAILURES, 1);
+  service.reviewEjections(2);
+  expect(service.usable).toHaveLength(3);
+});
+
+test.each([1, 2, 3])("overloaded endpoints are ejected in no cascade (seed %d)", (seed) => {
+  const { service, begin } = serviceWith(10, []);
+  const random = seededRandom(seed);
+  let fewest = 10;
+  for (let nowMs = 0; nowMs < 50_000; nowMs++) {
+    // Together they can serve 70 % of the requests, and each ejection lowers that share.
+    const isServed = random() < 0.07 * service.candidates.length;
+    service.end(begin(nowMs), isServed ? "success" : "failure", nowMs, nowMs);
+    fewest = Math.min(fewest, service.candidates.length);
+  }
+  expect(fewest).toBeGreaterThanOrEqual(8);
 });
 
 test.each(["cancelled", "client_error"] as const)("%s requests eject nothing", (outcome) => {
@@ -86,15 +173,11 @@ test.each(["cancelled", "client_error"] as const)("%s requests eject nothing", (
   expect(service.candidates).toHaveLength(4);
 });
 
-test("an outlier that was replaced leaves room for the next one", () => {
-  const { service, send } = serviceWith(4, ["e0", "e1"]);
+test("a new process of an outlier gets requests at once", () => {
+  const { service, send } = serviceWith(2, ["e0"]);
   send(100, 0);
-  expect(service.candidates).toHaveLength(3);
-  const ids = ["e0", "e1", "e2", "e3"];
-  const stays = [...service.loads].find(({ ejection }) => ejection === undefined)?.endpoint.id;
-  service.update(ids.map((id) => endpointNamed(id, id === stays ? {} : { registrationId: "new" })));
-  send(100, 1);
-  expect(service.candidates).toHaveLength(3);
+  service.update([endpointNamed("e0", { registrationId: "new" }), endpointNamed("e1")]);
+  expect(service.candidates).toHaveLength(2);
 });
 
 test("an outlier returns at once when the endpoint that took its load begins to fail", () => {
@@ -118,11 +201,16 @@ test("an outlier keeps its sessions, and an unreachable endpoint does not", () =
 });
 
 test.each([
-  { clients: 1, failures: ONE_CLIENT_FAILURES },
-  { clients: 50, failures: OUTLIER_FAILURES },
-])("source_hash ejects after $failures failures of $clients clients", ({ clients, failures }) => {
-  const failing: string[] = [];
-  const { service, send } = serviceWith(3, failing, "source_hash");
-  failing.push(service.pick(0, seededRandom(1), 0, [])?.endpoint.id ?? "");
-  expect(send(200, 0, "failure", clients)).toBe(failures);
-});
+  { before: 50, clients: 1, failures: ONE_CLIENT_FAILURES },
+  { before: 50, clients: 50, failures: OUTLIER_FAILURES },
+  { before: 1, clients: 1, failures: OUTLIER_FAILURES },
+])(
+  "source_hash ejects after $failures failures of $clients of $before clients",
+  ({ before, clients, failures }) => {
+    const failing: string[] = [];
+    const { service, send } = serviceWith(3, failing, "source_hash");
+    send(50, 0, "failure", before);
+    failing.push(service.pick(0, seededRandom(1), mix32(0), [])?.endpoint.id ?? "");
+    expect(send(200, 1, "failure", clients)).toBe(failures);
+  },
+);

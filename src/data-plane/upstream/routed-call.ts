@@ -81,6 +81,8 @@ export class RoutedCall implements CallRoute {
     respondedAtMs = this.#called.clock.nowMs(),
   ): void {
     const { subset } = this.decision.backend;
+    const { service } = this.#routing;
+    if (outcome === "failure" && service) this.#routing.offerFallback(service, respondedAtMs);
     (endpoint as BalancedEndpoint).end(outcome, beganAtMs, respondedAtMs, subset);
     this.#routing.count(outcome, respondedAtMs - beganAtMs);
   }

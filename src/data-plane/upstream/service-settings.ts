@@ -8,6 +8,8 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 /** How requests to one service are handled. */
 export interface ServiceSettings extends Balancing {
   readonly connectTimeoutMs: number;
+  /** The connect timeout also limits the wait for a free connection. Default: a request waits until its own timeout. */
+  readonly limitsPoolWait?: boolean;
   readonly requestTimeoutMs: number;
   /** Calls to an undeclared name then have no such timeout. */
   readonly sparesUndeclared?: boolean;
@@ -17,6 +19,8 @@ export interface ServiceSettings extends Balancing {
   /** Default: 20 % of requests, and 10 per second. */
   readonly retryBudget?: RetryBudgetOptions;
   readonly maxConnectionsPerEndpoint: number;
+  /** See `AttemptLimits`. */
+  readonly isLimitShared?: boolean;
   /** Where this agent is. Default: unknown. */
   readonly locality?: Locality;
   /** Default: all endpoints. */

@@ -23,7 +23,7 @@ import type { ServiceLimits } from "../limits/service-limits.ts";
 import { ServiceStats } from "../telemetry/service-stats.ts";
 import { AllowedSockets } from "./allowed-sockets.ts";
 import { targetOf } from "./attempt-target.ts";
-import type { Excuse } from "./busy-endpoint.ts";
+import { scoredOutcome, type Verdict } from "./attempt-verdict.ts";
 import { EndpointChoice } from "./endpoint-choice.ts";
 import { Outliers } from "./outliers.ts";
 import { isBalancedAlike, quickLimitsOf, type ServiceSettings } from "./service-settings.ts";
@@ -48,6 +48,10 @@ export class UpstreamService {
   rules: ServiceRules | undefined;
   replacedSessions: ReplacedSessions | undefined;
   limits: ServiceLimits | undefined;
+  /** Returns the usable endpoints of the service to which a Route would send the latest failed request instead. */
+  fallback: (() => readonly EndpointLoad[]) | undefined;
+  /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
+  hasReplies = false;
   #settings: ServiceSettings;
   /** The settings with a shorter time to connect. */
   #quickLimits: ReturnType<typeof quickLimitsOf>;
@@ -95,6 +99,11 @@ export class UpstreamService {
   /** Endpoints that new requests may go to. */
   get candidates(): readonly EndpointLoad[] {
     return this.#whole.candidates;
+  }
+
+  /** See `EndpointChoice.usable`. */
+  get usable(): readonly EndpointLoad[] {
+    return this.#whole.usable;
   }
 
   /** Endpoints that have left and still have requests in flight. */
@@ -175,14 +184,15 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Ends the ejections of outliers whose time is over. */
-  restoreDue(nowMs: number): void {
-    if (nowMs >= this.#outliers.nextReturnMs) this.#outliers.restoreDue(nowMs);
+  /** Offers a trial to the outliers whose time is over, and ends ejections that do harm. */
+  reviewEjections(nowMs: number): void {
+    this.#outliers.review(nowMs);
   }
 
   /** Picks an endpoint only when no other one can take requests. */
   eject(load: EndpointLoad, ejection: Ejection): void {
     load.ejection = ejection;
+    load.isOnTrial = false;
     this.stats.ejections += 1;
     this.selectAgain();
   }
@@ -194,14 +204,15 @@ export class UpstreamService {
     this.selectAgain();
   }
 
-  /** Whether the service has this endpoint and at least one more. */
-  hasOthers(load: EndpointLoad): boolean {
-    return this.#byId.size > 1 && this.#byId.get(load.endpoint.id) === load;
+  /** Ends an ejection for one request, which must show that the endpoint's application answers. */
+  offerTrial(load: EndpointLoad): void {
+    this.#outliers.offerTrial(load);
   }
 
-  /** Whether an endpoint that can be connected, as far as this agent knows, is not among `tried`. */
-  hasUntried(tried: readonly EndpointLoad[]): boolean {
-    return this.candidates.some((load) => load.ejection === undefined && !tried.includes(load));
+  /** Whether the service has this endpoint, and another endpoint or a fallback. */
+  hasOthers(load: EndpointLoad): boolean {
+    const isAlone = this.#byId.size < 2 && this.fallback === undefined;
+    return !isAlone && this.#byId.get(load.endpoint.id) === load;
   }
 
   /** Connecting takes longer than this only to distant and dead machines, in milliseconds. */
@@ -242,7 +253,7 @@ export class UpstreamService {
     tried: readonly EndpointLoad[],
     choice = this.#whole,
   ): EndpointLoad | undefined {
-    this.restoreDue(nowMs);
+    this.reviewEjections(nowMs);
     const load = choice.pick(nowMs, random, key, tried);
     if (this.isHashing && load && tried.length === 0) this.#outliers.pickedFor(load, key);
     return load;
@@ -268,6 +279,14 @@ export class UpstreamService {
     this.#scores.began(load);
     this.stats.begin();
     this.stats.of(load).begin();
+    if (load.isOnTrial) this.#outliers.trialBegan(load, nowMs);
+  }
+
+  /** The application has accepted an attempt that may last for days, such as a TCP connection. */
+  answered(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
+    load.answeredAtMs = nowMs;
+    load.failuresInARow = 0;
+    this.#outliers.answered(load, startedAtMs, nowMs);
   }
 
   /**
@@ -278,25 +297,25 @@ export class UpstreamService {
    */
   end(
     load: EndpointLoad,
-    result: AttemptOutcome,
+    outcome: AttemptOutcome,
     startedAtMs: number,
     nowMs: number,
     respondedAtMs = nowMs,
     firstByteAtMs = respondedAtMs,
     choice = this.#whole,
-    excuse?: Excuse,
+    verdict?: Verdict,
   ): void {
     invariant(load.inFlight > 0, `an attempt on ${load.endpoint.id} ended twice`);
     load.inFlight -= 1;
-    const outcome = result === "failure" && startedAtMs <= load.cutAtMs ? "cancelled" : result;
-    if (outcome === "success" || outcome === "client_error") load.responded(nowMs);
+    const scored = scoredOutcome(outcome, verdict);
+    const isAnswer = scored === outcome && (outcome === "success" || outcome === "client_error");
+    if (isAnswer) load.responded(nowMs);
     const firstByteMs = Math.max(0, firstByteAtMs - startedAtMs);
-    // A busy endpoint is avoided but not ejected, because its load would move to the others.
-    const scored = excuse === "busy" && outcome === "failure" ? "client_error" : outcome;
     this.#scores.ended(load, scored, firstByteMs, nowMs);
     choice.policies.ended(load, outcome, startedAtMs, firstByteMs);
-    if (outcome === "success") load.succeededAtMs = nowMs;
-    if (outcome === "failure" && excuse === undefined) this.#outliers.failed(load, nowMs);
+    if (scored === "success") load.succeededAtMs = nowMs;
+    if (isAnswer) this.#outliers.answered(load, startedAtMs, nowMs);
+    else if (scored === "failure" && verdict !== "slow") this.#outliers.failed(load, nowMs);
     const responseMs = Math.max(0, respondedAtMs - startedAtMs);
     // The latency of a silent stream says nothing about its endpoint.
     const isSilentStream = outcome !== "failure" && responseMs > LONGEST_RESPONSE_MS;
@@ -371,6 +390,8 @@ export class UpstreamService {
       // Its process was away and is back: that is newer than this agent's own failure.
       if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
         former.ejection = undefined;
+        former.isOnTrial = false;
+        former.isUnproven = false;
       }
       former.endpoint = endpoint;
       return former;

@@ -1,4 +1,5 @@
 import { pinnedKey } from "../../core/routing/same-place.ts";
+import type { ConnectionPermits } from "../../ports/connection-permits.ts";
 import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
 import { TlsDialer } from "../identity/endpoint-tls.ts";
@@ -17,14 +18,20 @@ export function speaksHttp2({ protocol }: AttemptTarget): boolean {
 /** The agent's connections to endpoints, by protocol. */
 export class EndpointPools {
   readonly tls: PoolTls;
-  readonly http1 = new PoolsByProcess((target) => new Http1Pool(target, this.tls));
-  readonly http2 = new PoolsByProcess((target) => new Http2Pool(target, this.tls));
+  readonly http1: PoolsByProcess<Http1Pool>;
+  readonly http2: PoolsByProcess<Http2Pool>;
 
   /** Connections that belong to one client each. They are not shared, and stay open when their endpoint drains. */
-  readonly tcp = new OpenConnections();
+  readonly tcp: OpenConnections;
 
-  /** @param identity for mutual TLS */
-  constructor(identity?: MeshIdentity) {
+  /**
+   * @param identity for mutual TLS
+   * @param permits for an agent with workers
+   */
+  constructor(identity?: MeshIdentity, permits?: ConnectionPermits) {
+    this.http1 = new PoolsByProcess((target) => new Http1Pool(target, this.tls, permits));
+    this.http2 = new PoolsByProcess((target) => new Http2Pool(target, this.tls, permits));
+    this.tcp = new OpenConnections(permits);
     this.tls = { dialer: new TlsDialer(identity), retire: (key) => this.retire(key) };
   }
 

@@ -1,5 +1,7 @@
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
+import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { agentConfigFrom } from "../../../src/apps/agent/config.ts";
 import { freePort } from "../../support/harness/free-port.ts";
@@ -195,4 +197,34 @@ test("a TCP caller that the access rules deny counts as refused [full]", async (
   await mesh.apply("Access", { allow: [] });
   await expect(allOf(caller.connect())).rejects.toThrow("ECONNRESET");
   expect(await page(caller, "/metrics")).toMatch(/outcomes_total.*outcome="refused".* 1$/m);
+});
+
+test("a failback under mutual TLS waits for the primary's application, and needs no new connection [full]", async () => {
+  const mesh = await aJoinedMesh();
+  const [primaryPort, local] = [await freePort(), await freePort()];
+  const standby = await tcpService(echo);
+  await mesh.beside(orders, primaryPort, AS_TCP);
+  await mesh.beside(orders, standby.port, `${AS_TCP}, priority: 1`);
+  const upstream = [`orders=127.0.0.1:${local}`];
+  const caller = await mesh.agent(web, settings({ upstream, closeConnectionsOn: ["failback"] }));
+  await caller.sees(2);
+  const client = clientSocket(connect(local, "127.0.0.1"));
+  client.write("1");
+  await textOf(client, "1");
+  const sinceMs = performance.now();
+  await waitUntil("the first probe has passed", () => performance.now() - sinceMs > 1_500);
+  expect(client.destroyed).toBe(false);
+  const primary = createServer((socket) => socket.on("error", () => undefined).resume());
+  onTestFinished(() => void primary.close());
+  primary.listen(primaryPort, "127.0.0.1");
+  await waitUntil("the connection to the standby is closed", () => client.destroyed);
+});
+
+test.runIf(IS_LINUX)("the port of a closed upstream stays bound [full]", async () => {
+  const [mesh, port] = [await aJoinedMesh(), await freePort()];
+  await mesh.agent(web, settings({ upstream: [`orders=127.0.0.1:${port}/tcp`] }));
+  await waitUntil("the port is closed", async () => (await heard(port)) === "ECONNREFUSED");
+  // Node sets SO_REUSEADDR on its sockets, and the kernel's choice of a port does not.
+  const script = `use Socket; socket(S, PF_INET, SOCK_STREAM, 0); print bind(S, sockaddr_in(${port}, INADDR_LOOPBACK)) ? "free" : "bound"`;
+  expect((await promisify(execFile)("perl", ["-e", script])).stdout).toBe("bound");
 });

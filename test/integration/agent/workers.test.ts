@@ -9,6 +9,7 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aServer } from "../../support/mesh/mesh.ts";
 import { aRoutedMesh, askHttp1, tally } from "../../support/mesh/routed-mesh.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
+import { Http2Client } from "../../support/proxy/http2-programs.ts";
 import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const test = anyTest.runIf(IS_LINUX);
@@ -167,3 +168,27 @@ test("a worker calls with the agent's identity [full]", async () => {
   const web = "spiffe://weir/ns/default/svc/web";
   await waitUntil("both call as web", async () => (await answers())[web] === MANY);
 }, 180_000);
+
+test("one worker may use the whole connection limit, and both together do not exceed it", async () => {
+  const mesh = await aRoutedMesh();
+  const held: ServerResponse[] = [];
+  let mostHeld = 0;
+  let holdsUntil = 6;
+  const { port } = await aServer((_, response) => {
+    mostHeld = Math.max(mostHeld, held.push(response));
+    const release = () => {
+      for (const one of held.splice(0)) one.end("served");
+    };
+    if (held.length >= holdsUntil) setTimeout(release, 20);
+  });
+  await mesh.register("a", port, {});
+  const limit = "--pool-max-connections-per-endpoint=6";
+  const { agent, listen } = await twoWorkers(mesh.address, [limit]);
+  const client = new Http2Client({ url: `http://${listen}` });
+  const overOneConnection = await Promise.all(Array.from({ length: 6 }, () => client.ask()));
+  expect(overOneConnection.map(({ status }) => status)).toEqual(Array(6).fill(200));
+  holdsUntil = 1;
+  const spread = await Promise.all(Array.from({ length: MANY }, () => askHttp1(listen, "/")));
+  expect([new Set(spread.map(({ body }) => body)), mostHeld]).toEqual([new Set(["served"]), 6]);
+  expect(await agent.end()).toBe(0);
+});

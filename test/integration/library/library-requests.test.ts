@@ -3,6 +3,7 @@ import { Readable } from "node:stream";
 import { getGlobalDispatcher, request, setGlobalDispatcher, WebSocket } from "undici";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocketServer } from "ws";
+import { freePort } from "../../support/harness/free-port.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { aControlPlaneServer, aMesh, aServer, registered } from "../../support/mesh/mesh.ts";
 
@@ -308,8 +309,18 @@ test("open event streams do not take the connections of other requests [full]", 
   );
   await registered(address, "a", port);
   const mesh = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 2 } });
-  const streams = [];
-  for (let i = 0; i < 5; i++) streams.push(await mesh.fetch("http://orders.weir/events"));
+  const open = () => mesh.fetch("http://orders.weir/events");
+  const streams = [await open(), ...(await Promise.all(Array.from({ length: 8 }, open)))];
   expect(await (await mesh.fetch("http://orders.weir/")).text()).toBe("page");
   for (const { body } of streams) await body?.cancel();
+});
+
+test("requests that wait for a connection fail when connecting fails, and do not hang", async () => {
+  const { address } = await aControlPlaneServer();
+  await registered(address, "a", await freePort());
+  const mesh = await aMesh(address, { pool: { maxConnectionsPerEndpoint: 1 } });
+  const failure = () =>
+    mesh.fetch("http://orders.weir/").catch((error) => `${error} ${error.cause}`);
+  for (const text of await Promise.all(Array.from({ length: 4 }, failure)))
+    expect(text).toContain("ECONNREFUSED");
 });

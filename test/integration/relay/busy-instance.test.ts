@@ -73,19 +73,31 @@ test("a shed request is not attributed to the host or the wrong token of an earl
   ]);
 });
 
-test("a caller limits its streams to an instance that sheds, and loses no waiting request", async () => {
+test.each([
+  { caller: "that has requests in flight limits", isBusy: true },
+  { caller: "that has become idle no longer limits", isBusy: false },
+])("a caller $caller its streams to an instance that sheds", async ({ isBusy }) => {
   let [open, mostOpen] = [0, 0];
+  const held: (() => void)[] = [];
   const { port } = await startHttp2Server(({ url }, response) => {
+    if (url === "/held") return void held.push(() => response.end());
     if (url === "/shed")
       return void response.writeHead(503, { "x-weir-refused-by": "overload" }).end();
     mostOpen = Math.max(mostOpen, ++open);
-    setTimeout(() => response.end(String(open--)), 30);
+    const finish = () => response.end(String(open--));
+    // Without a limit, all requests arrive although none is answered.
+    if (isBusy) setTimeout(finish, 30);
+    else if (held.push(finish) === 90) for (const one of held.splice(0)) one();
   });
   const { client } = await proxyTo(port);
+  const first = isBusy && client.ask({ path: "/held" });
+  await waitUntil(() => expect(held).toHaveLength(Number(isBusy)));
   await client.ask({ path: "/shed" });
   const responses = await Promise.all(Array.from({ length: 90 }, () => client.ask()));
   expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200]));
-  expect(mostOpen).toBeLessThan(60);
+  expect(mostOpen < 60).toBe(isBusy);
+  held[0]?.();
+  await first;
 });
 
 test("a late HTTP/1.1 request to a limited HTTP/2 instance is rejected without waiting for a timeout", async () => {

@@ -58,27 +58,6 @@ test("an upload that drips ends, and is not the endpoint's failure", async () =>
   expect(proxy.service.stats).toMatchObject({ failed: 0, cancelled: 1 });
 });
 
-test("a request that finds all connections in use is told so, and others wait for their turn", async () => {
-  const waiting: (() => void)[] = [];
-  const proxy = await proxyTo((_request, response) => waiting.push(() => response.end("late")), {
-    maxConnectionsPerEndpoint: 1,
-    connectTimeoutMs: 1_000,
-    retryAttempts: 0,
-  });
-  const first = ask(proxy);
-  await waitUntil(() => expect(waiting.length).toBe(1));
-  const { status, headers, body } = await ask(proxy);
-  expect(status).toBe(503);
-  expect(headers["x-weir-reason"]).toBe("UO");
-  expect(body).toContain("pool.maxConnectionsPerEndpoint");
-  const third = ask(proxy);
-  for (const answer of waiting.splice(0)) answer();
-  expect((await first).body).toBe("late");
-  await waitUntil(() => expect(waiting.length).toBe(1));
-  for (const answer of waiting.splice(0)) answer();
-  expect((await third).body).toBe("late");
-});
-
 test("an answer that stops in the middle breaks off", async () => {
   const proxy = await proxyTo(
     (_request, response) => {

@@ -141,9 +141,11 @@ test("a connection that its instance has closed completely is released, although
   await waitUntil(() => expect(proxy.service.stats).toMatchObject({ inFlight: 0, failed: 0 }));
 });
 
-test("an instance gets no more connections than it may have", async () => {
+test("with an explicit connect timeout, a connection beyond the limit is reset", async () => {
   const service = await tcpService(greet);
-  const proxy = await proxyTo([service.port], { settings: { maxConnectionsPerEndpoint: 1 } });
+  const proxy = await proxyTo([service.port], {
+    settings: { maxConnectionsPerEndpoint: 1, limitsPoolWait: true },
+  });
   const { open, warnings } = await openListener(proxy);
   const first = open();
   await textOf(first, "ready");

@@ -235,3 +235,13 @@ test("a session stays at a replaced version for sessionDrain, unless a rule sele
   expect(await tally(5, () => bodyOf("/"))).toEqual({ v2: 5 });
   expect(await bodyOf("/beta", { headers })).toBe("v2");
 });
+
+test("the first POST reaches a fallback service after a dozen dead instances", async () => {
+  const mesh = await aRoutedMesh();
+  for (let i = 0; i < 12; i++) await mesh.register(`dead-${i}`, await freePort(), {});
+  await mesh.instance("spare", "fallback");
+  const backends = [{ weight: 10_000 }, { service: "fallback", weight: 1 }];
+  await mesh.route({ rules: [{ backends }] });
+  const { listenAddress } = await anAgent(mesh.address, "subscribe: [orders, fallback]");
+  expect((await askHttp1(listenAddress, "/", { method: "POST", body: "x" })).body).toBe("spare");
+});

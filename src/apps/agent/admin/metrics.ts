@@ -55,7 +55,7 @@ export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsText();
   const services = [...input.services];
   // Without traffic, nothing else ends an ejection whose time is over.
-  for (const { upstream } of services) upstream.restoreDue(input.nowMs);
+  for (const { upstream } of services) upstream.reviewEjections(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
     { labels: { version: input.version }, value: 1 },
   ]);

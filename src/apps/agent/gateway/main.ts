@@ -13,7 +13,7 @@ import { finishStart } from "../runtime/io/process-limits.ts";
 import { openProxy, openRuntime, type StartOptions, withKnownReplicas } from "../runtime/main.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { Change } from "../runtime/ports/change.ts";
-import { isDefault } from "../runtime/settings.ts";
+import { isDefault, sharersOf } from "../runtime/settings.ts";
 import { keepCertificates } from "./certificates/main.ts";
 import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
@@ -136,13 +136,14 @@ async function startGateway(
 
 /** The public listeners of the primary process or of a worker. */
 export function publicListenersOf(
-  { proxyProtocol, workers }: GatewayConfig,
+  config: GatewayConfig,
   proxy: MeshProxy,
   deps: Pick<PublicListenersOptions, "pools" | "admission" | "log">,
 ): PublicListeners {
-  const balancers = new TrustedProxies(proxyProtocol);
+  const balancers = new TrustedProxies(config.proxyProtocol);
   const isBalancer = (address: string): boolean => address !== "" && balancers.trusts(address);
   const edge = { ...edgeOf(proxy.plane.path), isBalancer };
+  const workers = sharersOf(config, "maxConnections");
   const addressOf = (key: string): string | undefined => proxy.listeners.preparedAddress(key);
   return new PublicListeners({ ...deps, edge, clock, workers, addressOf });
 }

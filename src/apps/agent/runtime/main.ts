@@ -151,7 +151,7 @@ export async function openProxy(
   const workers = config.workers === 1 ? undefined : await newWorkers(runtime, traits, identity);
   const { pools, ...sending } = await requestDependencies(
     config,
-    { softwareVersion, log, admission, identity },
+    { softwareVersion, log, admission, identity, permits: workers?.permits },
     cleanup,
   );
   const surroundings = {

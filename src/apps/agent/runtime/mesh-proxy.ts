@@ -5,7 +5,6 @@ import type { MetricFamily } from "../../../core/model/metrics-text.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { TrafficCounters } from "../../../core/tap/traffic-counters.ts";
 import { DataPlane, type DataPlaneDependencies } from "../../../data-plane/data-plane.ts";
-import { DEFAULT_MAX_IN_FLIGHT } from "../../../data-plane/request/request-path.ts";
 import { AccessLog, type Tap } from "../../../data-plane/telemetry/access-log.ts";
 import { RequestTap } from "../../../data-plane/telemetry/request-tap.ts";
 import type { PlainRoutes } from "../../../ports/admin-http.ts";
@@ -79,7 +78,6 @@ export class MeshProxy {
         id: () => this.#id,
         config: perProcess(config),
         routes: [],
-        maxInFlight: Math.ceil(DEFAULT_MAX_IN_FLIGHT / config.workers),
         accessLog,
         tracing,
         metrics: () => ({

@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../core/model/names.ts";
 import type { PathRoute } from "../../../core/routing/match.ts";
 import type { PlacedUpstream } from "../../../core/routing/upstream-places.ts";
 import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
-import type { WatchPlan } from "../../../data-plane/settings.ts";
+import type { DataPlaneConfig, WatchPlan } from "../../../data-plane/settings.ts";
 import type { ProxySettings } from "../config/schema.ts";
 
 /** The configuration that every role has. */
@@ -38,16 +38,25 @@ export interface ProxyTraits {
   readonly gatewayRoute?: ServiceKey | undefined;
 }
 
-/** The share of the configured limits that applies to each process of an agent with workers. */
-export function perProcess(config: ProxyConfig): ProxyConfig {
-  const { workers, pool, retries } = config;
-  if (workers === 1) return config;
-  const maxConnectionsPerEndpoint = Math.ceil(pool.maxConnectionsPerEndpoint / workers);
+/** The settings of each process of an agent. Default limits apply to each process, and an operator's limits to all together. */
+export function perProcess(config: ProxyConfig): DataPlaneConfig {
+  const { retries } = config;
+  const minPerSecond = retries.minPerSecond / sharersOf(config, "retries.minPerSecond");
   return {
     ...config,
-    pool: { ...pool, maxConnectionsPerEndpoint },
-    retries: { ...retries, minPerSecond: retries.minPerSecond / workers },
+    retries: { ...retries, minPerSecond },
+    limitsPoolWait: isSet(config, "timeouts.connect"),
+    isLimitShared: sharersOf(config, "pool.maxConnectionsPerEndpoint") > 1,
   };
+}
+
+/** The number of processes that share a limit. */
+export function sharersOf(config: ProxyConfig, name: string): number {
+  return isSet(config, name) ? config.workers : 1;
+}
+
+function isSet({ sources }: ProxyConfig, name: string): boolean {
+  return sources.some((one) => one.name === name && one.source !== "default");
 }
 
 /** Whether a setting was left at its default. */

@@ -31,6 +31,7 @@ import { ForwardedTap } from "./forwarded-tap.ts";
 import { GivenIdentity } from "./given-identity.ts";
 import type { Answers, Question, ToPrimary, ToWorker } from "./ports/messages.ts";
 import { PrimaryLink } from "./primary-link.ts";
+import { ProcessPermits } from "./process-permits.ts";
 import { forWorker, sourceOf, type WorkerSettings } from "./settings.ts";
 
 type Message = ToWorker<WorkerSettings>;
@@ -111,9 +112,10 @@ async function start({
   const security = openListenerSecurity(config, clock, log);
   const identity = credentials && new GivenIdentity(credentials);
   const admission = new Admission();
+  const permits = new ProcessPermits(send);
   const { pools, ...sending } = await requestDependencies(
     config,
-    { softwareVersion, log, admission, identity },
+    { softwareVersion, log, admission, identity, permits },
     cleanup,
   );
   const tap = new ForwardedTap(clock, (records) => send({ type: "tapped", records }));
@@ -169,6 +171,8 @@ async function start({
   } = {
     service: (change) => link?.changed(change),
     shares: ({ shares }) => link?.options.limits.apply({ shares, toWatch: [] }),
+    permit: (notice) => permits.received(notice),
+    "permit-share": (notice) => permits.received(notice),
     credentials: (message) => identity?.replace(message.credentials),
     issued: (message) => role.useIssued?.(message.issued),
     tap: ({ service }) => tap.open(service),

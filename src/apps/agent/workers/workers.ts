@@ -7,8 +7,10 @@ import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { TappedWorkers } from "../admin/tap-answers.ts";
 import type { MeshProxy } from "../runtime/mesh-proxy.ts";
+import { PermitLedger, type PermitProcess } from "./core/permit-ledger.ts";
 import { MergedPages } from "./merged-pages.ts";
 import type { Credentials, StartWorker } from "./ports/messages.ts";
+import { ProcessPermits } from "./process-permits.ts";
 import type { CommittedPlan, WorkerSettings } from "./settings.ts";
 import { SharedWatch } from "./shared-watch.ts";
 import { WorkerPool } from "./worker-pool.ts";
@@ -30,7 +32,15 @@ export class Workers implements TappedWorkers {
   #issued: Issued | undefined;
   #stopFollowing: (() => void) | undefined;
 
+  readonly #ledger = new PermitLedger();
+  readonly #notifyPrimary: PermitProcess = (notice) =>
+    queueMicrotask(() => this.permits.received(notice));
+
   readonly openUplink: OpenUplink = this.#watch.open;
+  /** The connection permits of the primary itself. */
+  readonly permits: ProcessPermits = new ProcessPermits((request) =>
+    this.#ledger.received(this.#notifyPrimary, request),
+  );
 
   constructor(options: WorkersOptions) {
     this.#options = options;
@@ -63,7 +73,12 @@ export class Workers implements TappedWorkers {
         credentials: identity && credentialsOf(identity),
         issued: this.#issued,
       }),
-      received: (worker, message) => this.#pages?.received(worker, message),
+      received: (worker, message) => {
+        this.#pages?.received(worker, message);
+        if (message === undefined) this.#ledger.ended(worker.send);
+        else if (message.type === "want-permit" || message.type === "return-permit")
+          this.#ledger.received(worker.send, message);
+      },
     });
     this.#pool = pool;
     this.#stopFollowing = identity?.onChange(() =>

@@ -8,6 +8,7 @@ import { hasTunnelStatus, readTunnelStatus } from "../tcp/tunnel-status.ts";
 import { openEndpointSocket, type PoolTls } from "./endpoint-socket.ts";
 import { resetSocket } from "./reset-socket.ts";
 import { isFull, writeLent } from "./socket-writer.ts";
+import { isPortConflict, SourcePorts } from "./source-ports.ts";
 import { WriteBatch } from "./write-batch.ts";
 
 /** Receives the events of an endpoint's connection while it uses the connection. */
@@ -56,6 +57,8 @@ export interface RequestCarrier {
 export interface ConnectionOwner {
   /** A pool lets its connections count their reads here, which shows whether the endpoint is alive. */
   readCount?: number;
+  /** A pool's count of opened connections. While it grows, a connect that times out has met a full accept queue. */
+  readonly openedCount?: number;
   connected(connection: EndpointConnection): void;
   upgraded?(connection: EndpointConnection): void;
   closed(connection: EndpointConnection, error: Error | undefined): void;
@@ -68,6 +71,9 @@ const HANDSHAKE_FACTOR = 4;
 const STREAM_AFTER_MS = 5_000;
 
 const BATCH = new WriteBatch();
+
+/** Ports belong to the machine, so all pools share them. */
+const SOURCE_PORTS = new SourcePorts();
 
 const NOTHING = Buffer.alloc(0);
 
@@ -98,7 +104,7 @@ export class EndpointConnection implements RequestCarrier {
   /** Sweeps after which it is closed, before the endpoint closes it. */
   maxIdleSweeps = 0;
   isConnected = false;
-  /** Whether opening this connection timed out although the endpoint has responded on other connections. */
+  /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
   timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
@@ -107,10 +113,14 @@ export class EndpointConnection implements RequestCarrier {
   /** From when its current response counts as a stream, as `performance.now()` gives it. */
   streamSinceMs: number | undefined;
   /** For protocols that write frames directly. */
-  readonly socket: Socket & { readonly isDeaf?: boolean };
+  socket: Socket & { readonly isDeaf?: boolean };
+  /** Returns the connection's permit under a limit that several processes share. It is called at the close. */
+  releasePermit: (() => void) | undefined;
   readonly #owner: ConnectionOwner;
-  #cancelTimeout: () => void;
+  #cancelTimeout: () => void = () => undefined;
   #error: Error | undefined;
+  /** True until the connection has opened, or its owner has given it up. */
+  #wantsSocket = true;
   /** A shared connection already gathers the writes of a turn. */
   readonly #isShared: boolean;
   /** Waits in the batch, and must precede anything else that is sent. */
@@ -120,14 +130,27 @@ export class EndpointConnection implements RequestCarrier {
     target: AttemptTarget,
     connectTimeoutMs: number,
     owner: ConnectionOwner,
-    { tls, isTunnel = false, stream }: ConnectionWay = {},
+    way: ConnectionWay = {},
   ) {
     this.#owner = owner;
-    this.#isShared = stream !== undefined;
+    this.#isShared = way.stream !== undefined;
+    const { sourceAddress } = target;
+    const localPort = sourceAddress === undefined ? 0 : SOURCE_PORTS.take(sourceAddress);
+    this.socket = this.#open(target, connectTimeoutMs, way, localPort);
+  }
+
+  #open(
+    target: AttemptTarget,
+    connectTimeoutMs: number,
+    way: ConnectionWay,
+    localPort: number,
+  ): Socket {
+    const { tls, isTunnel = false, stream } = way;
     const received = (bytes: Buffer): boolean => this.#received(bytes);
     this.socket = stream
       ? readFrom(stream, received)
-      : openEndpointSocket(target, { tls, isTunnel, received });
+      : openEndpointSocket(target, { tls, isTunnel, localPort, received });
+    if (target.sourceAddress !== undefined) SOURCE_PORTS.follow(target.sourceAddress, this.socket);
     // A stream is accepted by the other agent, and not by its kernel.
     this.#cancelTimeout = this.startOpenTimeout(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
@@ -154,9 +177,16 @@ export class EndpointConnection implements RequestCarrier {
     });
     this.socket.on("close", () => {
       this.#cancelTimeout();
-      owner.closed(this, this.#error);
+      if (localPort !== 0 && this.#wantsSocket && isPortConflict(this.#error)) {
+        [this.#error, this.isEnded] = [undefined, false];
+        this.#open(target, connectTimeoutMs, way, 0);
+        return;
+      }
+      this.releasePermit?.();
+      this.#owner.closed(this, this.#error);
       this.user?.closed(this.#error);
     });
+    return this.socket;
   }
 
   /** Whether it can carry a request, as far as this side knows. */
@@ -220,23 +250,27 @@ export class EndpointConnection implements RequestCarrier {
   /** @param why reported to the owner if the connection was never used. */
   destroy(why?: string): void {
     this.flush();
+    this.#wantsSocket = false;
     this.user = undefined;
     this.socket.destroy(why === undefined ? undefined : new Error(why));
   }
 
   /** Limits one step of opening the connection. Returns a function that cancels the timeout. */
   startOpenTimeout(timeoutMs: number, problem: string): () => void {
-    const { readCount } = this.#owner;
+    const { readCount, openedCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
       // The machine has accepted the connection, so a process that responded earlier may only be slow. Waiting requests keep their own timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
-      this.timedOutWhileBusy = awaitsKnownProcess || this.#owner.readCount !== readCount;
+      const hasMoved =
+        this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;
+      this.timedOutWhileBusy = awaitsKnownProcess || hasMoved;
       this.destroy(`${problem} within ${timeoutMs} ms`);
     });
   }
 
   #connected(): void {
     this.#cancelTimeout();
+    this.#wantsSocket = false;
     this.isConnected = true;
     this.#owner.connected(this);
   }

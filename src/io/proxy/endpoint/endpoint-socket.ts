@@ -26,6 +26,8 @@ interface SocketOptions {
   readonly tls: PoolTls | undefined;
   /** It carries one client's TCP connection. */
   readonly isTunnel: boolean;
+  /** For a target with a source address; 0 lets the system choose. */
+  readonly localPort: number;
   /** @param bytes may be overwritten after the call. @returns `false` to pause */
   readonly received: (bytes: Buffer) => boolean;
 }
@@ -33,12 +35,13 @@ interface SocketOptions {
 /** Starts to connect. With TLS, `secureConnect` follows `connect` once the endpoint is verified. */
 export function openEndpointSocket(
   { address, port, protocol, key, tls, sourceAddress }: AttemptTarget,
-  { tls: pool, isTunnel, received }: SocketOptions,
+  { tls: pool, isTunnel, localPort, received }: SocketOptions,
 ): Socket {
   const options = {
     ...dialOptions(address, port),
     ...(sourceAddress !== undefined && {
       localAddress: sourceAddress,
+      localPort,
       family: isIP(sourceAddress),
     }),
     keepAlive: true,

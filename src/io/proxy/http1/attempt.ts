@@ -10,6 +10,7 @@ import {
   NotBegun,
   type RequestCarrier,
 } from "../endpoint/endpoint-connection.ts";
+import { afterPoolWait, whyNoRoom } from "../endpoint/pool-wait.ts";
 import type { ConnectionWaiter, RequestPool } from "./connection-pool.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { reportLine, withoutReport } from "./own-report.ts";
@@ -57,6 +58,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   #isReused = false;
   /** When waiting for a connection began. */
   #waitsSinceMs = 0;
+  #openedBefore = 0;
 
   constructor(
     context: AttemptContext,
@@ -83,11 +85,13 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
 
   start(): void {
     const connection = this.#pool.take(this, this.#limits);
-    if (connection !== undefined) {
-      this.#ask(connection);
-      return;
-    }
+    if (connection === undefined) this.#awaitConnection();
+    else this.#ask(connection);
+  }
+
+  #awaitConnection(): void {
     this.#waitsSinceMs = performance.now();
+    this.#openedBefore = this.#pool.openedCount;
     this.#enter("connecting", Math.min(this.#timeoutMs, this.#limits.connectTimeoutMs));
   }
 
@@ -103,8 +107,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   foundNoRoom(): void {
-    const which = `all ${this.#limits.maxConnectionsPerEndpoint} connections to it are in use`;
-    this.fail("pool-full", this.#pool.whyLimited ?? `${which} (pool.maxConnectionsPerEndpoint)`);
+    this.fail("pool-full", whyNoRoom(this.#pool, this.#limits));
   }
 
   received(bytes: Buffer): boolean {
@@ -276,8 +279,13 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   }
 
   #connectOverdue(): void {
-    if (this.#pool.isFull(this.#limits)) this.foundNoRoom();
-    else this.fail("connect-failed", `no connection within ${this.#limits.connectTimeoutMs} ms`);
+    const limits = this.#limits;
+    this.#timeoutMs -= limits.connectTimeoutMs;
+    const hasTime = this.#timeoutMs > 0;
+    const next = afterPoolWait(this.#pool, limits, this.#listener, this.#openedBefore, hasTime);
+    if (next === "wait") this.#awaitConnection();
+    else if (next === "pool-full") this.foundNoRoom();
+    else this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);
   }
 
   /** The response is overdue, unless the client is still sending its body. */

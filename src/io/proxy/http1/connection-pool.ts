@@ -1,4 +1,5 @@
 import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
+import type { ConnectionPermits, PermitHolder } from "../../../ports/connection-permits.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import {
   type ConnectionOwner,
@@ -6,6 +7,8 @@ import {
   type RequestCarrier,
 } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
+import { PoolPermits } from "../endpoint/pool-permits.ts";
+import type { WaitedPool } from "../endpoint/pool-wait.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
@@ -20,12 +23,8 @@ export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
 }
 
 /** Provides connections to one endpoint for HTTP/1.1 requests. */
-export interface RequestPool {
+export interface RequestPool extends WaitedPool {
   readonly heads: ResponseHeads;
-  /** Why the pool allows fewer requests than its settings do. */
-  readonly whyLimited?: string | undefined;
-  /** Whether no further connection may be opened. */
-  isFull(limits: AttemptLimits): boolean;
   /** @returns a connection, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
   /** Removes a waiter that no longer needs a connection. */
@@ -56,10 +55,11 @@ const MAX_HANDSHAKES = 16;
 const STREAM_CHECK_MS = 50;
 
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
-export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
+export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner, RequestPool {
   readonly target: AttemptTarget;
   readonly heads = new ResponseHeads();
   readCount = 0;
+  openedCount = 0;
   readonly #idle: EndpointConnection[] = [];
   readonly #all = new Set<EndpointConnection>();
   /** The WebSockets and event streams among `#all`. They do not count against the limit, and are not reused. */
@@ -80,8 +80,10 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   #limits: AttemptLimits | undefined;
 
   readonly #tls: PoolTls | undefined;
+  readonly #permits: PoolPermits;
 
-  constructor(target: AttemptTarget, tls?: PoolTls) {
+  constructor(target: AttemptTarget, tls?: PoolTls, permits?: ConnectionPermits) {
+    this.#permits = new PoolPermits(permits, `http1 ${target.key} ${target.port}`, this);
     this.#tls = tls;
     this.#mayShare = target.tls?.kind === "mesh";
     this.target = target;
@@ -89,7 +91,9 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    return this.#all.size - this.#longLived.size - this.#connecting >= maxConnectionsPerEndpoint;
+    const openCount = this.#all.size - this.#longLived.size - this.#connecting;
+    const lacksPermit = this.#permits.isLacking && this.#connecting === 0;
+    return lacksPermit || openCount >= maxConnectionsPerEndpoint;
   }
 
   get connections(): Iterable<EndpointConnection> {
@@ -135,7 +139,8 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     const isKept =
       connection.isUsable && connection.maxIdleSweeps > 0 && this.#distrustSweeps === 0;
     const isLongLived = this.#longLived.size > 0 && this.#longLived.has(connection);
-    if (isKept && !isLongLived) this.#offer(connection);
+    const mustYield = this.#permits.mustYield(this.#waiting.size > 0);
+    if (isKept && !isLongLived && !mustYield) this.#offer(connection);
     else connection.destroy();
   }
 
@@ -145,9 +150,20 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
     for (const connection of this.#idle.splice(0)) connection.destroy();
   }
 
+  permitted(): void {
+    this.#connect();
+  }
+
+  reclaim(): void {
+    if (!this.#permits.mustYield(false)) return;
+    for (const connection of this.#idle.splice(0)) connection.destroy();
+  }
+
   /** Closes connections that were idle for too long. */
   sweep(): void {
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
+    // The requests of another process may be waiting for the permits of streams.
+    if (this.#permits.mustYield(false)) this.#exemptStreams();
     for (const shared of this.#shared.values()) shared.closeIfUnused();
     for (const connection of this.#idle.splice(0)) {
       connection.idleSweeps++;
@@ -164,19 +180,21 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
 
   connected(connection: EndpointConnection): void {
     this.#connecting--;
+    this.openedCount++;
     connection.maxIdleSweeps = MAX_IDLE_SWEEPS;
     const { socket } = connection;
     const isTls = "alpnProtocol" in socket;
     if (isTls) this.#mayShare = socket.alpnProtocol === MUX_PROTOCOL;
     if (isTls && this.#mayShare) {
       this.#all.delete(connection);
+      connection.releasePermit?.();
       this.#shared.set(connection, new MuxClient(connection));
     } else this.#offer(connection);
     this.#connect();
   }
 
   upgraded(connection: EndpointConnection): void {
-    this.#longLived.add(connection);
+    this.#exempt(connection);
     this.#connect();
   }
 
@@ -207,34 +225,43 @@ export class Http1Pool implements ConnectionPool, ConnectionOwner, RequestPool {
   #connect(): void {
     const limits = this.#limits;
     while (limits !== undefined && this.#connecting < this.#waiting.size) {
-      if (this.#all.size - this.#longLived.size >= limits.maxConnectionsPerEndpoint) {
+      const shared = [...this.#shared.values()].find(({ hasRoom }) => hasRoom);
+      const isHandshake = shared === undefined && this.target.tls !== undefined;
+      if (isHandshake && this.#connecting >= (this.#mayShare ? 1 : MAX_HANDSHAKES)) return;
+      const hasRoom = this.#all.size - this.#longLived.size < limits.maxConnectionsPerEndpoint;
+      const releasePermit = hasRoom ? this.#permits.take(limits) : undefined;
+      if (releasePermit === undefined) {
         this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_CHECK_MS).unref();
         return;
       }
-      const stream = [...this.#shared.values()].find(({ hasRoom }) => hasRoom)?.open();
-      const isHandshake = stream === undefined && this.target.tls !== undefined;
-      if (isHandshake && this.#connecting >= (this.#mayShare ? 1 : MAX_HANDSHAKES)) return;
       this.#connecting++;
       const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-      const way = { tls: this.#tls, stream };
-      this.#all.add(new EndpointConnection(this.target, timeoutMs, this, way));
+      const way = { tls: this.#tls, stream: shared?.open() };
+      const connection = new EndpointConnection(this.target, timeoutMs, this, way);
+      connection.releasePermit = releasePermit;
+      this.#all.add(connection);
     }
   }
 
   /** Keeps streams from holding every connection while short requests wait. */
   #exemptStreams(): void {
+    clearTimeout(this.#streamCheck);
     this.#streamCheck = undefined;
     const nowMs = performance.now();
     for (const connection of this.#all)
-      if (nowMs >= (connection.streamSinceMs ?? Number.POSITIVE_INFINITY))
-        this.#longLived.add(connection);
+      if (nowMs >= (connection.streamSinceMs ?? Number.POSITIVE_INFINITY)) this.#exempt(connection);
     this.#connect();
+  }
+
+  #exempt(connection: EndpointConnection): void {
+    this.#longLived.add(connection);
+    connection.releasePermit?.();
   }
 
   #offer(connection: EndpointConnection): void {
     const waiter = this.#waiting.takeNext();
     if (waiter !== undefined) waiter.connected(connection);
-    else if (this.#isRetired) connection.destroy();
+    else if (this.#isRetired || this.#permits.mustYield(false)) connection.destroy();
     else this.#idle.push(connection);
   }
 }

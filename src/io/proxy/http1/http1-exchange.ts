@@ -86,6 +86,10 @@ export class Http1Exchange implements Exchange, AttemptContext {
     return this.head.traceparent;
   }
 
+  get isUploaded(): boolean {
+    return this.upload.isComplete;
+  }
+
   get canReplay(): boolean {
     return this.upload.canReplay;
   }

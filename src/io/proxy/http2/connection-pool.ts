@@ -1,8 +1,10 @@
 import { ConcurrencyLimit } from "../../../core/resilience/concurrency-limit.ts";
 import { PoolWaiters, type Waiter } from "../../../core/resilience/pool-waiters.ts";
+import type { ConnectionPermits, PermitHolder } from "../../../ports/connection-permits.ts";
 import type { AttemptLimits, AttemptTarget } from "../../../ports/exchange.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
+import { PoolPermits } from "../endpoint/pool-permits.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-connection.ts";
 
@@ -18,9 +20,12 @@ export interface StreamWaiter extends Waiter {
 const MAX_IDLE_SWEEPS = 60;
 
 /** HTTP/2 connections to one process of an endpoint. Another one is opened when the others are full. */
-export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2ConnectionOwner {
+export class Http2Pool
+  implements ConnectionPool, PermitHolder, ConnectionOwner, Http2ConnectionOwner
+{
   readonly target: AttemptTarget;
   readCount = 0;
+  openedCount = 0;
   readonly #all = new Set<EndpointConnection>();
   readonly #open = new Map<EndpointConnection, Http2EndpointConnection>();
   readonly #waiting = new PoolWaiters<StreamWaiter>(() => performance.now());
@@ -30,8 +35,10 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   #limits: AttemptLimits | undefined;
 
   readonly #tls: PoolTls | undefined;
+  readonly #permits: PoolPermits;
 
-  constructor(target: AttemptTarget, tls?: PoolTls) {
+  constructor(target: AttemptTarget, tls?: PoolTls, permits?: ConnectionPermits) {
+    this.#permits = new PoolPermits(permits, `http2 ${target.key} ${target.port}`, this);
     this.#tls = tls;
     this.target = target;
   }
@@ -59,7 +66,8 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    return this.#limit.isActive || this.#open.size >= maxConnectionsPerEndpoint;
+    const isLimited = this.#limit.isActive || this.#permits.isLacking;
+    return isLimited || this.#open.size >= maxConnectionsPerEndpoint;
   }
 
   /** @returns a connection with room, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
@@ -94,6 +102,17 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
       if (connection.idleSweeps >= MAX_IDLE_SWEEPS) connection.leave();
     }
     if (wasLimited) this.#connect();
+    this.reclaim();
+  }
+
+  permitted(): void {
+    this.#connect();
+  }
+
+  /** Gives up one connection at a time, because each returns its permit only after its last stream. */
+  reclaim(): void {
+    for (const connection of this.#open.values())
+      if (this.#permits.mustYield(connection.streams.size > 0)) return void connection.leave();
   }
 
   retire(): void {
@@ -111,6 +130,7 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   }
 
   ready(open: Http2EndpointConnection): void {
+    this.openedCount++;
     this.#open.set(open.connection, open);
     this.changed(open);
     if (this.#isRetired) open.leave();
@@ -128,6 +148,8 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
   }
 
   changed(connection: Http2EndpointConnection): void {
+    // The overload has ended for this caller, so a later burst must not meet the limit.
+    if (this.#limit.isActive && this.#waiting.size + this.#streamCount() === 0) this.#limit.end();
     this.#fill(connection);
     if (this.#limit.isActive) {
       // The limit may have left room on other connections, which would make a new one unnecessary.
@@ -160,7 +182,11 @@ export class Http2Pool implements ConnectionPool, ConnectionOwner, Http2Connecti
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     if (!this.#allowsStream()) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
+    const releasePermit = this.#permits.take(limits);
+    if (releasePermit === undefined) return;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
-    this.#all.add(new EndpointConnection(this.target, timeoutMs, this, { tls: this.#tls }));
+    const connection = new EndpointConnection(this.target, timeoutMs, this, { tls: this.#tls });
+    connection.releasePermit = releasePermit;
+    this.#all.add(connection);
   }
 }

@@ -8,6 +8,7 @@ import { type AttemptEnd, isDeadlineOver } from "../../../core/resilience/outcom
 import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 import { connectEnd, errorText } from "../../error-text.ts";
+import { afterPoolWait, whyNoRoom } from "../endpoint/pool-wait.ts";
 import { AnswerOrder } from "./answer-order.ts";
 import { changedBlock, withValue } from "./block-fields.ts";
 import type { Http2Pool, StreamWaiter } from "./connection-pool.ts";
@@ -52,6 +53,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   /** The tick at which the response's head is overdue; for gRPC, the complete call. */
   #dueTick = 0;
   #timeoutMs = 0;
+  #openedBefore = 0;
   #status = 0;
   readonly #order = new AnswerOrder();
   #grpcStatus: number | undefined;
@@ -88,11 +90,22 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#dueTick = ticker.after(timeoutMs);
     const connection = this.#pool.take(this, this.#limits);
     if (connection !== undefined) this.connected(connection);
-    else
-      this.#exchange.stream.dueTick = Math.min(
-        this.#dueTick,
-        ticker.after(this.#limits.connectTimeoutMs),
-      );
+    else this.#awaitConnection();
+  }
+
+  #awaitConnection(): void {
+    this.#openedBefore = this.#pool.openedCount;
+    const connectTick = ticker.after(this.#limits.connectTimeoutMs);
+    this.#exchange.stream.dueTick = Math.min(this.#dueTick, connectTick);
+  }
+
+  #connectOverdue(): void {
+    const limits = this.#limits;
+    const hasTime = ticker.now < this.#dueTick;
+    const next = afterPoolWait(this.#pool, limits, this.#listener, this.#openedBefore, hasTime);
+    if (next === "wait") this.#awaitConnection();
+    else if (next === "pool-full") this.foundNoRoom();
+    else this.#end(next, 0, `no connection within ${limits.connectTimeoutMs} ms`);
   }
 
   connected(connection: Http2EndpointConnection): void {
@@ -124,11 +137,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   foundNoRoom(): void {
-    this.#end(
-      "pool-full",
-      0,
-      this.#pool.whyLimited ?? "all connections to it are in use (pool.maxConnectionsPerEndpoint)",
-    );
+    this.#end("pool-full", 0, whyNoRoom(this.#pool, this.#limits));
   }
 
   connectFailed(error: Error): void {
@@ -247,11 +256,9 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
 
   /** The timeout of the current phase has passed. */
   overdue(): void {
-    const { connectTimeoutMs } = this.#limits;
     switch (this.#phase) {
       case "connecting":
-        if (this.#pool.isFull(this.#limits)) this.foundNoRoom();
-        else this.#end("connect-failed", 0, `no connection within ${connectTimeoutMs} ms`);
+        this.#connectOverdue();
         return;
       case "asked":
         this.#headOverdue();

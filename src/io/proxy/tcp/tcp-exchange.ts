@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import { invariant } from "../../../core/model/invariant.ts";
+import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import type {
   AttemptLimits,
   AttemptListener,
@@ -10,11 +12,12 @@ import type {
 } from "../../../ports/exchange.ts";
 import { connectEnd, errorText } from "../../error-text.ts";
 import type { Refusal } from "../../http1/refusal.ts";
+import { systemClock } from "../../system-clock.ts";
 import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-connection.ts";
 import { resetSocket } from "../endpoint/reset-socket.ts";
 import type { EndpointPools } from "../endpoint-pools.ts";
 import { ByteRelay } from "./byte-relay.ts";
-import type { OpenConnections } from "./open-connections.ts";
+import type { ConnectionClient, OpenConnections } from "./open-connections.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
 /** A client that wants a connection to a service, for any protocol. */
@@ -37,7 +40,7 @@ export interface TcpClient {
 }
 
 /** A client's connection to a service, with all attempts to connect an endpoint. */
-export class TcpExchange implements Exchange, ConnectionOwner {
+export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient {
   readonly traffic = "tcp";
   readonly method = "CONNECT";
   readonly path = "";
@@ -52,6 +55,9 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   #listener: AttemptListener | undefined;
   #connection: EndpointConnection | undefined;
   #relay: ByteRelay | undefined;
+  /** How long the current attempt may take to connect, once it has room. */
+  #connectMs = 0;
+  #stopWaiting: (() => void) | undefined;
 
   constructor(host: string, client: TcpClient, pools: EndpointPools) {
     this.host = host;
@@ -88,20 +94,44 @@ export class TcpExchange implements Exchange, ConnectionOwner {
       listener.attemptEnded("client-gone", 0, "the client closed the connection");
       return;
     }
-    const { maxConnectionsPerEndpoint, connectTimeoutMs, handshakeTimeoutMs } = limits;
-    if (this.#open.countOf(target.key) >= maxConnectionsPerEndpoint) {
-      const detail = `all ${maxConnectionsPerEndpoint} connections are in use`;
-      listener.attemptEnded("pool-full", 0, detail);
-      return;
-    }
     this.#target = target;
     this.#listener = listener;
-    const allowedMs = Math.min(handshakeTimeoutMs ?? connectTimeoutMs, timeoutMs);
-    this.#connection = new EndpointConnection(target, allowedMs, this, {
+    this.#connectMs = Math.min(limits.handshakeTimeoutMs ?? limits.connectTimeoutMs, timeoutMs);
+    // Connections last long, so another endpoint is tried without waiting.
+    if (this.#open.isFull(target.key, limits) && listener.keepsWaiting?.() === false) {
+      this.#foundNoRoom(limits);
+      return;
+    }
+    this.#open.add(target.key, limits, this);
+    if (this.#connection === undefined) this.#awaitRoom(limits, timeoutMs);
+  }
+
+  open(): EndpointConnection {
+    invariant(this.#target !== undefined, "only a running attempt waits for a connection");
+    this.#stopWaiting?.();
+    this.#connection = new EndpointConnection(this.#target, this.#connectMs, this, {
       tls: this.#tls,
       isTunnel: true,
     });
-    this.#open.add(target.key, this.#connection);
+    return this.#connection;
+  }
+
+  turnedAway(why: string): void {
+    this.#ended("pool-full", 0, why);
+  }
+
+  /** After each connect timeout, the attempt checks whether another endpoint has become available. */
+  #awaitRoom(limits: AttemptLimits, timeoutMs: number): void {
+    const waitMs = Math.min(limits.connectTimeoutMs, timeoutMs);
+    this.#stopWaiting = peerTimeout(systemClock, waitMs, () => {
+      if (waitMs < timeoutMs && this.#listener?.keepsWaiting?.() !== false)
+        this.#awaitRoom(limits, timeoutMs - waitMs);
+      else this.#foundNoRoom(limits);
+    });
+  }
+
+  #foundNoRoom({ maxConnectionsPerEndpoint }: AttemptLimits): void {
+    this.#ended("pool-full", 0, `all ${maxConnectionsPerEndpoint} connections are in use`);
   }
 
   reject(status: number, reason: ReasonFlag, message: string): void {
@@ -123,6 +153,7 @@ export class TcpExchange implements Exchange, ConnectionOwner {
       this.#ended(end, end === "responded" ? status : 0, detail);
     });
     if (this.#client.isPreambleFromClient) this.#relay.meter.sent(preamble);
+    this.#relay.meter.onReply = () => this.#listener?.replied?.();
     this.#listener?.connectionOpened?.(this.#relay.meter);
   }
 
@@ -134,14 +165,15 @@ export class TcpExchange implements Exchange, ConnectionOwner {
   }
 
   #clientClosed(): void {
-    if (this.#relay !== undefined || this.#connection === undefined) return;
-    this.#connection.destroy();
+    if (this.#relay !== undefined) return;
+    this.#connection?.destroy();
     this.#ended("client-gone", 0, "the client closed the connection");
   }
 
   #ended(...[end, status, detail]: Parameters<AttemptListener["attemptEnded"]>): void {
     const listener = this.#listener;
-    if (this.#target && this.#connection) this.#open.delete(this.#target.key, this.#connection);
+    this.#stopWaiting?.();
+    if (this.#target !== undefined) this.#open.delete(this.#target.key, this);
     this.#connection = undefined;
     this.#listener = undefined;
     this.#target = undefined;

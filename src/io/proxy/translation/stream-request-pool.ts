@@ -25,6 +25,10 @@ export class StreamRequestPool implements RequestPool, StreamWaiter {
     return this.#pool.whyLimited;
   }
 
+  get openedCount(): number {
+    return (this.#http1 ?? this.#pool).openedCount;
+  }
+
   isFull(limits: AttemptLimits): boolean {
     return (this.#http1 ?? this.#pool).isFull(limits);
   }

@@ -91,6 +91,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
       headReceived: () => listener.headReceived?.(),
       refusedBy: (cause) => listener.refusedBy?.(cause),
       dropsResponse: (status) => listener.dropsResponse?.(status) === true,
+      keepsWaiting: () => listener.keepsWaiting?.() !== false,
       attemptEnded: (end, status, detail) => {
         // A running timer would keep the request in memory.
         this.timer.end();

@@ -8,9 +8,11 @@ import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import { EndpointPools } from "../../../../io/proxy/endpoint-pools.ts";
 import { openInbound } from "../../../../io/proxy/inbound-listener.ts";
 import { ownExchange } from "../../../../io/proxy/own-exchange.ts";
+import { tunnelProber } from "../../../../io/proxy/tcp/tunnel-prober.ts";
 import { sessionSigner } from "../../../../io/tls/session-signer.ts";
 import { openOtlpSpanWriter } from "../../../../io/traces/otlp-span-writer.ts";
 import type { CleanupStack } from "../../../../lifecycle/cleanup-stack.ts";
+import type { ConnectionPermits } from "../../../../ports/connection-permits.ts";
 import type { FilterDependencies } from "../../../../ports/filter-dependencies.ts";
 import type { InboundListenerSpec } from "../../../../ports/inbound-listener-spec.ts";
 import type { BindOptions } from "../../../../ports/listener.ts";
@@ -30,12 +32,13 @@ export async function requestDependencies(
     readonly log: Log;
     readonly admission: Admission;
     readonly identity: MeshIdentity | undefined;
+    readonly permits: ConnectionPermits | undefined;
   },
   cleanup: CleanupStack,
 ) {
   const { softwareVersion, log, admission, identity } = deps;
   const pools = await cleanup.open(
-    () => new EndpointPools(identity),
+    () => new EndpointPools(identity, deps.permits),
     (open) => open.destroy(),
   );
   return {
@@ -46,6 +49,7 @@ export async function requestDependencies(
     openSpans: (url: string | undefined) => openOtlpSpanWriter({ url, softwareVersion, log }),
     openInbound: (spec: InboundListenerSpec, bind: BindOptions) =>
       openInbound(spec, { ...bind, pools, admission, identity }),
+    tunnelProber: tunnelProber(pools.tls),
     retirePool: pools.retire.bind(pools),
     cutPool: pools.cut.bind(pools),
     filters: filterDependencies(pools, settings.stateDir),

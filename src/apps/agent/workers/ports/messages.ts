@@ -8,6 +8,7 @@ import type { TrafficCounters } from "../../../../core/tap/traffic-counters.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 import type { Issued } from "../../../../ports/gateway.ts";
 import type { Svid } from "../../../../ports/mesh-identity.ts";
+import type { PermitNotice, PermitRequest } from "../core/permit-ledger.ts";
 import type { ProcessDemand } from "../core/process-shares.ts";
 
 /** A service as the primary routes to it, against what this worker was sent before. */
@@ -42,6 +43,7 @@ export type Question = keyof Answers;
 
 export type ToWorker<Settings> =
   | ServiceChange
+  | PermitNotice
   | {
       readonly type: "start";
       readonly settings: Settings;
@@ -67,6 +69,7 @@ export interface Busy {
 
 export type ToPrimary =
   | Busy
+  | PermitRequest
   | { readonly type: "listening" }
   | { readonly type: "subscribe" | "unsubscribe"; readonly key: ServiceKey }
   /** Once a second, also when it is empty. */
@@ -78,7 +81,7 @@ export type ToPrimary =
 /** One worker, as the primary sees it. Messages arrive in order, until it has ended. */
 export interface WorkerProcess<Settings> {
   readonly pid: number;
-  send(message: ToWorker<Settings>): void;
+  readonly send: (message: ToWorker<Settings>) => void;
   kill(): void;
   /** Resolves with the exit code or the signal. */
   readonly ended: Promise<string>;

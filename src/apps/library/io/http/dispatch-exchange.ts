@@ -86,6 +86,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   #sharedKey: string | undefined;
   /** The key of the pool, if the attempt occupies a whole connection. */
   #http1Key: string | undefined;
+  #attemptCount = 0;
   #isPaused = false;
   #wasSent = false;
   /** Of the response that the program sees; 0 before its head. */
@@ -118,6 +119,10 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   get canReplay(): boolean {
     return this.#body === undefined || this.#body.canReplay;
+  }
+
+  get isUploaded(): boolean {
+    return this.#wasSent && this.#body?.isAwaited !== true;
   }
 
   header(name: string): string {
@@ -196,10 +201,13 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     const http2 = usesHttp2(target, options) ? new Http2Attempt(options, this) : undefined;
     this.#sharedKey = http2 && target.key;
     this.#http1Key = http2 ? undefined : target.key;
-    const pool = this.#context.pools.poolFor(target, limits, http2 !== undefined);
     const sent = http2?.options ?? options;
-    if (this.#inContext === undefined) pool.dispatch(sent, http2 ?? this);
-    else this.#inContext(() => pool.dispatch(sent, http2 ?? this));
+    const attempt = ++this.#attemptCount;
+    this.#context.pools.send(target, limits, http2 !== undefined, (pool) => {
+      if (this.#listener === undefined || attempt !== this.#attemptCount) return true;
+      if (this.#inContext === undefined) return pool.dispatch(sent, http2 ?? this);
+      return this.#inContext(() => pool.dispatch(sent, http2 ?? this));
+    });
   }
 
   reject(_status: number, reason: ReasonFlag, message: string): void {

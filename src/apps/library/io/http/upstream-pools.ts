@@ -42,6 +42,9 @@ const HTTP2: Pool.Options & { readonly useH2c: true } = {
 /** Appended to an endpoint's key for its HTTP/2 pool. Upgrades to the same endpoint need one for HTTP/1.1. */
 const HTTP2_SUFFIX = "\nhttp2";
 
+/** Dispatches a request, unless it has ended. Returns false if the pool is full afterwards. */
+type Send = (pool: Pool) => boolean;
+
 interface PoolEntry {
   readonly pool: Pool;
   /** Where the connections lead; the same process may move to another address. */
@@ -51,6 +54,9 @@ interface PoolEntry {
   usedSinceSweep: boolean;
   /** The event streams that have begun in this pool. */
   streamCount: number;
+  isFull: boolean;
+  /** Requests wait here and not in undici's queue, from which they could not move to a successor of the pool. */
+  readonly waiting: Send[];
 }
 
 /** Connection pools, one for each process of an endpoint and version of HTTP. */
@@ -75,14 +81,21 @@ export class UpstreamPools {
     return this.#entries.size;
   }
 
+  /** Calls `send` when the endpoint's pool has room. */
+  send(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean, send: Send): void {
+    const entry = this.#entryFor(target, limits, isHttp2);
+    if (entry.isFull) entry.waiting.push(send);
+    else entry.isFull = !send(entry.pool) && !isHttp2;
+  }
+
   /** Finds or creates a pool. The number of its connections is limited when it is created. */
-  poolFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): Pool {
+  #entryFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): PoolEntry {
     const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
     const entry = this.#entries.get(key);
     if (entry !== undefined && isSamePlace(entry.target, target)) {
       entry.usedSinceSweep = true;
       entry.limits = limits;
-      return entry.pool;
+      return entry;
     }
     this.#retire(key);
     const pool: Pool = newPool(
@@ -107,8 +120,13 @@ export class UpstreamPools {
     if (target.address.kind === "hostname") {
       this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
     }
-    this.#entries.set(key, { pool, target, limits, usedSinceSweep: true, streamCount: 0 });
-    return pool;
+    const unused = { streamCount: 0, isFull: false, waiting: [] };
+    const created: PoolEntry = { pool, target, limits, usedSinceSweep: true, ...unused };
+    pool.on("drain", () => sendWaiting(created));
+    // A failed connect frees its place without that event.
+    pool.on("connectionError", () => sendWaiting(created));
+    this.#entries.set(key, created);
+    return created;
   }
 
   /**
@@ -123,14 +141,17 @@ export class UpstreamPools {
   /** undici cannot exempt a connection from a pool's limit, so a new pool takes over before event streams can fill this one. */
   streamBegan(key: string): void {
     const entry = this.#entries.get(key);
-    if (entry && ++entry.streamCount >= entry.limits.maxConnectionsPerEndpoint / 2)
-      this.#retire(key);
+    if (!entry || ++entry.streamCount < entry.limits.maxConnectionsPerEndpoint / 2) return;
+    const waiting = entry.waiting.splice(0);
+    this.#retire(key);
+    for (const send of waiting) this.send(entry.target, entry.limits, false, send);
   }
 
   #retire(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     this.#entries.delete(key);
+    handOver(entry);
     this.#close(entry.pool);
   }
 
@@ -152,6 +173,7 @@ export class UpstreamPools {
   async destroy(): Promise<void> {
     clearInterval(this.#sweeper);
     clearInterval(this.#nameCheck);
+    for (const entry of this.#entries.values()) handOver(entry);
     const pools = [...this.#closing, ...[...this.#entries.values()].map(({ pool }) => pool)];
     this.#entries.clear();
     await Promise.all(pools.map((pool) => pool.destroy()));
@@ -177,6 +199,17 @@ export class UpstreamPools {
       else this.#retire(key);
     }
   }
+}
+
+function sendWaiting(entry: PoolEntry): void {
+  entry.isFull = false;
+  while (!entry.isFull && entry.waiting.length > 0)
+    entry.isFull = entry.waiting.shift()?.(entry.pool) === false;
+}
+
+/** A closing pool still serves its own queue, and a destroyed one fails it. */
+function handOver({ waiting, pool }: PoolEntry): void {
+  for (const send of waiting.splice(0)) send(pool);
 }
 
 function newPool(

@@ -1,0 +1,119 @@
+import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { isBehindAgent } from "../../core/model/agent-labels.ts";
+import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
+import type { AttemptEnd } from "../../core/resilience/outcome.ts";
+import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
+
+/**
+ * What an attempt shows about its endpoint, where that differs from the outcome in the statistics:
+ * - `serving`: the attempt failed, but the application works. It had no room for the request, or broke a connection that it had served.
+ *   An ejection would move the load of an overloaded instance to the others.
+ * - `slow`: the attempt missed its deadline while other requests succeeded. It lowers the success rate, but ejects nothing.
+ * - `silent`: the application sent no response before one side closed the connection. It counts as a failure.
+ * - `unknown`: the attempt did not test the application.
+ */
+export type Verdict = "serving" | "slow" | "silent" | "unknown";
+
+/** A client that leaves sooner may only be impatient. */
+const MIN_SILENCE_MS = 1_000;
+
+/** An overloaded process with a low CPU limit can be silent for this long. */
+const MAX_PAUSE_MS = 2_000;
+
+/** Timers may fire this much before their time. */
+export const TIMER_JITTER_MS = 5;
+
+interface FailedAttempt {
+  readonly end: AttemptEnd;
+  readonly status: number;
+  /** The cause, if the agent beside the endpoint refused the request. */
+  readonly refusedBy: string | undefined;
+  readonly beganAtMs: number;
+  readonly nowMs: number;
+}
+
+interface ConnectTimeouts {
+  readonly quickConnectMs: number;
+  readonly settings: { readonly connectTimeoutMs: number };
+}
+
+/** Whether an attempt may have ended because of a deadline. */
+export function isLate(end: AttemptEnd, status: number): boolean {
+  return status === 504 || end === "timed-out" || end === "client-gone";
+}
+
+/** The outcome by which balancing and ejection score an endpoint. */
+export function scoredOutcome(
+  outcome: AttemptOutcome,
+  verdict: Verdict | undefined,
+): AttemptOutcome {
+  if (verdict === "silent") return "failure";
+  if (verdict === "unknown") return "cancelled";
+  // Like a 4xx response, this lowers the endpoint's share of the requests without ejecting it.
+  return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
+}
+
+/** For a complete request whose client left before the response. Many clients wait less long than the request timeout. */
+export function verdictOnAbandoned(
+  { respondedAtMs }: EndpointLoad,
+  beganAtMs: number,
+  nowMs: number,
+): Verdict | undefined {
+  const isSilent =
+    nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
+  return isSilent ? "silent" : undefined;
+}
+
+/** For a TCP connection that has closed. @param hasReplies whether the service's protocol is known to have replies */
+export function verdictOnConnection(
+  connection: MeteredConnection,
+  durationMs: number,
+  hasReplies: boolean,
+): Verdict | undefined {
+  // A database may reset all connections of a pool at once, which must not move its clients to a standby.
+  if (connection.isAnswered) return "serving";
+  const { isAsked, closeEvent } = connection;
+  const reason = closeReasonOf(connection, durationMs);
+  if (reason === "dropped")
+    return hasReplies || !isAsked || closeEvent === "reset" ? "silent" : undefined;
+  if (!hasReplies) return "serving";
+  const hasWaited = durationMs + TIMER_JITTER_MS >= MIN_SILENCE_MS;
+  return reason === "unanswered" && hasWaited ? "silent" : "unknown";
+}
+
+/** Distinguishes an overloaded endpoint from a broken one, and notes on `load` that its agent sheds requests. */
+export function verdictOnFailure(
+  attempt: FailedAttempt,
+  load: EndpointLoad,
+  timeouts: ConnectTimeouts,
+): Verdict | undefined {
+  const { end, status, refusedBy, beganAtMs, nowMs } = attempt;
+  if (refusedBy === "overload") {
+    load.shedAtMs = nowMs;
+    return "serving";
+  }
+  if (!isLate(end, status)) {
+    if (foundNoRoom(attempt, load, timeouts)) return "serving";
+    // A slow service also fills its pool. If it hangs, the requests that hold the connections show that.
+    return end === "pool-full" ? "unknown" : undefined;
+  }
+  const { shedAtMs, succeededAtMs, endpoint } = load;
+  // An agent can pause at the start of an overload, before it has shed anything.
+  const workedAtMs = isBehindAgent(endpoint) ? Math.max(shedAtMs, succeededAtMs) : shedAtMs;
+  return succeededAtMs > beganAtMs || nowMs - workedAtMs < MAX_PAUSE_MS ? "slow" : undefined;
+}
+
+function foundNoRoom(
+  { end, beganAtMs, nowMs }: FailedAttempt,
+  { respondedAtMs }: EndpointLoad,
+  { quickConnectMs, settings }: ConnectTimeouts,
+): boolean {
+  const hasResponded = respondedAtMs > beganAtMs;
+  const isAlive = hasResponded || nowMs - respondedAtMs < MAX_PAUSE_MS;
+  if (end !== "connect-failed") return end === "pool-full" && isAlive;
+  const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
+  // An endpoint that is stopping also finishes its other requests, but it refuses connections at once.
+  if (waitedMs < quickConnectMs) return false;
+  // A dead machine misses the shorter timeout of a TCP connect. A longer wait was for the process.
+  return waitedMs >= settings.connectTimeoutMs ? isAlive : hasResponded;
+}

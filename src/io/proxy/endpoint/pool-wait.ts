@@ -1,0 +1,37 @@
+/** What an attempt does after it has waited one connect timeout for a connection of a pool. */
+import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
+
+/** A pool, as a waiting attempt sees it. */
+export interface WaitedPool {
+  /** Why the pool allows fewer requests than its settings do. */
+  readonly whyLimited?: string | undefined;
+  /** Grows with each connection that has opened. */
+  readonly openedCount: number;
+  /** Whether no further connection may be opened. */
+  isFull(limits: AttemptLimits): boolean;
+}
+
+/**
+ * An attempt that waits behind other requests may wait on. Otherwise, its endpoint accepts no connections.
+ *
+ * @param openedBefore the pool's `openedCount` when this wait began
+ * @param hasTime whether the attempt's own timeout is still running
+ */
+export function afterPoolWait(
+  pool: WaitedPool,
+  limits: AttemptLimits,
+  listener: AttemptListener,
+  openedBefore: number,
+  hasTime: boolean,
+): "wait" | "pool-full" | "connect-failed" {
+  if (!pool.isFull(limits) && pool.openedCount === openedBefore) return "connect-failed";
+  return hasTime && listener.keepsWaiting?.() !== false ? "wait" : "pool-full";
+}
+
+/** The detail of an attempt that ends as `pool-full`. */
+export function whyNoRoom(pool: WaitedPool, limits: AttemptLimits): string {
+  if (pool.whyLimited !== undefined) return pool.whyLimited;
+  return pool.isFull(limits)
+    ? `all ${limits.maxConnectionsPerEndpoint} connections to it are in use (pool.maxConnectionsPerEndpoint)`
+    : "it accepts connections more slowly than requests arrive";
+}
