@@ -21,6 +21,7 @@ import { headless } from "./deploy/headless.ts";
 import { kill } from "./deploy/kill.ts";
 import { grpcurl } from "./docs/grpcurl.ts";
 import { edge } from "./edge/edge.ts";
+import { failover } from "./failover/failover.ts";
 import { grpc } from "./grpc/grpc.ts";
 import { haproxy } from "./haproxy/haproxy.ts";
 import { FULL_SCALE, type Run, type Scale, SMALL_SCALE } from "./harness/scale.ts";
@@ -80,6 +81,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     dashboard,
     alarms,
     "small-fleet": smallFleet,
+    failover,
     upgrade,
     weights,
     canary,

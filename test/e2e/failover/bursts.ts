@@ -1,0 +1,81 @@
+/** Ordinary bursts, of which a proxy with default settings must serve every request. */
+import type { Socket } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
+import type { Stage } from "../harness/stage.ts";
+import type { Called, Way } from "./callers.ts";
+import { type Send, tcpClient } from "./clients.ts";
+import { Instance } from "./instance.ts";
+import type { Caller, Spoken } from "./scenarios.ts";
+
+/** Longer than Weir's request timeout, so that the proxy decides. */
+const PATIENCE_MS = 20_000;
+
+const OVERLOAD = { requests: 3_000, pauseMs: 200, runMs: 10, maxMs: 8_000 };
+
+export interface Burst extends Called {
+  readonly count: number;
+  /** Resolves with the number of requests that were served. */
+  run(way: Way): Promise<number>;
+}
+
+type Kind = (way: Way, count: number) => Promise<number>;
+
+/** Starts the instances of the bursts. */
+export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> {
+  const burst = async (
+    name: string,
+    [caller, protocol]: readonly [Caller, Spoken],
+    kind: Kind,
+    count: number,
+    delayMs = 0,
+  ): Promise<Burst> => {
+    const service = `${name}-${caller}`;
+    const instances = [await Instance.start(stage, { service, name: "a", protocol, delayMs })];
+    return { service, caller, protocol, instances, count, run: (way) => kind(way, count) };
+  };
+  const slow = (way: readonly [Caller, Spoken]) =>
+    burst("slow", way, ({ send }, count) => served(send, count), 2_000, 5_000);
+  const held = (caller: Caller) => burst("held", [caller, "tcp"], heldConnections, 1_000);
+  if (isSmall) return Promise.all([held("agent-tcp")]);
+  return Promise.all([
+    ...(["agent-http1", "workers", "gateway", "library", "mtls"] as const).map((caller) =>
+      slow([caller, "http1"]),
+    ),
+    slow(["agent-grpc", "grpc"]),
+    ...(["agent-tcp", "workers", "mtls"] as const).map(held),
+    burst("after-overload", ["agent-grpc", "grpc"], afterOverload, 500),
+  ]);
+}
+
+async function served(send: Send, count: number): Promise<number> {
+  const names = await Promise.all(Array.from({ length: count }, () => send(PATIENCE_MS)));
+  return names.filter((name) => name !== undefined).length;
+}
+
+/** All connections stay open until each has had its reply, as those of a database pool do. */
+async function heldConnections({ proxy }: Way, count: number): Promise<number> {
+  const sockets: Socket[] = [];
+  const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
+  await served(send, count);
+  const open = sockets.filter((socket) => !socket.destroyed);
+  for (const socket of sockets) socket.end();
+  return open.length;
+}
+
+/** The proxy gets a twentieth of the time while a batch arrives. The burst follows after one idle second. */
+async function afterOverload({ send, proxy }: Way, count: number): Promise<number> {
+  const endMs = performance.now() + OVERLOAD.maxMs;
+  let isDone = false;
+  const batch = served(send, OVERLOAD.requests).then(() => {
+    isDone = true;
+  });
+  while (!isDone && performance.now() < endMs) {
+    proxy?.program.signal("SIGSTOP");
+    await delay(OVERLOAD.pauseMs);
+    proxy?.program.signal("SIGCONT");
+    await delay(OVERLOAD.runMs);
+  }
+  await batch;
+  await delay(1_000);
+  return served(send, count);
+}

@@ -1,0 +1,208 @@
+/** Starts Weir's callers with default settings. */
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Mesh } from "../../../src/apps/library/main.ts";
+import type { PolicyName } from "../../../src/core/balancing/policy.ts";
+import type { RegistrationId } from "../../../src/core/model/names.ts";
+import { connectApi } from "../../../src/io/grpc/client/api-client.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { anInstance } from "../../support/registry/builders.ts";
+import { startControlPlane } from "../harness/control-plane.ts";
+import type { Program, Stage } from "../harness/stage.ts";
+import { channelClient, clientOf, httpClient, type Send } from "./clients.ts";
+import type { Instance } from "./instance.ts";
+import type { Caller, Spoken } from "./scenarios.ts";
+
+/** A service, and the caller through which its requests go. */
+export interface Called {
+  readonly service: string;
+  readonly caller: Caller;
+  readonly protocol: Spoken;
+  readonly policy?: PolicyName;
+  readonly instances: readonly Instance[];
+}
+
+export interface Way {
+  readonly send: Send;
+  /** `undefined` for the library. */
+  readonly proxy?: { readonly port: number; readonly program: Program };
+}
+
+/** A join token names at most this many services. */
+const SERVICES_PER_AGENT = 16;
+
+/** @returns the way to each service, by its name */
+export async function startCallers(
+  stage: Stage,
+  all: readonly Called[],
+): Promise<ReadonlyMap<string, Way>> {
+  const isSecure = ({ caller }: Called): boolean => caller === "mtls";
+  const plain = all.filter((one) => !isSecure(one));
+  const ways = await Promise.all([
+    plainWays(stage, plain),
+    secureWays(stage, all.filter(isSecure)),
+  ]);
+  return new Map(ways.flat());
+}
+
+async function plainWays(stage: Stage, all: readonly Called[]): Promise<[string, Way][]> {
+  const { address } = await startControlPlane(stage, { settleAfter: "0s" });
+  const api = connectApi(address);
+  stage.onClose(() => void api.close());
+  const registrations = all
+    .flatMap(({ instances }) => instances)
+    .map(async ({ spec, port }) => {
+      const { service, name: id, protocol, role = "primary" } = spec;
+      const instance = anInstance({
+        ...{ id, service, priority: Number(role === "backup"), leaseMs: 300_000 },
+        metadata: new Map([["role", role]]),
+        ports: [{ name: "main", port, protocol }],
+        registrationId: `${service}-${id}` as RegistrationId,
+      });
+      await api.registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
+    });
+  await Promise.all(registrations);
+  const by = (prefix: string): Called[] => all.filter(({ caller }) => caller.startsWith(prefix));
+  const rules = by("gateway").map(({ service }) => ({
+    matches: [{ host: `${service}.example` }],
+    backends: [{ service }],
+  }));
+  const edge = { kind: "Route", name: "edge", spec: { rules } };
+  await apply(stage, "plain", [...all.flatMap(resourcesOf), edge], ["--server", address]);
+  const ways = await Promise.all([
+    agentWays(stage, "agent", by("agent"), { controlPlane: [address] }),
+    agentWays(stage, "workers", by("workers"), { controlPlane: [address], workers: 2 }),
+    gatewayWays(stage, address, by("gateway")),
+    libraryWays(stage, address, by("library")),
+  ]);
+  return ways.flat();
+}
+
+async function secureWays(stage: Stage, all: readonly Called[]): Promise<[string, Way][]> {
+  const address = `127.0.0.1:${await freePort()}`;
+  const access = ["--server", address, "--identity", "operator"];
+  await weir(stage, ["init", "--state-dir", "secure", "--identity", "operator"]);
+  const flags = ["--listen", address, "--admin", "127.0.0.1:0", "--settle-after", "0s"];
+  stage.weir("secure", ["server", "--state-dir", "secure", ...flags]);
+  await waitUntil("the secured server is up", () => weir(stage, ["whoami", ...access]));
+  await apply(stage, "secure", all.flatMap(resourcesOf), access);
+  const joining = async (services: readonly string[]) => {
+    const names = services.flatMap((service) => ["--service", service]);
+    const token = await weir(stage, ["token", "create", ...names, ...access]);
+    return { controlPlane: [address], join: token };
+  };
+  const instances = all.flatMap((one) => one.instances);
+  const services = [...new Set(instances.map(({ spec }) => spec.service))];
+  while (services.length > 0) {
+    const own = services.splice(0, SERVICES_PER_AGENT);
+    const served = instances
+      .filter(({ spec }) => own.includes(spec.service))
+      .map(({ spec: { service, name: id, protocol, role = "primary" }, port }) => ({
+        ...{ service, id, priority: Number(role === "backup"), metadata: { role } },
+        ports: [{ name: "main", port, protocol }],
+      }));
+    const settings = { ...(await joining(own)), instances: served, drainDeadline: "0s" };
+    await startProxy(stage, "agent", `callee-${own[0]}`, { ...settings, listen: "127.0.0.1:0" });
+  }
+  return agentWays(stage, "mtls", all, await joining(["web"]));
+}
+
+function resourcesOf({ service: name, policy, instances }: Called): object[] {
+  const fallback = instances.find(({ spec }) => spec.role === "fallback")?.spec.service;
+  const subsetOf = (role: string, weight: number) => ({ subset: { role }, weight });
+  const spec =
+    fallback === name
+      ? { backends: [subsetOf("primary", 10_000), subsetOf("fallback", 1)] }
+      : { rules: [{ backends: [{ weight: 10_000 }, { service: fallback, weight: 1 }] }] };
+  return [
+    ...(policy ? [{ kind: "Policy", name, spec: { balancing: policy } }] : []),
+    ...(fallback ? [{ kind: "Route", name, spec }] : []),
+  ];
+}
+
+async function agentWays(
+  stage: Stage,
+  name: string,
+  all: readonly Called[],
+  settings: object,
+): Promise<[string, Way][]> {
+  const requestPort = await freePort();
+  const placed = await Promise.all(
+    all.map(async (one) => ({
+      ...one,
+      port: one.protocol === "tcp" ? await freePort() : requestPort,
+    })),
+  );
+  const tcp = placed
+    .filter(({ protocol }) => protocol === "tcp")
+    .map(({ service, port }) => ({ service, listen: `127.0.0.1:${port}` }));
+  const listen = `127.0.0.1:${requestPort}`;
+  const program = await startProxy(stage, "agent", name, { ...settings, listen, tcp });
+  return placed.map(({ service, protocol, port, caller }) => {
+    const send = clientOf(stage, protocol, port, `${service}.weir`, caller === "workers");
+    return [service, { send, proxy: { port, program } }];
+  });
+}
+
+async function gatewayWays(
+  stage: Stage,
+  controlPlane: string,
+  all: readonly Called[],
+): Promise<[string, Way][]> {
+  const port = await freePort();
+  const settings = { controlPlane, route: "edge", http: `127.0.0.1:${port}` };
+  const program = await startProxy(stage, "gateway", "gateway", settings);
+  return all.map(({ service, protocol }) => [
+    service,
+    { send: clientOf(stage, protocol, port, `${service}.example`), proxy: { port, program } },
+  ]);
+}
+
+async function libraryWays(
+  stage: Stage,
+  controlPlane: string,
+  all: readonly Called[],
+): Promise<[string, Way][]> {
+  const mesh = await Mesh.connect({ controlPlane: [controlPlane] });
+  stage.onClose(() => mesh.close(0));
+  return all.map(({ service, protocol }) => {
+    const host = `${service}.weir`;
+    const send =
+      protocol === "grpc"
+        ? channelClient(stage, service)
+        : httpClient(mesh.dispatcher, `http://${host}`, host);
+    return [service, { send }];
+  });
+}
+
+async function startProxy(
+  stage: Stage,
+  verb: "agent" | "gateway",
+  name: string,
+  settings: object,
+): Promise<Program> {
+  const admin = `127.0.0.1:${await freePort()}`;
+  const path = join(stage.directory, `${name}.json`);
+  await writeFile(path, JSON.stringify({ ...settings, id: name, admin, stateDir: name }));
+  const program = stage.weir(name, [verb, "--config", path]);
+  await waitUntil(`${name} is ready`, async () => (await fetch(`http://${admin}/ready`)).ok);
+  return program;
+}
+
+async function apply(
+  stage: Stage,
+  name: string,
+  documents: readonly object[],
+  access: readonly string[],
+): Promise<void> {
+  const path = join(stage.directory, `${name}-resources.yaml`);
+  await writeFile(path, documents.map((one) => JSON.stringify(one)).join("\n---\n"));
+  await weir(stage, ["apply", "-f", path, ...access]);
+}
+
+async function weir(stage: Stage, args: readonly string[]): Promise<string> {
+  const { exit, stdout, stderr } = await stage.command(args);
+  if (exit !== 0) throw new Error(`weir ${args[0]} ended with ${exit}: ${stderr}`);
+  return stdout.trim();
+}

@@ -1,0 +1,98 @@
+/** Clients that send one request each, and never retry. */
+import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
+import { connect, type Socket } from "node:net";
+import { Client, credentials } from "@grpc/grpc-js";
+import { Agent, type Dispatcher, request } from "undici";
+import type { Stage } from "../harness/stage.ts";
+import type { Spoken } from "./scenarios.ts";
+
+/** Resolves with the name of the instance that served the request, or with `undefined` for a failure. */
+export type Send = (patienceMs: number) => Promise<string | undefined>;
+
+const METHOD = "/failover.Service/Call";
+
+/** A client of a proxy's port. @param closesConnections spreads the requests over the workers of an agent */
+export function clientOf(
+  stage: Stage,
+  protocol: Spoken,
+  port: number,
+  host: string,
+  closesConnections = false,
+): Send {
+  if (protocol === "tcp") return tcpClient(port, (socket) => socket.end());
+  if (protocol === "grpc") return grpcClient(stage, port, host);
+  const dispatcher = new Agent({ pipelining: closesConnections ? 0 : 1 });
+  stage.onClose(() => dispatcher.destroy());
+  return httpClient(dispatcher, `http://127.0.0.1:${port}`, host);
+}
+
+/** Every fifth request is a POST, which a proxy may not repeat. */
+export function httpClient(dispatcher: Dispatcher, origin: string, host: string): Send {
+  let count = 0;
+  return async (patienceMs) => {
+    const kind = count++ % 5 === 0 ? ({ method: "POST", body: "order" } as const) : {};
+    const signal = AbortSignal.timeout(patienceMs);
+    try {
+      const response = await request(origin, { dispatcher, headers: { host }, signal, ...kind });
+      const name = await response.body.text();
+      return response.statusCode === 200 ? name : undefined;
+    } catch {
+      return undefined;
+    }
+  };
+}
+
+/** @param served gets each connection after its reply */
+export function tcpClient(port: number, served: (socket: Socket) => void): Send {
+  return (patienceMs) =>
+    new Promise((resolve) => {
+      const socket = connect({ port, host: "127.0.0.1", timeout: patienceMs });
+      socket.on("error", () => undefined).on("timeout", () => socket.destroy());
+      socket.once("close", () => resolve(undefined));
+      socket.once("data", (name) => {
+        resolve(String(name));
+        served(socket.setTimeout(0));
+      });
+      socket.write("?");
+    });
+}
+
+function grpcClient(stage: Stage, port: number, host: string): Send {
+  let session: ClientHttp2Session | undefined;
+  stage.onClose(() => void session?.destroy());
+  return (patienceMs) =>
+    new Promise((resolve) => {
+      if (session === undefined || session.closed || session.destroyed) {
+        session = connectHttp2(`http://127.0.0.1:${port}`, { maxSessionMemory: 1_000 });
+        session.on("error", () => undefined);
+      }
+      const head = { ":method": "POST", ":path": METHOD, ":authority": host, te: "trailers" };
+      const stream = session.request(
+        { ...head, "content-type": "application/grpc", "grpc-timeout": `${patienceMs}m` },
+        { signal: AbortSignal.timeout(patienceMs) },
+      );
+      let [name, isOk] = ["", false];
+      stream.on("error", () => undefined).once("close", () => resolve(isOk ? name : undefined));
+      stream.on("data", (message: Buffer) => {
+        name += message.subarray(5);
+      });
+      stream.on("trailers", (trailers) => {
+        isOk = trailers["grpc-status"] === "0";
+      });
+      stream.end(Buffer.alloc(5));
+    });
+}
+
+/** A channel of grpc-js, which the library in this process balances. */
+export function channelClient(stage: Stage, service: string): Send {
+  const options = { "grpc.enable_http_proxy": 0 };
+  const client = new Client(`weir:${service}`, credentials.createInsecure(), options);
+  stage.onClose(() => void client.close());
+  return (patienceMs) =>
+    new Promise((resolve) => {
+      const deadline = Date.now() + patienceMs;
+      client.makeUnaryRequest(METHOD, Buffer.from, String, "", { deadline }, (error, name) =>
+        resolve(error === null ? name : undefined),
+      );
+    });
+}

@@ -1,0 +1,168 @@
+/** Every request that can be served is served: failures in many combinations, and ordinary bursts, beside Envoy and HAProxy. */
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { type Burst, prepareBursts } from "./bursts.ts";
+import { type Called, startCallers, type Way } from "./callers.ts";
+import { Instance } from "./instance.ts";
+import { PEERS, type Peer, startPeer } from "./peers.ts";
+import { CALLERS, describe, drawScenarios, LAYOUTS, type Scenario } from "./scenarios.ts";
+import { play, type Timing } from "./timeline.ts";
+
+const MIN_SUCCESS_PERCENT = 95;
+const MAX_POINTS_WORSE = 2;
+
+const PER_SECOND = { weir: 40, peer: 10 };
+
+/** More scenarios at once would overload two cores. */
+const MAX_AT_ONCE = 32;
+
+const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
+
+/** It ends before the second trial of an ejected instance, so that the traffic returns soon. */
+const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
+
+type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, Way>>;
+
+interface Verdict {
+  readonly wrong: readonly string[];
+  readonly worse: readonly string[];
+}
+
+export function failover(
+  { isSmall, nemesis, only }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
+  return Stage.run(say, async (stage) => {
+    const drawn = drawScenarios(nemesis.seed);
+    const chosen = isSmall ? drawn.slice(0, Object.keys(CALLERS).length) : drawn;
+    const scenarios = await Promise.all(chosen.map((one) => withInstances(stage, one)));
+    const bursts = await prepareBursts(stage, isSmall);
+    const ways = await startWays(stage, scenarios, bursts, isSmall ? [] : PEERS);
+    const isWanted = (text: string): boolean => text.includes(only ?? "");
+    const waiting = scenarios.filter((one) => isWanted(describe(one)));
+    const figures = { scenarios: waiting.length, bursts: 0 };
+    const percents: Record<string, number[]> = {};
+    const verdicts: Verdict[] = [];
+    const playing = Array.from({ length: MAX_AT_ONCE }, async () => {
+      for (let one = waiting.shift(); one !== undefined; one = waiting.shift())
+        verdicts.push(await judge(stage, one, ways, isSmall ? SMALL : FULL, percents));
+    });
+    await Promise.all(playing);
+    for (const burst of bursts.filter(({ service }) => isWanted(`burst ${service}`))) {
+      verdicts.push(await judgeBurst(stage, burst, ways));
+      figures.bursts += 1;
+    }
+    return resultOf(figures, verdicts, percents);
+  });
+}
+
+async function withInstances(stage: Stage, scenario: Scenario): Promise<Scenario & Called> {
+  const { service, protocol } = scenario;
+  const { primaries, backups, fallbacks } = LAYOUTS[scenario.layout];
+  const group = (count: number, role: "primary" | "backup" | "fallback", of = service) =>
+    Array.from({ length: count }, (_, i) =>
+      Instance.start(stage, { service: of, protocol, name: `${role}-${i}`, role }),
+    );
+  const instances = await Promise.all([
+    ...group(primaries, "primary"),
+    ...group(backups, "backup"),
+    // A Route sends TCP connections only to subsets of its own service.
+    ...group(fallbacks, "fallback", protocol === "tcp" ? service : `${service}-fallback`),
+  ]);
+  return { ...scenario, instances };
+}
+
+async function startWays(
+  stage: Stage,
+  scenarios: readonly Called[],
+  bursts: readonly Burst[],
+  peers: readonly Peer[],
+): Promise<Ways> {
+  const all = [...scenarios, ...bursts];
+  const ways = new Map<"weir" | Peer, ReadonlyMap<string, Way>>();
+  ways.set("weir", await startCallers(stage, all));
+  for (const peer of peers)
+    ways.set(peer, await startPeer(stage, peer, peer === "haproxy" ? all : scenarios));
+  const checks = [...ways].flatMap(([name, byService]) =>
+    Array.from(byService, ([service, { send }]) =>
+      waitUntil(`${name} reaches ${service}`, () => send(10_000), { intervalMs: 200 }),
+    ),
+  );
+  await Promise.all(checks);
+  stage.note("all callers reach their services");
+  return ways;
+}
+
+function waysTo(service: string, ways: Ways) {
+  return [...ways].flatMap(([name, byService]) => {
+    const way = byService.get(service);
+    return way === undefined ? [] : [{ name, way }];
+  });
+}
+
+async function judge(
+  stage: Stage,
+  scenario: Scenario & Called,
+  ways: Ways,
+  timing: Timing,
+  all: Record<string, number[]>,
+): Promise<Verdict> {
+  const named = waysTo(scenario.service, ways);
+  const senders = named.map(({ name, way: { send } }) => ({
+    send,
+    perSecond: name === "weir" ? PER_SECOND.weir : PER_SECOND.peer,
+  }));
+  const { successPercents, hasReturned } = await play(
+    scenario,
+    scenario.instances,
+    senders,
+    timing,
+  );
+  const [own = 0] = successPercents;
+  const texts = named.map(({ name }, i) => {
+    const percent = successPercents[i] ?? 0;
+    all[name] = [...(all[name] ?? []), percent];
+    return `${name} ${percent.toFixed(1)} %`;
+  });
+  const line = `${describe(scenario)}: ${texts.join(", ")}${hasReturned ? "" : "; the traffic did not return"}`;
+  stage.note(line);
+  return {
+    wrong: own >= MIN_SUCCESS_PERCENT && hasReturned ? [] : [line],
+    worse: own >= Math.max(...successPercents) - MAX_POINTS_WORSE ? [] : [line],
+  };
+}
+
+async function judgeBurst(stage: Stage, burst: Burst, ways: Ways): Promise<Verdict> {
+  const counts = new Map<string, number>();
+  for (const { name, way } of waysTo(burst.service, ways)) counts.set(name, await burst.run(way));
+  const own = counts.get("weir") ?? 0;
+  const texts = Array.from(counts, ([name, count]) => `${name} served ${count}`);
+  const line = `burst ${burst.service} of ${burst.count}: ${texts.join(", ")}`;
+  stage.note(line);
+  return {
+    wrong: own === burst.count ? [] : [line],
+    worse: own >= Math.max(...counts.values()) ? [] : [line],
+  };
+}
+
+function resultOf(
+  counts: Record<string, number>,
+  verdicts: readonly Verdict[],
+  { weir = [], ...peers }: Record<string, number[]>,
+): Run {
+  const wrong = verdicts.flatMap((verdict) => verdict.wrong);
+  const worse = verdicts.flatMap((verdict) => verdict.worse);
+  const figures = {
+    ...counts,
+    wrong: wrong.length,
+    worse_than_peers: worse.length,
+    lowest_success_percent: Math.round(10 * Math.min(100, ...weir)) / 10,
+  };
+  const { result, shortfalls } = runOf("failover", figures, [...new Set([...wrong, ...worse])]);
+  const below = Object.entries(peers).map(([name, percents]) => [
+    `${name}_below_95_percent`,
+    percents.filter((percent) => percent < MIN_SUCCESS_PERCENT).length,
+  ]);
+  return { result: { ...result, peers: Object.fromEntries(below) }, shortfalls };
+}

@@ -1,0 +1,103 @@
+import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
+import { createServer, type Server, type Socket } from "node:net";
+import { freePort } from "../../support/harness/free-port.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Fault, Spoken } from "./scenarios.ts";
+
+export interface InstanceSpec {
+  readonly service: string;
+  readonly name: string;
+  readonly protocol: Spoken;
+  /** Default: `primary`. */
+  readonly role?: "primary" | "backup" | "fallback";
+  /** How long each response takes. Default: no time. */
+  readonly delayMs?: number;
+}
+
+/** A server in this process that responds with its name, until it is given a fault. */
+export class Instance {
+  readonly spec: InstanceSpec;
+  readonly port: number;
+  readonly #server: Server;
+  readonly #sockets = new Set<Socket>();
+  #fault: Fault | undefined;
+
+  private constructor(spec: InstanceSpec, port: number) {
+    this.spec = spec;
+    this.port = port;
+    const servers = {
+      http1: () => this.#http(),
+      grpc: () => this.#grpc(),
+      tcp: () => this.#tcp(),
+    };
+    this.#server = servers[spec.protocol]().on("connection", (socket: Socket) => {
+      this.#sockets.add(socket);
+      socket.on("error", () => undefined).once("close", () => this.#sockets.delete(socket));
+    });
+  }
+
+  static async start(stage: Stage, spec: InstanceSpec): Promise<Instance> {
+    const instance = new Instance(spec, await freePort());
+    await instance.recover();
+    stage.onClose(() => void instance.fail("refuses"));
+    return instance;
+  }
+
+  fail(fault: Fault): void {
+    this.#fault = fault;
+    if (fault !== "refuses") return;
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async recover(): Promise<void> {
+    this.#fault = undefined;
+    if (!this.#server.listening)
+      await once(this.#server.listen(this.port, "127.0.0.1"), "listening");
+  }
+
+  #handle(peerPort: number | undefined, respond: (isError: boolean) => void): void {
+    const { delayMs = 0 } = this.spec;
+    if (this.#fault === "hangs") return;
+    if (this.#fault === "resets")
+      [...this.#sockets].find(({ remotePort }) => remotePort === peerPort)?.resetAndDestroy();
+    else if (delayMs === 0) respond(this.#fault === "500");
+    else setTimeout(respond, delayMs, false);
+  }
+
+  #http(): Server {
+    return createHttpServer((request, response) =>
+      this.#handle(request.resume().socket.remotePort, (isError) =>
+        response.writeHead(isError ? 500 : 200).end(this.spec.name),
+      ),
+    );
+  }
+
+  #grpc(): Server {
+    const text = Buffer.from(this.spec.name);
+    const message = Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), text]);
+    const head = { "content-type": "application/grpc" };
+    return createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
+      stream.on("error", () => undefined).resume();
+      this.#handle(stream.session?.socket.remotePort, (isError) => {
+        if (stream.destroyed) return;
+        if (isError) return stream.respond({ ...head, "grpc-status": "13" }, { endStream: true });
+        stream.respond(head, { waitForTrailers: true });
+        stream.once("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+        stream.end(message);
+      });
+    });
+  }
+
+  #tcp(): Server {
+    return createServer((socket) =>
+      socket.on("data", () =>
+        this.#handle(socket.remotePort, (isError) =>
+          isError ? socket.end() : socket.write(this.spec.name),
+        ),
+      ),
+    );
+  }
+}

@@ -1,0 +1,103 @@
+/** Draws the scenarios of the failover run. */
+import { POLICY_NAMES, type PolicyName } from "../../../src/core/balancing/policy.ts";
+import { seededRandom } from "../../support/determinism/seeded-random.ts";
+
+/** `failing` of the `primaries` fail. Backups have priority 1, and fallbacks belong to another service. */
+export const LAYOUTS = {
+  two: { primaries: 2, failing: 1, backups: 0, fallbacks: 0 },
+  ten: { primaries: 10, failing: 3, backups: 0, fallbacks: 0 },
+  "one-primary": { primaries: 1, failing: 1, backups: 1, fallbacks: 0 },
+  "three-primaries": { primaries: 3, failing: 3, backups: 1, fallbacks: 0 },
+  fallback: { primaries: 5, failing: 5, backups: 0, fallbacks: 1 },
+} as const;
+
+/** A TCP instance has no status, so with `500` it closes the connection without a reply. */
+export const FAULTS = ["refuses", "resets", "hangs", "500"] as const;
+
+/** `recovers` has one of the faults, and ends it early. */
+const FAILURES = [...FAULTS, "recovers"] as const;
+
+/** The protocols with which each caller is tried. */
+export const CALLERS = {
+  "agent-http1": ["http1"],
+  "agent-grpc": ["grpc"],
+  "agent-tcp": ["tcp"],
+  workers: ["http1", "tcp"],
+  gateway: ["http1"],
+  library: ["http1", "grpc"],
+  mtls: ["http1", "grpc", "tcp"],
+} as const;
+
+const MIN_SCENARIOS = 60;
+
+/** More draws find a scenario with more new pairs, so that fewer scenarios cover all pairs. */
+const DRAWS = 200;
+
+export type Fault = (typeof FAULTS)[number];
+export type Caller = keyof typeof CALLERS;
+export type Spoken = (typeof CALLERS)[Caller][number];
+
+export interface Combination {
+  readonly policy: PolicyName;
+  readonly layout: keyof typeof LAYOUTS;
+  readonly failure: (typeof FAILURES)[number];
+  readonly caller: Caller;
+}
+
+export interface Scenario extends Combination {
+  readonly service: string;
+  readonly fault: Fault;
+  readonly protocol: Spoken;
+}
+
+const FACTORS = {
+  policy: POLICY_NAMES,
+  layout: Object.keys(LAYOUTS) as Combination["layout"][],
+  failure: FAILURES,
+  caller: Object.keys(CALLERS) as Caller[],
+};
+
+const SIZES = Object.values(FACTORS).map(({ length }) => length);
+
+/** The number of pairs of values from two different factors. */
+export const PAIR_COUNT = SIZES.flatMap((a, i) => SIZES.slice(i + 1).map((b) => a * b)).reduce(
+  (sum, count) => sum + count,
+);
+
+export function pairsOf({ policy, layout, failure, caller }: Combination): string[] {
+  const values = [policy, layout, failure, caller];
+  return values.flatMap((a, i) => values.slice(i + 1).map((b) => `${a} ${b}`));
+}
+
+/** The first scenarios have the most new pairs, so a small run takes those. */
+export function drawScenarios(seed: number): Scenario[] {
+  const random = seededRandom(seed);
+  const oneOf = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)] as T;
+  const covered = new Set<string>();
+  const newPairs = (one: Combination): number =>
+    pairsOf(one).filter((pair) => !covered.has(pair)).length;
+  const scenarios: Scenario[] = [];
+  while (covered.size < PAIR_COUNT || scenarios.length < MIN_SCENARIOS) {
+    const caller = FACTORS.caller[scenarios.length % FACTORS.caller.length] ?? "gateway";
+    const best = Array.from({ length: DRAWS }, () => ({
+      policy: oneOf(FACTORS.policy),
+      layout: oneOf(FACTORS.layout),
+      failure: oneOf(FACTORS.failure),
+      caller,
+    })).reduce((a, b) => (newPairs(b) > newPairs(a) ? b : a));
+    for (const pair of pairsOf(best)) covered.add(pair);
+    scenarios.push({
+      ...best,
+      service: `s${scenarios.length}`,
+      fault: best.failure === "recovers" ? oneOf(FAULTS) : best.failure,
+      protocol: oneOf<Spoken>(CALLERS[caller]),
+    });
+  }
+  return scenarios;
+}
+
+export function describe(scenario: Scenario): string {
+  const { service, policy, layout, failure, fault, caller, protocol } = scenario;
+  const what = failure === fault ? fault : `${fault} and ${failure}`;
+  return `${service} (${policy}, ${layout}, ${what}, ${caller} with ${protocol})`;
+}

@@ -1,0 +1,108 @@
+/** One scenario from its first request until its traffic has returned. */
+import { setTimeout as delay } from "node:timers/promises";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import type { Send } from "./clients.ts";
+import type { Instance } from "./instance.ts";
+import { LAYOUTS, type Scenario } from "./scenarios.ts";
+
+/** Clients give up long before the default request timeout, as many real ones do. A hang can be observed only then. */
+const PATIENCE_MS = 2_000;
+
+const WARM_UP_MS = 2_000;
+
+/** A scenario that recovers does so after this share of the settling time. */
+const RECOVERS_AFTER = 0.3;
+
+/** The longest ejection, and time for a health check to pass. */
+const MAX_RETURN_MS = 40_000;
+
+export interface Timing {
+  /** From the first observable failure to the measurement. */
+  readonly settleMs: number;
+  readonly measureMs: number;
+}
+
+export interface Sender {
+  readonly send: Send;
+  readonly perSecond: number;
+}
+
+export interface Outcome {
+  /** Of the measured requests, for each sender. */
+  readonly successPercents: readonly number[];
+  /** Whether the first sender's requests reach the recovered instances again. */
+  readonly hasReturned: boolean;
+}
+
+interface Sample {
+  readonly atMs: number;
+  readonly instance: string | undefined;
+}
+
+/** @param senders Weir comes first */
+export async function play(
+  scenario: Scenario,
+  instances: readonly Instance[],
+  senders: readonly Sender[],
+  { settleMs, measureMs }: Timing,
+): Promise<Outcome> {
+  const loads = senders.map(startLoad);
+  const samples = loads[0]?.samples ?? [];
+  try {
+    await delay(WARM_UP_MS);
+    const countAt = ({ spec }: Instance, sinceMs = 0): number =>
+      samples.filter(({ atMs, instance }) => atMs >= sinceMs && instance === spec.name).length;
+    // Under a hashing policy, only one instance has requests that could fail.
+    const { primaries, failing: count } = LAYOUTS[scenario.layout];
+    const failing = instances
+      .slice(0, primaries)
+      .sort((a, b) => countAt(b) - countAt(a))
+      .slice(0, count);
+    const used = failing.filter((instance) => countAt(instance) > 0);
+    const recover = () => Promise.all(failing.map((instance) => instance.recover()));
+    for (const instance of failing) instance.fail(scenario.fault);
+    const failedAtMs = performance.now();
+    const fromMs = failedAtMs + (scenario.fault === "hangs" ? PATIENCE_MS : 0) + settleMs;
+    const toMs = fromMs + measureMs;
+    const recoversAtMs =
+      scenario.failure === "recovers" ? fromMs - (1 - RECOVERS_AFTER) * settleMs : toMs;
+    await delay(recoversAtMs - failedAtMs);
+    await recover();
+    await delay(Math.max(0, toMs - performance.now()));
+    const hasReturned = await waitUntil(
+      "the traffic has returned",
+      () => used.length > 0 && used.every((instance) => countAt(instance, recoversAtMs) >= 5),
+      { timeoutMs: MAX_RETURN_MS, intervalMs: 250 },
+    ).catch(() => false);
+    await Promise.all(loads.map(({ stop }) => stop()));
+    const successPercents = loads.map((load) => successPercent(load.samples, fromMs, toMs));
+    return { successPercents, hasReturned };
+  } finally {
+    await Promise.all(loads.map(({ stop }) => stop()));
+  }
+}
+
+/** The load is open, so that hanging requests do not reduce the number of those that count. */
+function startLoad({ send, perSecond }: Sender) {
+  const samples: Sample[] = [];
+  const running = new Set<Promise<unknown>>();
+  const timer = setInterval(() => {
+    const atMs = performance.now();
+    const sent: Promise<unknown> = send(PATIENCE_MS).then((instance) => {
+      running.delete(sent);
+      samples.push({ atMs, instance });
+    });
+    running.add(sent);
+  }, 1_000 / perSecond);
+  const stop = (): Promise<unknown> => {
+    clearInterval(timer);
+    return Promise.all(running);
+  };
+  return { samples, stop };
+}
+
+function successPercent(samples: readonly Sample[], fromMs: number, toMs: number): number {
+  const measured = samples.filter(({ atMs }) => atMs >= fromMs && atMs < toMs);
+  const served = measured.filter(({ instance }) => instance !== undefined);
+  return (100 * served.length) / Math.max(1, measured.length);
+}
