@@ -20,8 +20,8 @@ export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> 
     readonly sparesUndeclared?: boolean;
     /** Set if `timeouts.connect` is not the default. See `ServiceSettings`. */
     readonly limitsPoolWait?: boolean;
-    /** Set if workers share an operator's `pool.maxConnectionsPerEndpoint`. */
-    readonly isLimitShared?: boolean;
+    /** See `AttemptLimits`. */
+    readonly poolSharers?: number;
   };
 
 export function watchPlan({ namespace, subscribe, services }: DataPlaneSettings): WatchPlan {
@@ -52,7 +52,7 @@ export function splitServiceName(text: string, namespace: string) {
  * @param seed differs between agents: they use different endpoints when each uses only some
  */
 export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0): ServiceSettings {
-  const { timeouts, retries, pool, locality } = config;
+  const { timeouts, retries, pool, locality, poolSharers = 1 } = config;
   const override = config.services.get(key);
   const balancing = readBalancing(override?.policy ?? config.policy);
   invariant("policy" in balancing, "settings are validated before they are used");
@@ -71,7 +71,7 @@ export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0):
       minPerSecond: retries.minPerSecond,
     },
     maxConnectionsPerEndpoint: pool.maxConnectionsPerEndpoint,
-    ...(config.isLimitShared && { isLimitShared: true }),
+    ...(poolSharers > 1 && { poolSharers }),
     closeConnectionsOn: override?.closeConnectionsOn ?? config.closeConnectionsOn,
     locality,
     ...(pool.maxEndpoints !== undefined && { subset: { size: pool.maxEndpoints, seed } }),

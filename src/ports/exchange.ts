@@ -44,8 +44,8 @@ export interface AttemptLimits {
   /** Maximum pause while a body is transferred. */
   readonly idleTimeoutMs: number;
   readonly maxConnectionsPerEndpoint: number;
-  /** That limit applies to all processes of the agent together. Default: it applies to this process. */
-  readonly isLimitShared?: boolean;
+  /** The number of processes to which that limit applies together. Default: 1. */
+  readonly poolSharers?: number;
 }
 
 /** Receives the outcome of an attempt. */

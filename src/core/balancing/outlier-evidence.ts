@@ -44,8 +44,9 @@ export function alternativesAmong(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    const isFailing = row >= OUTLIER_FAILURES && ageMs < FAILING_FOR_MS;
-    if (load === except || load.isOnTrial || isFailing) continue;
+    // An outlier counts as failing until its trial, unless no request comes to try it.
+    const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
+    if (load === except || (row >= OUTLIER_FAILURES && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
     measured += kept * (1 - successRate);
     expected += kept * Math.max(1 - successRate, row / (row + OUTLIER_FAILURES));

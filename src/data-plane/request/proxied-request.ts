@@ -184,13 +184,15 @@ export class ProxiedRequest implements AttemptListener {
     this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
   }
 
-  /** A request leaves the queue of its endpoint only for another endpoint. */
+  /** A request leaves the queue of its endpoint only for another candidate. A full primary works, so no backup takes its requests. */
   keepsWaiting(): boolean {
     const [service, load] = [this.#service, this.#load];
     if (service === undefined || load === undefined || service.settings.limitsPoolWait)
       return false;
-    if (!this.#exchange.canReplay || this.#attempts > this.#retryAttemptsOf(service)) return true;
-    return !this.#hasUntried(service, [...(this.#tried ?? []), load]);
+    const hasRetry = this.#exchange.canReplay && this.#attempts <= this.#retryAttemptsOf(service);
+    if (!hasRetry || this.#isPinned) return true;
+    const { candidates } = service.choiceOf(this.#routing?.decision.backend.subset);
+    return candidates.every((other) => other === load || this.#tried?.includes(other));
   }
 
   refusedBy(cause: string): void {

@@ -51,3 +51,12 @@ test.each([
   const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
   expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
 });
+
+test("requests that are abandoned together do not complete a row of failures", () => {
+  const row = { failuresInARow: 4, failedAtMs: 2_000 };
+  const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
+  expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([
+    undefined,
+    "silent",
+  ]);
+});

@@ -1,4 +1,5 @@
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
+import { OUTLIER_FAILURES } from "../../core/balancing/outlier-evidence.ts";
 import { isBehindAgent } from "../../core/model/agent-labels.ts";
 import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { AttemptEnd } from "../../core/resilience/outcome.ts";
@@ -16,6 +17,9 @@ export type Verdict = "serving" | "slow" | "silent" | "unknown";
 
 /** A client that leaves sooner may only be impatient. */
 const MIN_SILENCE_MS = 1_000;
+
+/** Requests that are abandoned within this time may belong to one client that has exited. */
+const SAME_EVENT_MS = 100;
 
 /** An overloaded process with a low CPU limit can be silent for this long. */
 const MAX_PAUSE_MS = 2_000;
@@ -55,13 +59,15 @@ export function scoredOutcome(
 
 /** For a complete request whose client left before the response. Many clients wait less long than the request timeout. */
 export function verdictOnAbandoned(
-  { respondedAtMs }: EndpointLoad,
+  { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
   nowMs: number,
 ): Verdict | undefined {
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
-  return isSilent ? "silent" : undefined;
+  // One event must not complete a row of failures.
+  const isSameEvent = failuresInARow >= OUTLIER_FAILURES - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
+  return isSilent && !isSameEvent ? "silent" : undefined;
 }
 
 /** For a TCP connection that has closed. @param hasReplies whether the service's protocol is known to have replies */

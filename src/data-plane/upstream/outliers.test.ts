@@ -112,6 +112,13 @@ test("a primary that hangs gets one trial request, and returns when that is answ
   expect(used()).toEqual(["e0"]);
 });
 
+test("a backup that has waited for a trial since an outage still replaces a failing primary", () => {
+  const { service, send, used } = serviceWith(2, ["e0"], "adaptive", 1);
+  for (const backup of service.usable.slice(1)) service.offerTrial(backup);
+  expect(send(50, 0)).toBe(OUTLIER_FAILURES);
+  expect(used()).toEqual(["e1"]);
+});
+
 test("a trial that has become a stream ends the ejection", () => {
   const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
   send(10, 0);

@@ -20,7 +20,7 @@ export interface ServiceSettings extends Balancing {
   readonly retryBudget?: RetryBudgetOptions;
   readonly maxConnectionsPerEndpoint: number;
   /** See `AttemptLimits`. */
-  readonly isLimitShared?: boolean;
+  readonly poolSharers?: number;
   /** Where this agent is. Default: unknown. */
   readonly locality?: Locality;
   /** Default: all endpoints. */

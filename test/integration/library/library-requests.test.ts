@@ -324,3 +324,12 @@ test("requests that wait for a connection fail when connecting fails, and do not
   for (const text of await Promise.all(Array.from({ length: 4 }, failure)))
     expect(text).toContain("ECONNREFUSED");
 });
+
+test("a request that undici rejects does not block later ones", async () => {
+  const { address } = await aControlPlaneServer();
+  await registered(address, "a", (await aServer((_, response) => response.end("page"))).port);
+  const { dispatcher, fetch } = await aMesh(address);
+  const options = { origin: "http://orders.weir", path: "/", method: "GET", dispatcher } as const;
+  await dispatcher.request(options).catch(() => undefined);
+  expect(await (await fetch("http://orders.weir/")).text()).toBe("page");
+});

@@ -52,11 +52,14 @@ test.each([
   await finish();
 });
 
-async function aFullTcpPool(instanceCount: number, settings: Partial<ServiceSettings> = {}) {
-  const services = await Promise.all(Array.from({ length: instanceCount }, () => tcpService(echo)));
+async function aFullTcpPool(
+  priorities: readonly number[],
+  settings: Partial<ServiceSettings> = {},
+) {
+  const services = await Promise.all(priorities.map(() => tcpService(echo)));
   const endpoints = services.map(({ port }, i) => ({
     ...endpointAt(`db-${i}`, port, undefined, "tcp"),
-    priority: i,
+    priority: priorities[i] ?? 0,
   }));
   const proxy = await startProxy(endpoints, { settings: { ...ONE_CONNECTION, ...settings } });
   onTestFinished(proxy.stop);
@@ -71,25 +74,26 @@ async function aFullTcpPool(instanceCount: number, settings: Partial<ServiceSett
   return { proxy, services, open, first };
 }
 
-test("a TCP connection waits until another one has closed", async () => {
-  const { proxy, services, open, first } = await aFullTcpPool(1);
+test("a TCP connection waits for a full primary, and does not go to its backup", async () => {
+  const { proxy, services, open, first } = await aFullTcpPool([0, 1], { retryAttempts: 2 });
   const second = open("second");
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));
   expect(services[0]?.acceptedCount).toBe(1);
   first.end();
   await textOf(second, "second");
+  expect(services[1]?.acceptedCount).toBe(0);
   second.end();
   await nothingIsLeft(proxy);
 });
 
 test("a TCP connection does not wait while another instance has room", async () => {
-  const { services, open } = await aFullTcpPool(2, { retryAttempts: 2 });
+  const { services, open } = await aFullTcpPool([0, 0], { retryAttempts: 2 });
   await textOf(open("second"), "second");
   expect(services.map(({ acceptedCount }) => acceptedCount)).toEqual([1, 1]);
 });
 
 test("an evicted instance gets none of the waiting TCP connections", async () => {
-  const { proxy, services, open } = await aFullTcpPool(1);
+  const { proxy, services, open } = await aFullTcpPool([0]);
   const rejected = allOf(open("second")).catch(String);
   await waitUntil(() => expect(proxy.service.stats.inFlight).toBe(2));
   const [load] = proxy.service.candidates;

@@ -46,7 +46,7 @@ export function perProcess(config: ProxyConfig): DataPlaneConfig {
     ...config,
     retries: { ...retries, minPerSecond },
     limitsPoolWait: isSet(config, "timeouts.connect"),
-    isLimitShared: sharersOf(config, "pool.maxConnectionsPerEndpoint") > 1,
+    poolSharers: sharersOf(config, "pool.maxConnectionsPerEndpoint"),
   };
 }
 

@@ -17,12 +17,14 @@ export class PoolPermits {
     this.#holder = holder;
   }
 
-  /** See `ConnectionPermits.take`. */
-  take({ isLimitShared, maxConnectionsPerEndpoint }: AttemptLimits): (() => void) | undefined {
-    const release =
-      isLimitShared === true && this.#shared !== undefined
-        ? this.#shared.take(this.#key, maxConnectionsPerEndpoint, this.#holder)
-        : NO_PERMIT_NEEDED;
+  /** See `ConnectionPermits.take`. @param reserved connections of each process that need no permit */
+  take(
+    { poolSharers = 1, maxConnectionsPerEndpoint }: AttemptLimits,
+    reserved = 0,
+  ): (() => void) | undefined {
+    if (poolSharers === 1 || this.#shared === undefined) return NO_PERMIT_NEEDED;
+    const limit = maxConnectionsPerEndpoint - reserved * poolSharers;
+    const release = limit > 0 ? this.#shared.take(this.#key, limit, this.#holder) : undefined;
     this.isLacking = release === undefined;
     return release;
   }

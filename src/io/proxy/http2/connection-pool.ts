@@ -66,7 +66,8 @@ export class Http2Pool
 
   /** Whether no further connection may be opened. */
   isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    const isLimited = this.#limit.isActive || this.#permits.isLacking;
+    const isLimited =
+      this.#limit.isActive || (this.#permits.isLacking && this.#all.size === this.#open.size);
     return isLimited || this.#open.size >= maxConnectionsPerEndpoint;
   }
 
@@ -109,10 +110,10 @@ export class Http2Pool
     this.#connect();
   }
 
-  /** Gives up one connection at a time, because each returns its permit only after its last stream. */
   reclaim(): void {
-    for (const connection of this.#open.values())
-      if (this.#permits.mustYield(connection.streams.size > 0)) return void connection.leave();
+    if (!this.#permits.mustYield(false)) return;
+    for (const [{ releasePermit }, open] of this.#open)
+      if (releasePermit !== undefined && open.streams.size === 0) open.leave();
   }
 
   retire(): void {
@@ -182,8 +183,10 @@ export class Http2Pool
     if (this.#all.size >= limits.maxConnectionsPerEndpoint) return;
     if (!this.#allowsStream()) return;
     for (const { isShut } of this.#open.values()) if (isShut) return;
-    const releasePermit = this.#permits.take(limits);
-    if (releasePermit === undefined) return;
+    // Streams can hold a connection for hours, so each process has one connection that needs no permit.
+    const needsPermit = [...this.#all].some((one) => one.releasePermit === undefined);
+    const releasePermit = needsPermit ? this.#permits.take(limits, 1) : undefined;
+    if (needsPermit && releasePermit === undefined) return;
     const timeoutMs = limits.handshakeTimeoutMs ?? limits.connectTimeoutMs;
     const connection = new EndpointConnection(this.target, timeoutMs, this, { tls: this.#tls });
     connection.releasePermit = releasePermit;

@@ -54,6 +54,8 @@ interface PoolEntry {
   usedSinceSweep: boolean;
   /** The event streams that have begun in this pool. */
   streamCount: number;
+  /** The limit with which the pool was created. */
+  readonly maxConnections: number;
   isFull: boolean;
   /** Requests wait here and not in undici's queue, from which they could not move to a successor of the pool. */
   readonly waiting: Send[];
@@ -85,7 +87,8 @@ export class UpstreamPools {
   send(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean, send: Send): void {
     const entry = this.#entryFor(target, limits, isHttp2);
     if (entry.isFull) entry.waiting.push(send);
-    else entry.isFull = !send(entry.pool) && !isHttp2;
+    else if (isHttp2) send(entry.pool);
+    else sendNow(entry, send);
   }
 
   /** Finds or creates a pool. The number of its connections is limited when it is created. */
@@ -121,7 +124,15 @@ export class UpstreamPools {
       this.#nameCheck ??= setInterval(() => this.#followNames(), NAME_CHECK_MS).unref();
     }
     const unused = { streamCount: 0, isFull: false, waiting: [] };
-    const created: PoolEntry = { pool, target, limits, usedSinceSweep: true, ...unused };
+    const maxConnections = limits.maxConnectionsPerEndpoint;
+    const created: PoolEntry = {
+      pool,
+      target,
+      limits,
+      maxConnections,
+      usedSinceSweep: true,
+      ...unused,
+    };
     pool.on("drain", () => sendWaiting(created));
     // A failed connect frees its place without that event.
     pool.on("connectionError", () => sendWaiting(created));
@@ -203,8 +214,16 @@ export class UpstreamPools {
 
 function sendWaiting(entry: PoolEntry): void {
   entry.isFull = false;
-  while (!entry.isFull && entry.waiting.length > 0)
-    entry.isFull = entry.waiting.shift()?.(entry.pool) === false;
+  while (!entry.isFull) {
+    const send = entry.waiting.shift();
+    if (send === undefined) return;
+    sendNow(entry, send);
+  }
+}
+
+/** undici also returns false for a request that it rejects, and then emits no `drain`. */
+function sendNow(entry: PoolEntry, send: Send): void {
+  entry.isFull = !send(entry.pool) && entry.pool.stats.size >= entry.maxConnections;
 }
 
 /** A closing pool still serves its own queue, and a destroyed one fails it. */
