@@ -12,6 +12,7 @@ import type { WaitedPool } from "../endpoint/pool-wait.ts";
 import type { ConnectionPool } from "../endpoint/pools-by-process.ts";
 import { MUX_PROTOCOL } from "../mux/frames.ts";
 import { MuxClient } from "../mux/mux-client.ts";
+import { StreamPace } from "../mux/stream-pace.ts";
 import { ResponseHeads } from "./response-head.ts";
 
 /** A request that waits for a connection to an endpoint. */
@@ -71,6 +72,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
     performance.now(),
   );
+  readonly #pace = new StreamPace();
   #connecting = 0;
   /** Remaining sweeps in which connections are not reused. */
   #distrustSweeps = 0;
@@ -188,7 +190,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     if (isTls && this.#mayShare) {
       this.#all.delete(connection);
       connection.releasePermit?.();
-      this.#shared.set(connection, new MuxClient(connection));
+      this.#shared.set(connection, new MuxClient(connection, this.#pace));
     } else this.#offer(connection);
     this.#connect();
   }
@@ -226,8 +228,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     const limits = this.#limits;
     while (limits !== undefined && this.#connecting < this.#waiting.size) {
       const shared = [...this.#shared.values()].find(({ hasRoom }) => hasRoom);
-      const isHandshake = shared === undefined && this.target.tls !== undefined;
-      if (isHandshake && this.#connecting >= (this.#mayShare ? 1 : MAX_HANDSHAKES)) return;
+      if (this.#connecting >= this.#maxConnecting(shared !== undefined)) return;
       const hasRoom = this.#all.size - this.#longLived.size < limits.maxConnectionsPerEndpoint;
       const releasePermit = hasRoom ? this.#permits.take(limits) : undefined;
       if (releasePermit === undefined) {
@@ -241,6 +242,12 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
       connection.releasePermit = releasePermit;
       this.#all.add(connection);
     }
+  }
+
+  #maxConnecting(opensStream: boolean): number {
+    if (opensStream) return this.#pace.maxOpening(this.#all.size);
+    if (this.target.tls === undefined) return Number.POSITIVE_INFINITY;
+    return this.#mayShare ? 1 : MAX_HANDSHAKES;
   }
 
   /** Keeps streams from holding every connection while short requests wait. */

@@ -3,6 +3,7 @@ import { MAX_STREAM_ID } from "../http2/frames.ts";
 import { GO_AWAY, MAX_STREAMS, OPEN } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
+import type { StreamPace } from "./stream-pace.ts";
 
 /** The caller's end of a shared connection. */
 export class MuxClient extends MuxConnection implements ConnectionUser {
@@ -10,8 +11,12 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
   #lastId = 0;
   #isLeaving = false;
 
-  constructor(connection: EndpointConnection) {
+  readonly #pace: StreamPace | undefined;
+
+  /** @param pace learns how long each confirmation takes */
+  constructor(connection: EndpointConnection, pace?: StreamPace) {
     super(connection.socket);
+    this.#pace = pace;
     this.connection = connection;
     connection.user = this;
   }
@@ -27,6 +32,8 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
   open(): MuxStream {
     const stream = new MuxStream(++this.#lastId, this);
     this.streams.set(stream.id, stream);
+    const askedAtMs = performance.now();
+    stream.once("connect", () => this.#pace?.confirmed(performance.now() - askedAtMs));
     this.signal(OPEN, stream.id);
     return stream;
   }
