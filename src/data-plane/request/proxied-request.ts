@@ -39,16 +39,14 @@ import type { AffinityKeys } from "./affinity-key.ts";
 import {
   FAILURES,
   type FailedEnd,
-  IDEMPOTENT,
-  MAX_CONNECT_ATTEMPTS,
   MAX_DESCRIBED_ATTEMPTS,
   MAX_SILENCE_MS,
   MAYBE_DEAD,
   messageOf,
-  NOT_PROCESSED,
 } from "./failures.ts";
 import { recordSent, type SentContext } from "./record-sent.ts";
 import type { RequestRouting } from "./request-routing.ts";
+import { type RetrySituation, staysInQueue, takesRetry } from "./retry-decision.ts";
 import type { Sessions } from "./sessions.ts";
 
 /** Shared by all requests of an agent. */
@@ -184,15 +182,9 @@ export class ProxiedRequest implements AttemptListener {
     this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
   }
 
-  /** A request leaves the queue of its endpoint only for another candidate. A full primary works, so no backup takes its requests. */
   keepsWaiting(): boolean {
-    const [service, load] = [this.#service, this.#load];
-    if (service === undefined || load === undefined || service.settings.limitsPoolWait)
-      return false;
-    const hasRetry = this.#exchange.canReplay && this.#attempts <= this.#retryAttemptsOf(service);
-    if (!hasRetry || this.#isPinned) return true;
-    const { candidates } = service.choiceOf(this.#routing?.decision.backend.subset);
-    return candidates.every((other) => other === load || this.#tried?.includes(other));
+    if (this.#service === undefined || this.#load === undefined) return false;
+    return staysInQueue(this.#situationAt(this.#service), this.#load);
   }
 
   refusedBy(cause: string): void {
@@ -219,25 +211,9 @@ export class ProxiedRequest implements AttemptListener {
     const { traffic } = this.#exchange;
     const outcome = this.#outcomeOf(end, status, nowMs);
     const verdict = this.#verdictOn(service, load, end, status, outcome, nowMs);
-    const respondedAtMs = this.#respondedAtMs ?? nowMs;
-    const beganAtMs = this.#attemptAtMs;
-    this.#countClose(service, load, nowMs);
-    if (outcome === "failure" || verdict === "silent") this.#routing?.offerFallback(service, nowMs);
-    service.end(
-      load,
-      outcome,
-      beganAtMs,
-      nowMs,
-      respondedAtMs,
-      this.#firstByteAtMs,
-      this.#choice,
-      verdict,
-    );
     const told = this.#refusal;
     const refusal = outcome === "client_error" ? told : undefined;
-    this.#refusal = undefined;
-    if (refusal !== undefined) service.stats.refusedByMesh(load);
-    this.#routing?.count(refusal ? "failure" : outcome, respondedAtMs - beganAtMs);
+    this.#record(service, load, outcome, verdict, nowMs);
     if (dropped !== 0) {
       this.#note(load, service, `status ${status}`);
       this.#begin(service, nowMs);
@@ -279,6 +255,33 @@ export class ProxiedRequest implements AttemptListener {
   #chooseErrorPage(status: number, reason: ReasonFlag): void {
     const pages = this.isPublic ? this.called?.rules?.errorPages : undefined;
     if (pages !== undefined) this.#exchange.errorPage = pages(this.#exchange, status, reason);
+  }
+
+  #record(
+    service: UpstreamService,
+    load: EndpointLoad,
+    outcome: AttemptOutcome,
+    verdict: Verdict | undefined,
+    nowMs: number,
+  ): void {
+    const respondedAtMs = this.#respondedAtMs ?? nowMs;
+    const beganAtMs = this.#attemptAtMs;
+    const isRefused = outcome === "client_error" && this.#refusal !== undefined;
+    this.#refusal = undefined;
+    this.#countClose(service, load, nowMs);
+    if (outcome === "failure" || verdict === "silent") this.#routing?.offerFallback(service, nowMs);
+    service.end(
+      load,
+      outcome,
+      beganAtMs,
+      nowMs,
+      respondedAtMs,
+      this.#firstByteAtMs,
+      this.#choice,
+      verdict,
+    );
+    if (isRefused) service.stats.refusedByMesh(load);
+    this.#routing?.count(isRefused ? "failure" : outcome, respondedAtMs - beganAtMs);
   }
 
   #answered(service: UpstreamService, load: EndpointLoad): void {
@@ -435,28 +438,26 @@ export class ProxiedRequest implements AttemptListener {
     return load;
   }
 
-  /** Whether to retry: the method, the body, the deadline and the budget must allow it. */
-  #retries(end: FailedEnd, service: UpstreamService, nowMs: number): boolean {
-    return this.#isSafeAfter(end) && this.#takesRetry(end, service, nowMs);
+  #retries(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
+    return takesRetry(this.#situationAt(service), end, nowMs);
   }
 
-  /** A rule that names a status asks for retries whatever the method. */
   #retriesStatus(status: number): boolean {
     if (this.#handling?.retries?.on?.includes(status) !== true || !this.#service) return false;
-    return this.#takesRetry("responded", this.#service, this.#context.clock.nowMs());
+    return this.#retries("responded", this.#service, this.#context.clock.nowMs());
   }
 
-  #takesRetry(end: AttemptEnd, service: UpstreamService, nowMs: number): boolean {
-    if (!this.#exchange.canReplay || nowMs >= this.#deadlineAtMs) return false;
-    if (!this.#hasAttempts(end, service)) return false;
-    // Unprocessed requests cost no budget, because their retries add no load: one dead instance of three would
-    // use it up.
-    if (!NOT_PROCESSED.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
-      service.stats.retriesRefused += 1;
-      return false;
-    }
-    service.stats.retries += 1;
-    return true;
+  #situationAt(service: UpstreamService): RetrySituation {
+    return {
+      exchange: this.#exchange,
+      service,
+      routing: this.#routing,
+      attempts: this.#attempts,
+      tried: this.#tried ?? NOTHING_TRIED,
+      isPinned: this.#isPinned,
+      attemptEndsAtMs: this.#attemptEndsAtMs,
+      deadlineAtMs: this.#deadlineAtMs,
+    };
   }
 
   /** Reports an attempt that may have failed because the endpoint's machine is gone. */
@@ -471,35 +472,6 @@ export class ProxiedRequest implements AttemptListener {
     const hadTime = nowMs + TIMER_JITTER_MS < this.#attemptEndsAtMs;
     if (end === "connect-failed" && hadTime) ejections.connectFailed(suspect, detail);
     else if (outcome === "failure" && MAYBE_DEAD.has(end)) ejections.suspected(suspect);
-  }
-
-  /** An endpoint that cannot be connected uses up no attempt while others are left. */
-  #hasAttempts(end: AttemptEnd, service: UpstreamService): boolean {
-    const retryAttempts = this.#retryAttemptsOf(service);
-    if (this.#attempts <= retryAttempts) return true;
-    if (end !== "connect-failed" || retryAttempts === 0) return false;
-    return this.#attempts < MAX_CONNECT_ATTEMPTS && this.#hasUntried(service, this.#tried ?? []);
-  }
-
-  #retryAttemptsOf({ settings }: UpstreamService): number {
-    return this.#handling?.retries?.attempts ?? settings.retryAttempts;
-  }
-
-  /** Backups and the other backends of a Route count. */
-  #hasUntried(service: UpstreamService, tried: readonly EndpointLoad[]): boolean {
-    if (this.#isPinned) return false;
-    return (
-      this.#routing?.canRetry(service, tried, this.#context.clock.nowMs()) ??
-      service.choiceOf(undefined).canServe(tried)
-    );
-  }
-
-  #isSafeAfter(end: FailedEnd): boolean {
-    if (NOT_PROCESSED.has(end)) return true;
-    const isIdempotent = IDEMPOTENT.has(this.#exchange.method);
-    if (end !== "timed-out" || this.#attemptEndsAtMs === this.#deadlineAtMs)
-      return end === "reset" && isIdempotent;
-    return isIdempotent || this.#handling?.retries?.on?.includes(504) === true;
   }
 
   #note(load: EndpointLoad, service: UpstreamService, detail: string): void {
