@@ -8,6 +8,8 @@ export interface Level {
   readonly loads: readonly EndpointLoad[];
   /** Of the requests: above 0, and 1 for all levels together. */
   readonly share: number;
+  /** The endpoints of this priority that fail. Default: none. */
+  readonly failing?: readonly EndpointLoad[];
 }
 
 /**
@@ -36,6 +38,7 @@ export function isUsable(load: EndpointLoad): boolean {
 interface Capacity {
   readonly priority: number;
   readonly usable: EndpointLoad[];
+  readonly failing: EndpointLoad[];
   usableWeight: number;
   /** With those that fail. Weight 0 and drains are decisions, not failures. */
   weight: number;
@@ -46,10 +49,10 @@ function ordinaryLevels(loads: readonly EndpointLoad[]): Level[] {
   const normal = capacities[0]?.weight ?? 0;
   const levels: Level[] = [];
   let taken = 0;
-  for (const { priority, usable, usableWeight } of capacities) {
+  for (const { priority, usable, failing, usableWeight } of capacities) {
     const share = Math.min(1 - taken, (OVERPROVISIONING * usableWeight) / normal);
     if (share < MIN_SHARE) continue;
-    levels.push({ priority, loads: usable, share });
+    levels.push({ priority, loads: usable, share, ...(failing.length > 0 && { failing }) });
     taken += share;
   }
   // When all levels together are too small, each endpoint gets the same part of what is left.
@@ -66,13 +69,12 @@ function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {
     if (weight === 0 || state === "draining") continue;
     let capacity = byPriority.get(priority);
     if (capacity === undefined) {
-      capacity = { priority, usable: [], usableWeight: 0, weight: 0 };
+      capacity = { priority, usable: [], failing: [], usableWeight: 0, weight: 0 };
       byPriority.set(priority, capacity);
     }
     capacity.weight += weight;
-    if (!isUsable(load)) continue;
-    capacity.usableWeight += weight;
-    capacity.usable.push(load);
+    if (isUsable(load)) capacity.usableWeight += weight;
+    (isUsable(load) ? capacity.usable : capacity.failing).push(load);
   }
   return [...byPriority.values()];
 }

@@ -1,9 +1,9 @@
 import type { AttemptOutcome } from "../model/attempt-outcome.ts";
 import { changedPart } from "../model/changed-part.ts";
-import { mix32 } from "../model/hash.ts";
 import type { Random } from "../model/random.ts";
 import type { Level } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
+import { HashedLevels } from "./hashed-levels.ts";
 import type { LoadReport } from "./load-report.ts";
 import { newPolicy, type PolicyContext } from "./new-policy.ts";
 import type { Policy, PolicyName } from "./policy.ts";
@@ -11,13 +11,11 @@ import type { Policy, PolicyName } from "./policy.ts";
 /** Picks an endpoint as a `Policy` does. */
 export type Picker = Pick<Policy, "pick">;
 
-/** Makes the choice of a level independent of the choice within it. */
-const LEVEL_SALT = 0x5bd1e995;
-
 /** A policy for each level: requests are divided between levels by share, within a level by the policy. */
 export class PolicyByLevel implements Picker {
   readonly #name: PolicyName;
   readonly #context: PolicyContext;
+  readonly #hashed: HashedLevels | undefined;
   #levels: readonly Level[] = [];
   #policies: Policy[] = [];
   /** Not kept with the load, because the subsets of a service share their endpoints with it. */
@@ -26,6 +24,7 @@ export class PolicyByLevel implements Picker {
   constructor(name: PolicyName, context: PolicyContext = {}) {
     this.#name = name;
     this.#context = context;
+    this.#hashed = name === "source_hash" ? new HashedLevels() : undefined;
   }
 
   /** Whether the policy uses what endpoints report. */
@@ -38,6 +37,7 @@ export class PolicyByLevel implements Picker {
     const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
     const arrivals = this.#forgetLeft(levels);
     this.#levels = levels;
+    this.#hashed?.update(levels);
     this.#policies = levels.map(({ priority, loads }, i) => {
       const policy = former.get(priority) ?? newPolicy(this.#name, this.#context);
       policy.update(loads);
@@ -49,8 +49,7 @@ export class PolicyByLevel implements Picker {
   }
 
   pick(nowMs: number, random: Random, key: number): EndpointLoad | undefined {
-    // A client whose requests belong together stays in its level.
-    let ticket = this.#name === "source_hash" ? mix32(key ^ LEVEL_SALT) / 2 ** 32 : random();
+    let ticket = this.#hashed?.ticketOf(key) ?? random();
     let index = 0;
     for (; index < this.#levels.length - 1; index++) {
       ticket -= this.#levels[index]?.share ?? 0;
