@@ -84,6 +84,9 @@ export interface AttemptListener {
   /** The instance has replied on a TCP connection. Called at most once. */
   replied?(): void;
 
+  /** The client has closed its sending side. It has probably given up, but the attempt continues, because it may still read. */
+  clientEnded?(): void;
+
   /** Asked when the attempt finds no free connection in time. With `false`, it ends as `pool-full`. Default: it waits until its timeout. */
   keepsWaiting?(): boolean;
 

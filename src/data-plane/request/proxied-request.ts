@@ -95,6 +95,8 @@ export class ProxiedRequest implements AttemptListener {
   /** By the agent beside the attempt's endpoint. */
   #refusal: RequestResult | undefined;
   #connection: MeteredConnection | undefined;
+  /** The attempt has been counted as a failure of its endpoint, although it has not ended. */
+  #wasSilent = false;
   #attempts = 0;
   #tried: EndpointLoad[] | undefined;
   /** Describes the failed attempts, for the error message. */
@@ -180,6 +182,17 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#service === undefined || this.#load === undefined) return;
     this.#service.hasReplies = true;
     this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
+  }
+
+  /** A hanging instance never closes its side, so the end of the attempt would come late or never. */
+  clientEnded(): void {
+    const [service, load] = [this.#service, this.#load];
+    if (service === undefined || load === undefined) return;
+    const nowMs = this.#context.clock.nowMs();
+    if (this.#verdictOn(service, load, "client-gone", 0, "cancelled", nowMs) !== "silent") return;
+    this.#wasSilent = true;
+    this.#routing?.offerFallback(service, nowMs);
+    service.wasSilent(load, this.#attemptAtMs, nowMs);
   }
 
   keepsWaiting(): boolean {
@@ -364,6 +377,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#attemptAtMs = nowMs;
     this.#respondedAtMs = undefined;
     this.#firstByteAtMs = undefined;
+    this.#wasSilent = false;
     service.begin(load, nowMs);
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
     const { traffic } = this.#exchange;
@@ -394,6 +408,7 @@ export class ProxiedRequest implements AttemptListener {
     const { traffic, isUploaded, isDelayed } = this.#exchange;
     const beganAtMs = this.#attemptAtMs;
     if (this.#wasCut) return undefined;
+    if (this.#wasSilent && !(this.#connection?.isAnswered ?? end === "responded")) return "unknown";
     if (traffic === "tcp" && this.#connection !== undefined)
       return verdictOnConnection(this.#connection, nowMs - beganAtMs, service.hasReplies);
     if (outcome === "failure") {

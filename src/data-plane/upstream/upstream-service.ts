@@ -289,6 +289,12 @@ export class UpstreamService {
     this.#outliers.answered(load, startedAtMs, nowMs);
   }
 
+  /** Counts an attempt as failed before it ends, because its client has given up on a silent endpoint. */
+  wasSilent(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
+    this.#scores.ended(load, "failure", nowMs - startedAtMs, nowMs);
+    this.#outliers.failed(load, nowMs);
+  }
+
   /**
    * Records the end of an attempt.
    *

@@ -22,6 +22,8 @@ export class Instance {
   readonly port: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  /** A frozen process does not close its side of a connection either. */
+  readonly #frozen: Socket[] = [];
   #fault: Fault | undefined;
 
   private constructor(spec: InstanceSpec, port: number) {
@@ -53,6 +55,7 @@ export class Instance {
   }
 
   async recover(): Promise<void> {
+    for (const socket of this.#frozen.splice(0)) socket.destroy();
     this.#fault = undefined;
     if (!this.#server.listening)
       await once(this.#server.listen(this.port, "127.0.0.1"), "listening");
@@ -60,11 +63,19 @@ export class Instance {
 
   #handle(peerPort: number | undefined, respond: (isError: boolean) => void): void {
     const { delayMs = 0 } = this.spec;
-    if (this.#fault === "hangs") return;
-    if (this.#fault === "resets")
-      [...this.#sockets].find(({ remotePort }) => remotePort === peerPort)?.resetAndDestroy();
+    const socket =
+      this.#fault && [...this.#sockets].find(({ remotePort }) => remotePort === peerPort);
+    if (this.#fault === "hangs") this.#freeze(socket);
+    else if (this.#fault === "resets") socket?.resetAndDestroy();
     else if (delayMs === 0) respond(this.#fault === "500");
     else setTimeout(respond, delayMs, false);
+  }
+
+  /** The library of HTTP/2 owns its socket, and its clients cancel single streams. */
+  #freeze(socket: Socket | undefined): void {
+    if (socket === undefined || this.spec.protocol === "grpc") return;
+    socket.allowHalfOpen = true;
+    this.#frozen.push(socket.removeAllListeners("end"));
   }
 
   #http(): Server {

@@ -52,6 +52,17 @@ test.each([
   await finish();
 });
 
+test("requests that time out behind each other are not taken for failed connects", async () => {
+  const server = await startServer(() => undefined);
+  onTestFinished(() => server.stop());
+  const settings = { ...ONE_CONNECTION, maxConnectionsPerEndpoint: 4, requestTimeoutMs: 1_000 };
+  const proxy = await startProxy([endpointAt("a", server.port)], { settings });
+  onTestFinished(() => proxy.stop());
+  const responses = await Promise.all(Array.from({ length: 40 }, () => ask(proxy)));
+  const bodies = responses.filter(({ status }) => status !== 504).map(({ body }) => body);
+  for (const body of bodies) expect(body).toContain("all 4 connections to it are in use");
+});
+
 async function aFullTcpPool(
   priorities: readonly number[],
   settings: Partial<ServiceSettings> = {},

@@ -31,12 +31,12 @@ export const joinSchema = z.strictObject({
   ),
   priority: setting(
     wholeNumber(0, 127).optional(),
-    "<n> priority of the instance; an instance with a higher number is a backup for those with a lower number",
+    "<n> priority of the instance, from 0 to 127; an instance with a higher number is a backup for those with a lower number",
     { default: "0" },
   ),
   weight: setting(
     wholeNumber(0, 10_000).optional(),
-    "<n> weight of the instance, which sets its share of the requests within its priority",
+    "<n> weight of the instance, from 0 to 10000, which sets its share of the requests within its priority",
     { default: "100" },
   ),
   address: setting(

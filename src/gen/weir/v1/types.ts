@@ -180,8 +180,8 @@ export interface Instance {
     | number
     | undefined;
   /**
-   * The failover priority, from 0 to 127. An instance receives traffic only while no instance with a lower number is
-   * available.
+   * The failover priority, from 0 to 127. An instance receives traffic only while too few instances with a lower number
+   * are available.
    */
   priority: number;
   /** The location of the instance. */
@@ -301,8 +301,8 @@ export interface Endpoint {
    */
   weight: number;
   /**
-   * The failover priority, from 0 to 127. An instance receives traffic only while no instance with a lower number is
-   * available.
+   * The failover priority, from 0 to 127. An instance receives traffic only while too few instances with a lower number
+   * are available.
    */
   priority: number;
   /** The location of the instance. */

@@ -7,7 +7,7 @@ export interface WaitedPool {
   readonly whyLimited?: string | undefined;
   /** Grows with each connection that has opened. */
   readonly openedCount: number;
-  /** Whether no further connection may be opened. */
+  /** Whether a limit makes requests wait. */
   isFull(limits: AttemptLimits): boolean;
 }
 

@@ -165,6 +165,10 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     this.#connection?.resume();
   }
 
+  clientEnded(): void {
+    if (this.#phase === "asked") this.#listener.clientEnded?.();
+  }
+
   /** The client will send nothing more. */
   endRequest(): void {
     this.#connection?.end();

@@ -74,6 +74,8 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   );
   readonly #pace = new StreamPace();
   #connecting = 0;
+  /** When the limit last kept a connection from opening. */
+  #fullAtMs = Number.NEGATIVE_INFINITY;
   /** Remaining sweeps in which connections are not reused. */
   #distrustSweeps = 0;
   #isRetired = false;
@@ -91,11 +93,9 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.target = target;
   }
 
-  /** Whether no further connection may be opened. */
-  isFull({ maxConnectionsPerEndpoint }: AttemptLimits): boolean {
-    const openCount = this.#all.size - this.#longLived.size - this.#connecting;
-    const lacksPermit = this.#permits.isLacking && this.#connecting === 0;
-    return lacksPermit || openCount >= maxConnectionsPerEndpoint;
+  /** A full pool replaces each connection that closes, so the count at one moment would not show that the limit made a request wait. */
+  isFull({ connectTimeoutMs }: AttemptLimits): boolean {
+    return this.#streamCheck !== undefined || performance.now() - this.#fullAtMs < connectTimeoutMs;
   }
 
   get connections(): Iterable<EndpointConnection> {
@@ -232,6 +232,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
       const hasRoom = this.#all.size - this.#longLived.size < limits.maxConnectionsPerEndpoint;
       const releasePermit = hasRoom ? this.#permits.take(limits) : undefined;
       if (releasePermit === undefined) {
+        this.#fullAtMs = performance.now();
         this.#streamCheck ??= setTimeout(() => this.#exemptStreams(), STREAM_CHECK_MS).unref();
         return;
       }

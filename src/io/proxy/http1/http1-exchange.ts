@@ -260,6 +260,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     else if (!this.upload.isComplete) this.client.cut();
     else {
       if (this.#attempt?.response.isRelayed !== true) this.#endedAtMs = performance.now();
+      this.#attempt?.clientEnded();
       this.#halfClose = setTimeout(() => {
         this.isHalfClosed = true;
         if (this.#tunnel === undefined) this.#attempt?.endRequest();
