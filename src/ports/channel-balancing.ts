@@ -57,6 +57,11 @@ export interface ChannelEndpoint {
   end(outcome: AttemptOutcome, beganAtMs: number, respondedAtMs: number | undefined): void;
 }
 
+/** The parts of a call that a hashing policy may use. */
+export interface CallRequest extends Pick<RouteRequest, "header"> {
+  readonly path: string;
+}
+
 /** What a service's rules say of one call, with all of its attempts. */
 export interface CallRoute {
   readonly decision: Decision;
@@ -111,9 +116,10 @@ export interface ChannelService {
    * Picks the endpoint of a call.
    *
    * @param unreachable endpoints that are picked only when no other is usable.
+   * @param request for a policy that hashes a header or the path.
    * @returns `undefined` when no endpoint can take the call; see `whyEmpty`.
    */
-  pick(unreachable: readonly ChannelEndpoint[]): ChannelEndpoint | undefined;
+  pick(unreachable: readonly ChannelEndpoint[], request?: CallRequest): ChannelEndpoint | undefined;
 
   /** @returns `undefined` for a service without rules, whose calls `pick` takes */
   route(request: RouteRequest, path: string): CallRoute | undefined;

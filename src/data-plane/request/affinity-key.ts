@@ -24,15 +24,22 @@ export class AffinityKeys {
 
   /** @returns `""` for a request without the header, cookie or path */
   keyOf(exchange: Exchange, hashOn: HashOn = "ip"): string {
-    if (hashOn === "path") return withoutQuery(exchange.path);
-    if (hashOn !== "ip") return fieldOf(exchange, hashOn);
+    if (hashOn !== "ip") return keyInRequest(exchange, hashOn);
     const client = clientAddressOf(exchange, this.#sources.trustedProxies);
     return client === "" || isThisMachine(client) ? this.machineAddress : client;
   }
 
-  /** A request without a key gets a random hash, which spreads such requests by weight. */
   hashOf(exchange: Exchange, hashOn: HashOn | undefined): number {
-    const key = this.keyOf(exchange, hashOn);
-    return key === "" ? Math.floor(this.#sources.random() * 2 ** 32) : hash32(key);
+    return hashOfKey(this.keyOf(exchange, hashOn), this.#sources.random);
   }
+}
+
+/** @param field `path`, `header:NAME` or `cookie:NAME`. @returns `""` if the request lacks it */
+export function keyInRequest(request: Pick<Exchange, "header" | "path">, field: string): string {
+  return field === "path" ? withoutQuery(request.path) : fieldOf(request, field);
+}
+
+/** A request without a key gets a random hash, which spreads such requests by weight. */
+export function hashOfKey(key: string, random: Random): number {
+  return key === "" ? Math.floor(random() * 2 ** 32) : hash32(key);
 }

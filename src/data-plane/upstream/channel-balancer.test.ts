@@ -110,6 +110,19 @@ test("a hashing policy sends all channels of a process to one endpoint", () => {
   expect(new Set(picked).size).toBe(1);
 });
 
+test("source_hash on a header follows the call's metadata, and spreads calls without it", () => {
+  const { mesh, service } = opened("source_hash");
+  mesh.has(["a", "b", "c", "d"].map((id) => endpoint(id)));
+  for (const upstream of mesh.table.upstreams())
+    upstream.setSettings({ ...upstream.settings, hashOn: "header:x-user" });
+  const reached = (userOf: (i: number) => string) => {
+    const pick = (_: unknown, i: number) =>
+      service.pick([], { path: "/", header: () => userOf(i) });
+    return new Set(Array.from({ length: 100 }, pick)).size;
+  };
+  expect([reached(() => "ann"), reached(String), reached(() => "")]).toEqual([1, 4, 4]);
+});
+
 test.each([
   { what: "a quick answer", respondsMs: 5, endsMs: 5, outcome: "success", observedMs: 5 },
   { what: "a long stream", respondsMs: 5, endsMs: 7_200_000, outcome: "success", observedMs: 5 },

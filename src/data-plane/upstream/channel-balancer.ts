@@ -6,6 +6,7 @@ import { operationOf, operationOfRule } from "../../core/routing/operation.ts";
 import type { RouteRequest } from "../../core/routing/request-match.ts";
 import { isSamePlace } from "../../core/routing/same-place.ts";
 import type {
+  CallRequest,
   CallRoute,
   ChannelEndpoint,
   ChannelService,
@@ -14,6 +15,7 @@ import type {
   EndedCall,
 } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
+import { hashOfKey, keyInRequest } from "../request/affinity-key.ts";
 import { RequestRouting } from "../request/request-routing.ts";
 import { type OwnRequest, ownRouter, type Router } from "../request/router.ts";
 import { countRequest } from "../telemetry/count-request.ts";
@@ -21,6 +23,7 @@ import { BalancedEndpoint } from "./channel-endpoint.ts";
 import { type CalledService, RoutedCall } from "./routed-call.ts";
 import { RoutedEntries } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
+import type { UpstreamService } from "./upstream-service.ts";
 
 /** A running control plane answers within milliseconds, a starting one within seconds. */
 export const FIRST_ANSWER_MS = 5_000;
@@ -65,7 +68,7 @@ class BalancedService implements ChannelService, CalledService {
   readonly #entry: ServiceEntry;
   readonly clock: Clock;
   readonly random: Random;
-  readonly clientKey: number;
+  readonly #clientKey: number;
   readonly #router: Router<OwnRequest>;
   readonly #listeners = new Set<() => void>();
   readonly #entries: RoutedEntries;
@@ -79,7 +82,7 @@ class BalancedService implements ChannelService, CalledService {
     const { table, clock, random, caller = () => "" } = options;
     this.clock = clock;
     this.random = random;
-    this.clientKey = clientKey;
+    this.#clientKey = clientKey;
     this.#router = ownRouter({ table, random, caller }, String(clientKey));
     this.#entries = new RoutedEntries(table, entry, () => this.#changed());
     this.#cancelTimer = peerTimeout(clock, FIRST_ANSWER_MS, () => this.#overdue());
@@ -101,10 +104,18 @@ class BalancedService implements ChannelService, CalledService {
     return () => this.#listeners.delete(listener);
   }
 
-  pick(unreachable: readonly ChannelEndpoint[]): ChannelEndpoint | undefined {
+  pick(
+    unreachable: readonly ChannelEndpoint[],
+    request?: CallRequest,
+  ): ChannelEndpoint | undefined {
     const tried = unreachable.length === 0 ? NOTHING_TRIED : this.#loadsOf(unreachable);
     const { upstream } = this.#entry;
-    const load = upstream.pick(this.clock.nowMs(), this.random, this.clientKey, tried);
+    const load = upstream.pick(
+      this.clock.nowMs(),
+      this.random,
+      this.hashOf(upstream, request),
+      tried,
+    );
     return load === undefined ? undefined : this.#byLoad.get(load);
   }
 
@@ -117,7 +128,14 @@ class BalancedService implements ChannelService, CalledService {
     return new RoutedCall(
       () => new RequestRouting(this.#router, upstream, rules, own, target, this.clock.nowMs()),
       this,
+      own,
     );
+  }
+
+  hashOf({ isHashing, settings }: UpstreamService, request: CallRequest | undefined): number {
+    const { hashOn = "ip" } = settings;
+    if (!isHashing || hashOn === "ip" || request === undefined) return this.#clientKey;
+    return hashOfKey(keyInRequest(request, hashOn), this.random);
   }
 
   callEnded({ path, ...ended }: EndedCall, route: CallRoute | undefined): void {

@@ -4,11 +4,12 @@ import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Random } from "../../core/model/random.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import { drawFault } from "../../core/routing/fault.ts";
-import type { CallRoute, ChannelEndpoint } from "../../ports/channel-balancing.ts";
+import type { CallRequest, CallRoute, ChannelEndpoint } from "../../ports/channel-balancing.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { RequestRouting } from "../request/request-routing.ts";
 import type { OwnRequest } from "../request/router.ts";
 import type { BalancedEndpoint } from "./channel-endpoint.ts";
+import type { UpstreamService } from "./upstream-service.ts";
 import { whyNoEndpoint } from "./why-empty.ts";
 
 /** A channel's service, as its calls use it. */
@@ -16,7 +17,7 @@ export interface CalledService {
   readonly clock: Clock;
   readonly random: Random;
   /** For hashing policies. */
-  readonly clientKey: number;
+  hashOf(service: UpstreamService, request: CallRequest): number;
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
 }
 
@@ -26,8 +27,14 @@ export class RoutedCall implements CallRoute {
   #isUndecided: boolean;
   #routing: RequestRouting<OwnRequest>;
   readonly #called: CalledService;
+  readonly #request: CallRequest;
 
-  constructor(decide: () => RequestRouting<OwnRequest>, called: CalledService) {
+  constructor(
+    decide: () => RequestRouting<OwnRequest>,
+    called: CalledService,
+    request: CallRequest,
+  ) {
+    this.#request = request;
     this.#decide = decide;
     this.#routing = decide();
     this.#isUndecided = this.#routing.service === undefined;
@@ -48,14 +55,15 @@ export class RoutedCall implements CallRoute {
   }
 
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined {
-    const { clock, random, clientKey } = this.#called;
+    const { clock, random } = this.#called;
     const nowMs = clock.nowMs();
     const tried = unreachable.map((endpoint) => (endpoint as BalancedEndpoint).load);
     let { service } = this.#routing;
     if (service === undefined) return undefined;
     if (mayLeave) service = this.#routing.again(service, tried, nowMs);
     const choice = service.choiceOf(this.decision.backend.subset);
-    const load = service.pick(nowMs, random, clientKey, tried, choice);
+    const key = this.#called.hashOf(service, this.#request);
+    const load = service.pick(nowMs, random, key, tried, choice);
     return load && this.#called.endpointOf(load);
   }
 

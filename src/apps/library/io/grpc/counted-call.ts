@@ -7,24 +7,28 @@ import {
   SUCCESS,
 } from "../../../../core/model/request-outcome.ts";
 import { resultOfCall } from "../../../../core/resilience/outcome.ts";
-import type { CallRoute, ChannelService } from "../../../../ports/channel-balancing.ts";
+import type {
+  CallRequest,
+  CallRoute,
+  ChannelService,
+} from "../../../../ports/channel-balancing.ts";
 
 /** Counts a call once, with the status that its program gets after gRPC's retries. */
 export class CountedCall extends experimental.BaseFilter {
   /** Of its last attempt. */
   endpointId = "";
+  readonly request: CallRequest;
   readonly route: CallRoute | undefined;
   readonly #service: ChannelService;
-  readonly #path: string;
   readonly #beganAtMs: number;
   #respondedAtMs: number | undefined;
   #hasMessage = false;
 
-  constructor(service: ChannelService, path: string, route: CallRoute | undefined) {
+  constructor(service: ChannelService, request: CallRequest, route: CallRoute | undefined) {
     super();
     this.route = route;
     this.#service = service;
-    this.#path = path;
+    this.request = request;
     this.#beganAtMs = service.nowMs();
   }
 
@@ -44,7 +48,7 @@ export class CountedCall extends experimental.BaseFilter {
 
   override receiveTrailers(status: StatusObject): StatusObject {
     const latencyMs = (this.#respondedAtMs ?? this.#service.nowMs()) - this.#beganAtMs;
-    const ended = { path: this.#path, endpointId: this.endpointId, latencyMs };
+    const ended = { path: this.request.path, endpointId: this.endpointId, latencyMs };
     this.#service.callEnded({ ...ended, result: this.#resultOf(status) }, this.route);
     return status;
   }

@@ -48,9 +48,9 @@ export class MeshPicker implements experimental.Picker {
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
-    const route = callOfPick(args)?.route;
+    const { route, request } = callOfPick(args) ?? {};
     if (route !== undefined) return this.#pickByRule(route, args);
-    const first = this.#service.pick(NOTHING_TRIED);
+    const first = this.#service.pick(NOTHING_TRIED, request);
     if (first === undefined) return refusal(this.#service.whyEmpty(), false);
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
   }
@@ -74,7 +74,7 @@ export class MeshPicker implements experimental.Picker {
   #pickAmongReady(args: experimental.PickArgs): experimental.PickResult | undefined {
     const { leaves, unready } = this.#connections;
     if (unready.length === leaves.size) return undefined;
-    const other = this.#service.pick(unready);
+    const other = this.#service.pick(unready, callOfPick(args)?.request);
     return other === undefined ? undefined : this.#call(other, args);
   }
 

@@ -33,7 +33,7 @@ export function meshSelector(
       if (byPath.size < MAX_METHODS) byPath.set(path, own);
       const header = (name: string): string => metadata.get(name).join(", ");
       const route = service.route({ method: "POST", host, header }, path);
-      const call = new CountedCall(service, path, route);
+      const call = new CountedCall(service, { path, header }, route);
       return {
         methodConfig: route === undefined ? own : withHandling(own, route.decision.handling),
         pickInformation: { call } as PickInformation,
