@@ -15,7 +15,7 @@ const MAX_POINTS_WORSE = 2;
 const PER_SECOND = { weir: 40, peer: 10 };
 
 /** More scenarios at once would overload two cores. */
-const MAX_AT_ONCE = 32;
+const MAX_AT_ONCE = 16;
 
 const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 
