@@ -49,3 +49,33 @@ test("a client that leaves while it waits gets no handshake", async () => {
   await once(socket, "close");
   expect(begin).not.toHaveBeenCalled();
 });
+
+test("during a flood, only clients that are still there are admitted", async () => {
+  const server = await aServer();
+  const admission = new Admission();
+  const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
+  // The flood lasts until a timer reviews it.
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  admission.limitBacklog([server], 4_096);
+  for (let i = 0; i < 100; i++) server.emit("connection");
+  now.mockReturnValue(1_000);
+  await new Promise(setImmediate);
+
+  const outcomes: string[] = [];
+  for (const hasLeft of [true, false]) {
+    const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    onTestFinished(() => void client.destroy());
+    const accepted = once(server, "connection");
+    await new Promise((sent) =>
+      hasLeft ? client.end("hi", () => sent(0)) : client.write("hi", sent),
+    );
+    const [socket] = (await accepted) as [Socket];
+    const outcome = Promise.withResolvers<string>();
+    socket.on("close", () => outcome.resolve("closed"));
+    admission.unlessAbandoned(socket, () => outcome.resolve("admitted"));
+    outcomes.push(await outcome.promise);
+    socket.destroy();
+  }
+  expect(outcomes).toEqual(["closed", "admitted"]);
+});

@@ -128,11 +128,15 @@ export class Admission {
 
   /** Calls `begin` when the program has time for a TLS handshake. The handshake's timeout must start only then. */
   admitHandshake(socket: Socket, begin: () => void): void {
-    const admit = (): void => admitConnection(this.#handshakes, socket, begin);
+    this.unlessAbandoned(socket, () => admitConnection(this.#handshakes, socket, begin));
+  }
+
+  /** During a flood, a client may have left while its connection was in the kernel's queue. Such a connection is closed instead of admitted. */
+  unlessAbandoned(socket: Socket, admit: () => void): void {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);
-    // The client may have left while the connection was in the kernel's queue. The next turn reads its end.
-    setImmediate(setImmediate, () => closeIfAbandoned(socket) || admit());
+    // The next turn reads the client's first bytes, and the turn after it reads their end.
+    setImmediate(setImmediate, setImmediate, () => closeIfAbandoned(socket) || admit());
   }
 }
 

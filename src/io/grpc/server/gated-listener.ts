@@ -34,7 +34,7 @@ export async function listenGated(
   });
   const admit = (socket: Socket): void => {
     socket.allowHalfOpen = false;
-    gate.admit(socket);
+    admission.unlessAbandoned(socket, () => gate.admit(socket));
   };
   const listeners: Listener[] = [];
   let failure: unknown;
