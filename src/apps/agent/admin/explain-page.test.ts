@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { A, B, BASE, EPOCH, snapshot } from "../../../../test/support/client/endpoint-updates.ts";
 import { upstreamOf, watching } from "../../../../test/support/client/watching.ts";
+import { EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
 import { explainPage } from "./explain-page.ts";
 import { knownService } from "./known-service.ts";
 import { trafficPage } from "./traffic-page.ts";
@@ -83,4 +84,18 @@ test("a service that cannot be shown has an error that says why", () => {
   table.apply(snapshot([A], { version: 2 }), EPOCH);
   expect(ask(NAME, "")).toThrow("key: is empty");
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
+});
+
+test("an ejected only endpoint gets no requests while a Route has a fallback", () => {
+  const { table, clock, watch } = watching();
+  table.apply(snapshot([A]), EPOCH);
+  const upstream = upstreamOf(table);
+  for (const load of upstream.loads) upstream.eject(load, { why: "refused", sinceMs: 0 });
+  const explained = () =>
+    explainPage(knownService(table.entries(), NAME), undefined, watch.state, clock.nowMs());
+  expect(explained().endpoints).toMatchObject([{ probability: 1 }]);
+  upstream.fallback = () => [new EndpointLoad(B)];
+  expect(explained().endpoints).toMatchObject([
+    { probability: 0, reason: { why: "refused; a Route sends its requests to another service" } },
+  ]);
 });

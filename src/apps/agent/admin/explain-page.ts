@@ -1,4 +1,5 @@
 import type { ConnectionState } from "../../../client/connection-loop.ts";
+import { isUsable } from "../../../core/balancing/candidates.ts";
 import type { Ejection, EndpointLoad } from "../../../core/balancing/endpoint-load.ts";
 import { type ExplainedEndpoint, explain } from "../../../core/balancing/explain.ts";
 import type { Reason } from "../../../core/balancing/reason.ts";
@@ -33,6 +34,8 @@ export function explainPage(
     { policy, locality, subset: upstream.subset, loads: upstream.loads, objection, nowMs },
     key,
   );
+  const isBypassed =
+    (upstream.fallback?.().length ?? 0) > 0 && !endpoints.some(({ load }) => isUsable(load));
   return {
     service: entry.key,
     policy,
@@ -40,13 +43,21 @@ export function explainPage(
     session,
     list: sourceOf(entry, watch, nowMs),
     picks,
-    endpoints: endpoints.map((one) => endpointView(one, nowMs)),
+    endpoints: endpoints.map((one) => endpointView(isBypassed ? bypassed(one) : one, nowMs)),
   };
 }
 
 export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number) {
   const endsInMs = untilMs === undefined ? null : Math.max(0, Math.round(untilMs - nowMs));
   return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
+}
+
+/** A last resort gets no requests while a Route has another service for them. */
+function bypassed(endpoint: ExplainedEndpoint): ExplainedEndpoint {
+  const { load, reason } = endpoint;
+  if (load.ejection === undefined || reason === undefined) return { ...endpoint, probability: 0 };
+  const why = `${load.ejection.why}; a Route sends its requests to another service`;
+  return { load, probability: 0, reason: { ...reason, why } };
 }
 
 function objectionOf(endpoint: Endpoint, upstream: UpstreamService): Reason | undefined {
