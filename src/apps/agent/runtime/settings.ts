@@ -38,13 +38,10 @@ export interface ProxyTraits {
   readonly gatewayRoute?: ServiceKey | undefined;
 }
 
-/** The settings of each process of an agent. Default limits apply to each process, and an operator's limits to all together. */
+/** The settings of each process of an agent. Default limits apply to each process, and an operator's connection limits to all together. */
 export function perProcess(config: ProxyConfig): DataPlaneConfig {
-  const { retries } = config;
-  const minPerSecond = retries.minPerSecond / sharersOf(config, "retries.minPerSecond");
   return {
     ...config,
-    retries: { ...retries, minPerSecond },
     limitsPoolWait: isSet(config, "timeouts.connect"),
     poolSharers: sharersOf(config, "pool.maxConnectionsPerEndpoint"),
   };
