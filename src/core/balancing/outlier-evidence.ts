@@ -36,7 +36,7 @@ export interface Alternatives {
  * @returns `undefined` if all of them are failing
  */
 export function alternativesAmong(
-  usable: readonly EndpointLoad[],
+  usable: Iterable<EndpointLoad>,
   nowMs: number,
   except?: EndpointLoad,
 ): Alternatives | undefined {

@@ -4,9 +4,10 @@ import { seededRandom } from "../../../test/support/determinism/seeded-random.ts
 import { endpointNamed } from "../../../test/support/proxy/loads.ts";
 import type { EndpointLoad } from "../../core/balancing/endpoint-load.ts";
 import { POLICY_NAMES, type PolicyName } from "../../core/balancing/policy.ts";
+import { SOURCE_LABEL } from "../../core/model/agent-labels.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import type { ProbeResult } from "../../ports/prober.ts";
-import { Ejections } from "./ejections.ts";
+import { Ejections, HEALTH_PROOF_MS } from "./ejections.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
 /** A service with endpoints `a`, `b`.. of which the test says whether they accept connections. */
@@ -180,4 +181,26 @@ test.each([
     service.end(load, "failure", 0, 1, 1, 1, undefined, excuse);
   }
   expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
+});
+
+test("a health check replaces a trial that never comes, once per outage", async () => {
+  const { service, ejections, suspect, alive, pass, clock } = serviceOf("ab");
+  const metadata = new Map([[SOURCE_LABEL, "loopback"]]);
+  service.update([{ ...endpointAtPort("a", 1), metadata }, endpointAtPort("b", 2)]);
+  const load = loadOf(service, "a");
+  alive.set(1, 0);
+  const failAndWait = async () => {
+    ejections.connectFailed(suspect("a"), "refused");
+    await pass(2_000);
+    await pass(HEALTH_PROOF_MS - 2_001);
+    expect(load.isUnproven).toBe(true);
+    await pass(2_001);
+    return load.isUnproven;
+  };
+  expect(await failAndWait()).toBe(false);
+  expect(await failAndWait()).toBe(true);
+
+  service.begin(load, clock.nowMs());
+  service.end(load, "success", clock.nowMs(), clock.nowMs());
+  expect(await failAndWait()).toBe(false);
 });

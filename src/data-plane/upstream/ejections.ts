@@ -11,6 +11,9 @@ import type { UpstreamService } from "./upstream-service.ts";
 /** Each request to a slow service raises the suspicion that its machine is gone. */
 const SUSPICION_INTERVAL_MS = 5_000;
 
+/** A health check notices a dead application within this time, even with three checks that are 15 s apart. */
+export const HEALTH_PROOF_MS = 60_000;
+
 export interface EjectionsDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -35,6 +38,8 @@ interface History {
   returnedAtMs: number;
   /** When a suspicion was last checked. */
   checkedAtMs: number;
+  /** When its health check last took the place of a trial request. */
+  trustedAtMs: number;
 }
 
 /**
@@ -47,6 +52,8 @@ export class Ejections {
   readonly #histories = new WeakMap<EndpointLoad, History>();
   /** Cancels the timer or the probe of an endpoint. */
   readonly #pending = new Map<EndpointLoad, () => void>();
+  /** Cancels the wait for an endpoint's trial request. */
+  readonly #awaitedTrials = new Map<EndpointLoad, () => void>();
   #isStopped = false;
 
   constructor(deps: EjectionsDependencies) {
@@ -81,8 +88,10 @@ export class Ejections {
   /** Ends all timers and probes, and begins no others. */
   stop(): void {
     this.#isStopped = true;
-    for (const cancel of this.#pending.values()) cancel();
-    this.#pending.clear();
+    for (const timers of [this.#pending, this.#awaitedTrials]) {
+      for (const cancel of timers.values()) cancel();
+      timers.clear();
+    }
   }
 
   #eject(suspect: Suspect, why: string): void {
@@ -166,7 +175,7 @@ export class Ejections {
     this.#historyOf(load).returnedAtMs = this.#deps.clock.nowMs();
     const wereAllEjected = service.candidates[0]?.ejection !== undefined;
     if (isProven) service.restore(load);
-    else service.offerTrial(load);
+    else this.#offerTrial(suspect);
     if (!wereAllEjected) return;
     // The fault was probably this agent's network: the first endpoint to return should not get all requests.
     for (const other of service.loads) {
@@ -174,11 +183,32 @@ export class Ejections {
     }
   }
 
+  /**
+   * Clients that hold only long connections to a backup never send a trial request. The health check of the endpoint's agent then
+   * counts as the application's answer. It counts once per outage, so that a missing check cannot cause repeated failbacks.
+   */
+  #offerTrial({ service, load }: Suspect): void {
+    const { clock } = this.#deps;
+    const history = this.#historyOf(load);
+    const offeredAtMs = clock.nowMs();
+    service.offerTrial(load);
+    this.#awaitedTrials.get(load)?.();
+    const cancel = clock.after(HEALTH_PROOF_MS, () => {
+      this.#awaitedTrials.delete(load);
+      const isUntried = load.isOnTrial && load.failedAtMs <= offeredAtMs;
+      const wasRefuted = history.trustedAtMs > Math.max(load.answeredAtMs, load.respondedAtMs);
+      if (!isUntried || wasRefuted || load.endpoint.state !== "healthy") return;
+      history.trustedAtMs = clock.nowMs();
+      service.skipTrial(load, history.trustedAtMs);
+    });
+    this.#awaitedTrials.set(load, cancel);
+  }
+
   #historyOf(load: EndpointLoad): History {
     const known = this.#histories.get(load);
     if (known !== undefined) return known;
     const never = Number.NEGATIVE_INFINITY;
-    const history = { failures: 0, returnedAtMs: never, checkedAtMs: never };
+    const history = { failures: 0, returnedAtMs: never, checkedAtMs: never, trustedAtMs: never };
     this.#histories.set(load, history);
     return history;
   }

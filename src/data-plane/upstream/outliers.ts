@@ -111,7 +111,7 @@ export class Outliers {
     if (!this.#ejected.has(load)) {
       load.isUnproven = false;
       this.#service.selectAgain();
-    } else if (beganAtMs >= this.#historyOf(load).trialAtMs) this.#recover(load, nowMs);
+    } else if (beganAtMs >= this.#historyOf(load).trialAtMs) this.recover(load, nowMs);
   }
 
   /** Lets an endpoint compete for one request. The policy picks that request, so that a trial breaks no affinity. */
@@ -131,6 +131,17 @@ export class Outliers {
     load.isOnTrial = false;
     load.ejection = this.#ejectionOf(history, nowMs);
     this.#service.selectAgain();
+  }
+
+  /** Returns an endpoint to full service. */
+  recover(load: EndpointLoad, nowMs: number): void {
+    const wasCandidate = load.ejection === undefined;
+    load.isUnproven = false;
+    // Endpoints often recover together.
+    this.#requestsToTrial = 0;
+    this.#nextTrialAtMs = nowMs;
+    this.#return(load, nowMs);
+    if (wasCandidate) this.#service.selectAgain();
   }
 
   /** Forgets endpoints that have left, and those that are back for another reason. */
@@ -165,7 +176,7 @@ export class Outliers {
     const mustWait = this.#requestsToTrial > 0 && !isStreaming;
     const dueAtMs = mustWait && returnsAtMs <= nowMs ? sinceMs + LONGEST_EJECTION_MS : returnsAtMs;
     if (dueAtMs > nowMs) this.#nextTrialAtMs = Math.min(this.#nextTrialAtMs, dueAtMs);
-    else if (isStreaming) this.#recover(load, nowMs);
+    else if (isStreaming) this.recover(load, nowMs);
     else {
       this.#requestsToTrial = REQUESTS_PER_TRIAL;
       this.offerTrial(load);
@@ -174,7 +185,7 @@ export class Outliers {
 
   #alternatives(nowMs: number, except?: EndpointLoad): Alternatives | undefined {
     const { usable, fallback } = this.#service;
-    return alternativesAmong(fallback ? usable.concat(fallback()) : usable, nowMs, except);
+    return alternativesAmong(fallback ? joined(usable, fallback()) : usable, nowMs, except);
   }
 
   #endedIfHarmful(nowMs: number): boolean {
@@ -198,16 +209,6 @@ export class Outliers {
     history.returnsAtMs = nowMs + ejectionMs(history.ejections + FIRST_STEP, NO_JITTER);
     this.#nextTrialAtMs = Math.min(this.#nextTrialAtMs, history.returnsAtMs);
     return { why: history.why, sinceMs: nowMs, untilMs: history.returnsAtMs };
-  }
-
-  #recover(load: EndpointLoad, nowMs: number): void {
-    const wasCandidate = load.ejection === undefined;
-    load.isUnproven = false;
-    // Endpoints often recover together.
-    this.#requestsToTrial = 0;
-    this.#nextTrialAtMs = nowMs;
-    this.#return(load, nowMs);
-    if (wasCandidate) this.#service.selectAgain();
   }
 
   /** An ejection that ends early does not lengthen the next one. */
@@ -240,4 +241,10 @@ export class Outliers {
     this.#histories.set(load, history);
     return history;
   }
+}
+
+/** Copies neither list, because each request compares only the first few endpoints. */
+function* joined<Item>(first: readonly Item[], second: readonly Item[]): Iterable<Item> {
+  yield* first;
+  yield* second;
 }

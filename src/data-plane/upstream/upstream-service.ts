@@ -209,6 +209,11 @@ export class UpstreamService {
     this.#outliers.offerTrial(load);
   }
 
+  /** Ends a trial that no request has begun, because other evidence shows that the application answers. */
+  skipTrial(load: EndpointLoad, nowMs: number): void {
+    this.#outliers.recover(load, nowMs);
+  }
+
   /** Whether the service has this endpoint, and another endpoint or a fallback. */
   hasOthers(load: EndpointLoad): boolean {
     const isAlone = this.#byId.size < 2 && this.fallback === undefined;
