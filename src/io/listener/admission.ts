@@ -136,7 +136,7 @@ export class Admission {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);
     // The next turn reads the client's first bytes, and the turn after it reads their end.
-    setImmediate(setImmediate, setImmediate, () => closeIfAbandoned(socket) || admit());
+    setImmediate(setImmediate, () => setImmediate(() => closeIfAbandoned(socket) || admit()));
   }
 }
 
