@@ -15,6 +15,8 @@ const RESPONSE: RegisterResponse = {
   leaseToken: Buffer.alloc(9 + 36, 7),
   lease: { seconds: 300n, nanos: 0 },
   renewInterval: { seconds: 100n, nanos: 0 },
+  warnings: [],
+  partitioned: false,
 };
 
 const register: handleUnaryCall<RegisterRequest, RegisterResponse> = (call, callback) => {

@@ -46,6 +46,7 @@ export const LEASE_GRANT = message<wire.RegisterResponse>()({
   leaseToken,
   lease: millis,
   renewInterval: millis,
+  warnings: same<wire.RegistrationWarning[]>(),
 });
 
 export const RENEWALS = message<wire.RenewResponse>()({

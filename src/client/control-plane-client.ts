@@ -26,6 +26,11 @@ export class ControlPlaneClient {
     this.#loop = { replicas, resolver, clock, random, log, onRenewal: dependencies.onRenewal };
   }
 
+  /** The addresses of all known replicas. */
+  get addresses(): readonly string[] {
+    return this.#loop.replicas.names;
+  }
+
   /** Connects with `start`. */
   watch(watcher: Watcher, options: WatchOptions): EndpointWatch {
     const { watchSource: source, softwareVersion } = this.#dependencies;

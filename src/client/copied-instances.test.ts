@@ -20,7 +20,10 @@ function stage() {
     const ids = leases.map(({ instanceId }) => instanceId);
     if (ids.includes("foreign")) throw new MeshError("PERMISSION_DENIED", "it has another owner");
     batches.push(ids);
-    return { results: ids.map((id) => (id.startsWith("lost") ? "not-found" : "renewed")) };
+    return {
+      results: ids.map((id) => (id.startsWith("lost") ? "not-found" : "renewed")),
+      partitioned: false,
+    };
   };
   return { api, batches };
 }

@@ -25,6 +25,7 @@ function waitsFor(...reasons: readonly PendingReason[]): DrainReport {
 async function drained(
   answers: readonly (DrainReport | MeshError)[],
   status: RegistrationStatus = "registered",
+  replicas: readonly string[] = [],
 ) {
   const clock = new FakeClock();
   const asked: string[] = [];
@@ -44,6 +45,7 @@ async function drained(
         problem: "",
       };
     },
+    replicas,
     instances: () => [{ ...view, status, detail: "", reason: "", isAnnounced: true }],
   };
   const openApi = (address: string) =>
@@ -115,3 +117,10 @@ test.each(["starting", "superseded", "evicted"] as const)(
     expect(await drained([SAFE], status)).toMatchObject({ report: undefined, asked: [] });
   },
 );
+
+test("other replicas are told once when the drain may not reach them", async () => {
+  const cutOff = waitsFor("replica-unreachable");
+  const { asked } = await drained([cutOff, SAFE, cutOff, SAFE], "registered", ["other"]);
+  expect(asked).toEqual(["p1 at replica-1", "p1 at other", "p1 at replica-3", "p1 at replica-4"]);
+  expect((await drained([SAFE], "registered", ["other"])).asked).toEqual(["p1 at replica-1"]);
+});

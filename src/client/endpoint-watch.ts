@@ -98,6 +98,8 @@ export class EndpointWatch {
   #hello: AgentHello;
   #stream: WatchStream | undefined;
   #epoch = 0;
+  /** Whether the current replica has shown that it has all resources that this client has seen. */
+  #hasResources = false;
   #beats = 0;
   #cancelBeat: () => void = () => undefined;
   #lastUpdateAtMs: number | undefined;
@@ -246,6 +248,7 @@ export class EndpointWatch {
 
   #welcomed({ epoch, heartbeatIntervalMs }: WatchWelcome): void {
     this.#epoch = epoch;
+    this.#hasResources = false;
     const { services } = this.#options;
     const subscriptions = Array.from(services.entries(), ({ key }) => this.#subscription(key));
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
@@ -303,9 +306,7 @@ export class EndpointWatch {
   #update(update: Update): void {
     this.#lastUpdateAtMs = this.#options.clock.nowMs();
     const { namespace, service, version } = update;
-    const result = this.#options.services.apply(update, this.#epoch);
-    if (update.type === "endpoints" && update.positions)
-      this.#seen.merge(update.positions, this.#options.clock.wallMs());
+    const result = this.#options.services.apply(this.#compared(update), this.#epoch);
     if (update.type === "service" || result === undefined) {
       const chunk = update.type === "service" ? 0 : update.chunk;
       const nonce = { type: update.type, namespace, service, version, chunk };
@@ -321,6 +322,17 @@ export class EndpointWatch {
     this.#acknowledge(update, result);
     if (result.digestMismatch) this.#askAgain(serviceKey(namespace, service), true);
     else if (result.outcome === "applied") this.#outOfSync.delete(serviceKey(namespace, service));
+  }
+
+  /** Notes the positions of an update, and marks the update if its replica lacks resources that this client has seen. */
+  #compared(update: Update): Update {
+    if (update.type !== "endpoints" || update.positions === undefined) return update;
+    const { positions, settled } = update;
+    this.#seen.merge(positions, this.#options.clock.wallMs());
+    if (settled) this.#seen.followStore(positions);
+    // A replica reuses encoded updates, whose positions can be older than those of an earlier update on the stream.
+    this.#hasResources ||= !this.#seen.hasNewerResources(positions);
+    return this.#hasResources ? update : { ...update, lacksResources: true };
   }
 
   /** Acknowledges an update. Requests already follow it, which drains rely on. */

@@ -1,6 +1,7 @@
 import type { Health } from "../core/model/instance.ts";
 import { withMachineTag } from "../core/model/machine-tag.ts";
 import type { RegistrationId } from "../core/model/names.ts";
+import type { RegistrationWarning } from "../core/model/registration-warning.ts";
 import type { LeaseName, Registration } from "../ports/attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
@@ -40,6 +41,7 @@ export interface LocalRegistration {
   detail: string;
   /** `ErrorInfo.reason` of the last refusal; `""` after a successful registration. */
   reason: string;
+  warnings: readonly RegistrationWarning[];
 }
 
 /** State of a local instance's registration, as admin pages and programs see it. */
@@ -53,6 +55,8 @@ export interface RegistrationView {
   readonly reason: string;
   /** The clients of all replicas could learn that it is healthy. A later outage does not take that back. */
   readonly isAnnounced: boolean;
+  /** Why callers cannot reach the instance, according to its latest registration. Absent if there is no such reason. */
+  readonly warnings?: readonly RegistrationWarning[];
 }
 
 export function newLocalRegistration(
@@ -70,6 +74,7 @@ export function newLocalRegistration(
     status: local.probe === undefined ? "away" : "starting",
     detail: "",
     reason: "",
+    warnings: [],
   };
 }
 
@@ -82,6 +87,7 @@ export function viewOf({
   detail,
   reason,
   isAnnounced,
+  warnings,
 }: LocalRegistration): RegistrationView {
   return {
     key: local.key,
@@ -92,6 +98,7 @@ export function viewOf({
     detail,
     reason,
     isAnnounced,
+    ...(warnings.length > 0 && { warnings }),
   };
 }
 

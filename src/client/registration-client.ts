@@ -342,6 +342,7 @@ export class RegistrationClient {
     if (entry.health === "healthy") entry.detail = "";
     entry.reason = "";
     entry.unansweredSinceMs = undefined;
+    this.#warn(entry, result);
     this.#announcements.registered(entry, isUnannounced);
     this.#become(entry, "registered");
     const fields = { instance: entry.local.key, generation: entry.generation };
@@ -350,6 +351,15 @@ export class RegistrationClient {
     if (result.renewIntervalMs >= this.#beatEveryMs) return;
     this.#beatEveryMs = result.renewIntervalMs;
     this.#scheduleBeat();
+  }
+
+  /** Every new session registers again, so only new warnings are logged. */
+  #warn(entry: LocalRegistration, { warnings = [] }: Accepted): void {
+    for (const { check, message } of warnings) {
+      if (!entry.warnings.some((known) => known.check === check))
+        this.#options.log.warn({ instance: entry.local.key, check }, message);
+    }
+    entry.warnings = warnings;
   }
 
   #refused(

@@ -56,6 +56,11 @@ export class ReplicaList {
       .size;
   }
 
+  /** The configured and listed addresses, as `host:port`. */
+  get names(): string[] {
+    return [...this.#names.keys()];
+  }
+
   /**
    * @param name restricts the choice to the addresses of this name.
    * @param replicaId comes first if an address of it is known, even after a failure there.

@@ -178,6 +178,11 @@ export class DataPlane {
   }
 
   /** See `RegistrationClient`. */
+  /** The addresses of all known replicas. */
+  get replicas(): readonly string[] {
+    return this.#client.addresses;
+  }
+
   replacedLease(key: string): LeaseName | undefined {
     return this.#registrations?.replacedLease(key);
   }

@@ -1,4 +1,5 @@
 import type { Health, Instance, ServiceDefaults } from "../core/model/instance.ts";
+import type { RegistrationWarning } from "../core/model/registration-warning.ts";
 import type { Destination, ReplicaAddress } from "./destination.ts";
 import type { StreamEnd } from "./stream-end.ts";
 
@@ -28,6 +29,7 @@ export type RegistrationResult =
       readonly generation: number;
       readonly leaseToken: Uint8Array;
       readonly renewIntervalMs: number;
+      readonly warnings?: readonly RegistrationWarning[];
     }
   | {
       readonly kind: "refused";

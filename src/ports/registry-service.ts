@@ -7,6 +7,7 @@ import type { Endpoint } from "../core/model/endpoint.ts";
 import type { Address, Health, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { InstanceId, ServiceKey } from "../core/model/names.ts";
+import type { RegistrationWarning } from "../core/model/registration-warning.ts";
 import type { ExplainedWeight } from "../core/model/weight-source.ts";
 import type { RegisterInput } from "../core/registry/admission.ts";
 import type { InstanceRecord, RegisteredService } from "../core/registry/record.ts";
@@ -118,12 +119,16 @@ export interface RegistryService {
   readonly replicaId: string;
   /** Whether a service that is not found does not exist. */
   readonly isComplete: boolean;
+  /** Whether other replicas cannot learn of the changes that are made here. */
+  readonly isCutOff: boolean;
   /** It has not had the instances of the other replicas since its start, so every list is likely to be short. */
   readonly awaitsPeers: boolean;
   /** Since its start, it has had the instances of a settled peer, or those on its disk if it runs alone. */
   readonly isRestored: boolean;
   /** @param read makes the registration ready; what it throws counts as a refusal, too */
   register(caller: Principal, read: () => RegisterInput): InstanceRecord;
+  /** Why callers will not reach an instance that `caller` has just registered. */
+  warningsFor(caller: Principal, record: InstanceRecord): RegistrationWarning[];
   /** For a protocol that acts on a registration without another of these methods. */
   checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void;
   /** Refuses a caller that has no right at all. */

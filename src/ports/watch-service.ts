@@ -1,6 +1,12 @@
-import type { InFlightReport, ResourceAck, ResumeToken } from "../core/discovery/update.ts";
+import type { EndpointList } from "../core/discovery/endpoint-list.ts";
+import type {
+  InFlightReport,
+  ListApplied,
+  ResourceAck,
+  ResumeToken,
+} from "../core/discovery/update.ts";
 import type { LimitDemand, LimitShares } from "../core/limits/limit-spec.ts";
-import type { Locality } from "../core/model/instance.ts";
+import type { Locality, Metadata } from "../core/model/instance.ts";
 import type { MeshError } from "../core/model/mesh-error.ts";
 import type { OriginPosition } from "../core/model/version-vector.ts";
 import type { TapAnswer, TapQuestion } from "../core/tap/tap.ts";
@@ -8,12 +14,29 @@ import type { ServiceTraffic } from "../core/telemetry/traffic-report.ts";
 import type { Principal } from "./authorizer.ts";
 import type { ReplicaAddress } from "./destination.ts";
 
+/** One version of a service in simple mode. Watchers without a filter receive the same object. */
+export interface ServiceList extends EndpointList {
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: number;
+}
+
+/** The options of a stream in simple mode. */
+export interface SimpleMode {
+  /** Whether the client has lists from an earlier stream, which older state must not replace. */
+  readonly hasLists: boolean;
+  /** Only endpoints with these labels are considered. Default: all. */
+  readonly metadata?: Metadata | undefined;
+}
+
 /** The server's end of a Watch stream, as the hub writes to it. */
 export interface WatchSink {
   /** True if the stream must not be moved to another replica only to balance the load. */
   readonly isPinned?: boolean;
   /** Sends one prepared message. @returns false on back-pressure: nothing more until `writable`. */
   send(frame: Uint8Array): boolean;
+  /** Sends a list in simple mode. @returns as `send` */
+  sendList?(list: ServiceList, positions: readonly OriginPosition[]): boolean;
   /** @param reportSeconds the interval at which the replica wants traffic reports. Default: 1. */
   heartbeat(reportSeconds?: number): void;
   /** Asks the agent to go elsewhere. @param moveTo the id of the replica to try first; `""` for any */
@@ -51,6 +74,7 @@ export interface WatchHello {
   readonly peer: string;
   /** The newest positions that it was told; left out or empty when it was told none. */
   readonly seen?: readonly OriginPosition[];
+  readonly simple?: SimpleMode | undefined;
 }
 
 export interface SubscriptionRequest {
@@ -67,6 +91,8 @@ export interface WatchSession {
   unsubscribe(requests: readonly SubscriptionRequest[]): void;
   acknowledge(acks: readonly ResourceAck[]): void;
   reportInFlight(reports: readonly InFlightReport[]): void;
+  /** @throws MeshError PROTOCOL_VIOLATION unless the stream is in simple mode */
+  applied(applied: ListApplied): void;
   reportTraffic(traffic: readonly ServiceTraffic[]): void;
   reportDemand(demands: readonly LimitDemand[]): void;
   answerTap(answer: TapAnswer): void;

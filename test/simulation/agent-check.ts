@@ -4,6 +4,7 @@ import { type ServiceKey, serviceKey } from "../../src/core/model/names.ts";
 import type { DataPlane } from "../../src/data-plane/data-plane.ts";
 import type { ServiceEntry } from "../../src/data-plane/upstream/service-table.ts";
 import type { WatchListener } from "../../src/ports/watch-source.ts";
+import { AgentOrder } from "./agent-order.ts";
 import { SeenByAgent } from "./seen-by-agent.ts";
 import { SERVICE_KEYS, UNREADABLE_WEIGHT } from "./services.ts";
 import type { SimWorld } from "./sim-world.ts";
@@ -24,6 +25,7 @@ export class AgentCheck {
   readonly #world: SimWorld;
   readonly #agent: CheckedAgent;
   readonly #seen = new SeenByAgent();
+  readonly #order = new AgentOrder();
 
   constructor(world: SimWorld, agent: CheckedAgent) {
     this.#world = world;
@@ -44,6 +46,7 @@ export class AgentCheck {
     return {
       welcome: (welcome) => {
         this.#world.say(`${this.#agent.name} is welcomed, epoch ${welcome.epoch}`);
+        this.#order.welcomed();
         listener.welcome(welcome);
       },
       update: (update) => this.#update(this.#asRead(update), listener, order),
@@ -87,7 +90,11 @@ export class AgentCheck {
     listener.update(update);
     if (whole !== undefined) {
       this.#seen.removals(whole.removals, whole.upserts);
-      for (const endpoint of whole.upserts) this.#seen.endpoint(key, endpoint);
+      for (const endpoint of whole.upserts)
+        if (update.settled || !isUndoneDrain(endpoint, before)) this.#seen.endpoint(key, endpoint);
+      const after = this.#entry(key)?.set.endpoints() ?? [];
+      for (const fault of this.#order.check({ ...update, ...whole, before, after }))
+        this.#violate(fault);
       this.#checkLosses(key, before, update, whole);
     }
     this.#checkSelectable(key);
@@ -137,6 +144,12 @@ export class AgentCheck {
   #violate(what: string): void {
     this.#world.violate(`agent ${this.#agent.name} ${what}`);
   }
+}
+
+function isUndoneDrain(offered: Endpoint, known: readonly Endpoint[]): boolean {
+  const same = known.find(({ registrationId }) => registrationId === offered.registrationId);
+  const isNewer = same !== undefined && same.operatorRevision > offered.operatorRevision;
+  return offered.state === "draining" && isNewer && same.state !== "draining";
 }
 
 /** Takes requests in the ordinary course. */

@@ -36,6 +36,8 @@ export const BREAKS: Readonly<Record<string, Break>> = {
   "drain-merge": {
     plant: () => replaced(RetiredRegistrations.prototype, "judge", () => "allowed"),
   },
+  /** An agent takes an endpoint's content from a replica that lags. */
+  "older-state": { plant: plantOlderState },
   /** An agent that cannot read an endpoint goes on without its former content. */
   "nack-cursor": { plant: plantNackCursor },
   /** Replicas take the time at which they hear of a process for its first registration. */
@@ -84,6 +86,14 @@ function plantMerge(
       return { ...merged, isOutdated: false };
     },
   );
+}
+
+function plantOlderState(): () => void {
+  const { apply } = EndpointSet.prototype;
+  return replaced(EndpointSet.prototype, "apply", function (this: EndpointSet, update, epoch) {
+    const upserts = update.upserts.map((endpoint) => ({ ...endpoint, contentVersion: undefined }));
+    return apply.call(this, { ...update, upserts, lacksResources: false }, epoch);
+  });
 }
 
 function plantEpochSwap(): () => void {

@@ -1,4 +1,4 @@
-import { isOlderProcess } from "../../src/core/discovery/endpoint-set.ts";
+import { isOlderProcess } from "../../src/core/discovery/older-state.ts";
 import type { Endpoint, Removal } from "../../src/core/model/endpoint.ts";
 import type { ServiceKey } from "../../src/core/model/names.ts";
 

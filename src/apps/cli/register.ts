@@ -26,7 +26,7 @@ import {
 import type { CliContext } from "./context.ts";
 import { collectPair } from "./filters.ts";
 import { printJson } from "./output.ts";
-import { stayRegistered } from "./stay-registered.ts";
+import { sayWarnings, stayRegistered } from "./stay-registered.ts";
 import { idFromTarget, parseTarget } from "./target.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -105,6 +105,7 @@ async function registerOnce(
 ): Promise<void> {
   const grant = await withApi(context, options, (api) => api.registry.register(registration));
   const { namespace, service, id } = registration.instance;
+  sayWarnings(context, grant.warnings);
   if (options.output === "json") {
     const { registrationId, generation, leaseMs, renewIntervalMs } = grant;
     const lease = { registrationId, generation, leaseMs, renewIntervalMs };

@@ -1,6 +1,7 @@
 import type { RegistrationView } from "../../client/local-registration.ts";
 import { formatAddress } from "../../core/model/instance.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
+import type { RegistrationWarning } from "../../core/model/registration-warning.ts";
 import { renewIntervalMs } from "../../core/registry/lease.ts";
 import type { Registration } from "../../ports/attach-source.ts";
 import { type AccessOptions, accessOf, serversOf } from "./connection.ts";
@@ -34,6 +35,7 @@ export async function stayRegistered(
     trouble = "";
   };
   const onChange = (view: RegistrationView): void => {
+    if (view.status === "registered" && !wasRegistered) sayWarnings(context, view.warnings ?? []);
     if (view.status === "registered") registered();
     if (view.reason === "" || view.status === "sent") return;
     // A full server or disk can have room again a moment later.
@@ -64,6 +66,15 @@ export async function stayRegistered(
   }
   if (wasRegistered) terminal.say(`deregistered ${id}`);
   return signal === "SIGINT" ? EXIT.interrupted : EXIT.ok;
+}
+
+/** Omits the warning about a loopback address, which `weir register` gives itself before it registers. */
+export function sayWarnings(
+  { terminal }: CliContext,
+  warnings: readonly RegistrationWarning[],
+): void {
+  for (const { check, message } of warnings)
+    if (check !== "loopback-address") terminal.say(`warning: ${message}`);
 }
 
 function refusalOf({ status, reason, detail }: RegistrationView, id: string): MeshError {

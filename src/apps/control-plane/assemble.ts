@@ -1,4 +1,5 @@
 import { runEpoch } from "../../core/discovery/run-epoch.ts";
+import { DEFAULT_SETTLE_AFTER_MS } from "../../core/discovery/settling.ts";
 import type { Update } from "../../core/discovery/update.ts";
 import type { Trust } from "../../core/identity/trust.ts";
 import type { ReplicaCapability } from "../../core/model/capabilities.ts";
@@ -17,6 +18,7 @@ import type { UpdateEncoder } from "../../ports/update-encoder.ts";
 import type { StateCopy } from "./backup/ports/backup-service.ts";
 import { ALONE, type Contact } from "./contact.ts";
 import { Discovery } from "./discovery/discovery.ts";
+import { partitionVersions } from "./discovery/partition-versions.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
@@ -36,6 +38,7 @@ import type { ResourceKind } from "./resources/kind.ts";
 import type { ResourceStore } from "./resources/ports/resource-store.ts";
 import { Resources } from "./resources/resources.ts";
 import { StoreHealth } from "./resources/store-health.ts";
+import { hasReached, storePositions } from "./resources/store-position.ts";
 import { followRights } from "./rights/follow-rights.ts";
 import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
@@ -111,10 +114,13 @@ export function assemble(
   const registry = new JournaledRegistry({ ...rules, ...known, clock: sharedClock, log, store });
   const discovery = new Discovery(clock, runEpoch(replicaId, epoch));
   const deps = { members, registry, discovery, softwareVersion, clock, log, epoch, loaded };
+  const hasResources = (seen: OriginPosition): boolean => hasReached(options.resourceStore, seen);
   const cluster: Cluster | undefined =
-    options.cluster && new Cluster(options.cluster, { ...deps, store, clusterClock: sharedClock });
+    options.cluster &&
+    new Cluster(options.cluster, { ...deps, store, hasResources, clusterClock: sharedClock });
   // After the cluster, so that changes which it applies at the end of a batch are published with that batch.
   registry.observe(discovery);
+  if (cluster !== undefined) registry.observe(partitionVersions(registry.records, discovery));
   const events = new MeshEvents(clock);
   registry.observe(events);
   const others = othersOf(options, cluster);
@@ -129,7 +135,11 @@ export function assemble(
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
-  const watches = new WatchSessions({ ...streams, ...others, limits });
+  // Settling also waits for the longest restored lease, which can take five minutes and adds no instance.
+  const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
+  const hasKnownAll = (): boolean =>
+    discovery.isSettled || (discovery.isRestored && clock.nowMs() >= reconnectedAtMs);
+  const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
   followResources(delivery, weights);
@@ -224,7 +234,8 @@ function othersOf(options: ControlPlaneOptions, cluster: Cluster | undefined) {
   return {
     hearsAll: () => cluster.isComplete,
     peers: () => cluster.addresses(),
-    positions: positions ?? (() => cluster.positions()),
+    positions:
+      positions ?? (() => [...cluster.positions(), ...storePositions(options.resourceStore)]),
     whenCaughtUp:
       whenCaughtUp ??
       ((seen: readonly OriginPosition[], timeoutMs: number) =>

@@ -8,6 +8,7 @@ import {
 import type { Endpoint, Removal } from "../model/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../model/names.ts";
 import type { ApplyResult } from "./apply-result.ts";
+import { isOlderContent, isOlderProcess, withoutOlderState } from "./older-state.ts";
 import { RetiredRegistrations } from "./retired-registrations.ts";
 import type { EndpointsUpdate, RejectedEndpoint, ResumeToken } from "./update.ts";
 import { whyUnusable } from "./usable-endpoint.ts";
@@ -18,12 +19,17 @@ const MAX_ENDPOINTS = 100_000;
 /** One mismatch may be a race that the next update repairs; two in a row mean a wrong set. */
 const MISMATCHES_UNTIL_ALARM = 2;
 
+/** How far an update can be trusted to be newer than what the agent has. */
+type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
+
+const SETTLED: Freshness = { settled: true };
+
 interface Slot {
   /** As listed by the server, even when it was rejected, had ended or is held; `undefined` when unlisted. */
   listed: Endpoint | undefined;
   /** Used for routing; `undefined` when the first content was unusable or had ended. */
   readonly content: Endpoint | undefined;
-  /** An unsettled server omits it, or lists an older process: kept until a settled answer decides. */
+  /** An unsettled server omits it, or lists an older state: kept until a settled answer decides. */
   isHeld: boolean;
 }
 
@@ -32,7 +38,7 @@ interface Slot {
  *
  * Holds two sets: the endpoints that the server lists, which version and digest describe, and those that
  * the agent routes to. They differ by rejected endpoints, by registrations known to have ended, and by
- * endpoints that an unsettled server omits, which are held until a settled answer arrives.
+ * endpoints that an unsettled server omits or lists in an older state, which are held until a settled answer arrives.
  */
 export class EndpointSet {
   readonly #slots = new Map<InstanceId, Slot>();
@@ -84,7 +90,8 @@ export class EndpointSet {
   /** Loads saved endpoints; only valid before the first update. */
   restore(endpoints: readonly Endpoint[], resume: ResumeToken | undefined): void {
     const effects = newEffects();
-    for (const endpoint of endpoints.slice(0, MAX_ENDPOINTS)) this.#upsert(endpoint, true, effects);
+    for (const endpoint of endpoints.slice(0, MAX_ENDPOINTS))
+      this.#upsert(endpoint, SETTLED, effects);
     this.#endpoints = undefined;
     // With a token that does not match the endpoints, the server would send deltas to the wrong base.
     if (resume !== undefined && digestsEqual(resume.digest, this.#digest)) {
@@ -106,19 +113,19 @@ export class EndpointSet {
         if (this.#cursor?.version !== update.fromVersion || this.#cursor.epoch !== epoch) {
           return this.#result("out-of-step", effects);
         }
-        this.#merge(update, update.settled, effects);
+        this.#merge(update, update, effects);
         break;
       case "snapshot": {
         const collected = this.#chunks.add(update);
         if (collected === undefined) return this.#result("out-of-step", effects);
         if (!update.isLastChunk) return this.#result("collected", effects);
         this.#chunks.forget();
-        this.#replace(collected, update.settled, effects);
+        this.#replace(collected, update, effects);
         break;
       }
       case "absent":
         this.#unlistExcept(new Set());
-        this.#merge({ upserts: [], removals: update.removals }, update.settled, effects);
+        this.#merge({ upserts: [], removals: update.removals }, update, effects);
         break;
     }
     if (update.settled) this.#dropHeld(effects);
@@ -128,47 +135,62 @@ export class EndpointSet {
     return this.#result("applied", effects);
   }
 
-  #replace(collected: Collected, settled: boolean, effects: Effects): void {
+  #replace(collected: Collected, freshness: Freshness, effects: Effects): void {
     this.#unlistExcept(new Set(collected.upserts.map(({ id }) => id)));
-    this.#merge(collected, settled, effects);
+    this.#merge(collected, freshness, effects);
   }
 
   /** Explicit removals have a known reason, so they apply even when the server is not settled. */
   #merge(
     { upserts, removals }: Pick<EndpointsUpdate, "upserts" | "removals">,
-    settled: boolean,
+    freshness: Freshness,
     effects: Effects,
   ): void {
     const upserted = new Map<InstanceId, RegistrationId>();
     for (const upsert of upserts) {
       upserted.set(upsert.id, upsert.registrationId);
-      this.#upsert(upsert, settled, effects);
+      this.#upsert(upsert, freshness, effects);
     }
     for (const removal of removals) {
       if (removal.reason === "evicted") effects.evicted.push(removal.id);
       const winner = upserted.get(removal.id);
-      if (winner === undefined) this.#remove(removal, effects);
+      if (winner === undefined) this.#remove(removal, freshness, effects);
       // An upsert in the same update replaces the removed process.
       else if (winner !== removal.registrationId) this.#retired.removed(removal, undefined);
     }
   }
 
-  #upsert(endpoint: Endpoint, settled: boolean, effects: Effects): void {
+  #upsert(endpoint: Endpoint, freshness: Freshness, effects: Effects): void {
     const former = this.#slots.get(endpoint.id);
     if (former !== undefined) this.#uncount(former);
-    const isHeld = !settled && isOlderProcess(endpoint, former?.content);
-    const content = isHeld ? former?.content : this.#contentOf(endpoint, former?.content, effects);
+    const newer = this.#newerPartOf(endpoint, former?.content, freshness);
+    const isHeld = newer !== endpoint;
+    const isKept = newer === undefined || (isHeld && newer === former?.content);
+    const content = isKept ? former?.content : this.#contentOf(newer, former?.content, effects);
     this.#slots.set(endpoint.id, { listed: endpoint, content, isHeld });
     if (isHeld) this.#heldCount++;
     this.#digest = digestAdd(this.#digest, endpoint.hash);
-    // Even when it is not routed to: the server waits for a report on each draining endpoint.
-    if (content !== endpoint) this.#retired.saw(endpoint);
+    const isOutdated = isKept && content?.registrationId === endpoint.registrationId;
+    if (content !== endpoint && !isOutdated) this.#retired.saw(endpoint);
+    // The server waits for a report on each draining endpoint, even if it is not routed to.
     noteDraining(content?.state === "draining" ? content : endpoint, effects);
     if (content === former?.content) return;
     if (isOlderProcess(former?.content, endpoint)) this.#retire(former?.content);
     effects.changed = true;
     const wasDraining = former?.content?.state === "draining";
     effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
+  }
+
+  /** @returns `undefined` for a process that this agent has seen leave since */
+  #newerPartOf(
+    offered: Endpoint,
+    known: Endpoint | undefined,
+    { settled, lacksResources = false }: Freshness,
+  ): Endpoint | undefined {
+    if (settled) return offered;
+    const isKnown = known?.registrationId === offered.registrationId;
+    if (!isKnown && this.#retired.hasLeftSince(offered)) return undefined;
+    return known === undefined ? offered : withoutOlderState(offered, known, lacksResources);
   }
 
   /** The endpoint to route to after the server sent `endpoint`. */
@@ -203,8 +225,13 @@ export class EndpointSet {
     if (former !== undefined) this.#retired.removed({ ...former, reason: "superseded" }, undefined);
   }
 
-  #remove(removal: Removal, effects: Effects): void {
+  #remove(removal: Removal, { settled }: Freshness, effects: Effects): void {
     const slot = this.#slots.get(removal.id);
+    const known =
+      slot?.content?.registrationId === removal.registrationId ? slot.content : undefined;
+    // The process has registered again at another replica since this lease expired.
+    if (slot && !settled && isOlderContent(removal.contentVersion, known?.contentVersion))
+      return void this.#unlist(removal.id, slot);
     this.#retired.removed(removal, slot?.content);
     if (slot === undefined) return;
     const { listed, content } = slot;
@@ -254,8 +281,10 @@ export class EndpointSet {
   #dropHeld(effects: Effects): void {
     if (this.#heldCount === 0) return;
     for (const [id, slot] of this.#slots) {
-      if (slot.listed === undefined) this.#delete(id, slot);
-      else if (slot.isHeld) this.#upsert(slot.listed, true, effects);
+      if (slot.listed === undefined) {
+        if (slot.content !== undefined) this.#retired.left(slot.content);
+        this.#delete(id, slot);
+      } else if (slot.isHeld) this.#upsert(slot.listed, SETTLED, effects);
     }
     effects.changed = true;
     effects.urgent = true;
@@ -298,19 +327,17 @@ function noteDraining(content: Endpoint | undefined, { draining }: Effects): voi
 function newestOf(former: Endpoint | undefined, endpoint: Endpoint): Endpoint {
   if (former?.registrationId !== endpoint.registrationId) return endpoint;
   const { operatorRevision, hash } = former;
-  if (operatorRevision < endpoint.operatorRevision) return endpoint;
-  if (hash === endpoint.hash) return former;
+  if (operatorRevision < endpoint.operatorRevision) {
+    const { contentVersion } = former;
+    const isOlder =
+      hash === endpoint.hash && isOlderContent(endpoint.contentVersion, contentVersion);
+    return isOlder ? { ...endpoint, contentVersion } : endpoint;
+  }
+  if (hash === endpoint.hash && !isOlderContent(former.contentVersion, endpoint.contentVersion))
+    return former;
   return operatorRevision === endpoint.operatorRevision
     ? endpoint
     : { ...endpoint, operatorRevision };
-}
-
-/** Whether `a` is an older process of the same id than `b`, in the order of replicas; false when unknown. */
-export function isOlderProcess(a: Endpoint | undefined, b: Endpoint | undefined): boolean {
-  if (a === undefined || b === undefined || a.registrationId === b.registrationId) return false;
-  const [first, second] = [a.firstRegistered ?? 0, b.firstRegistered ?? 0];
-  if (first === 0 || second === 0) return false;
-  return first === second ? a.registrationId < b.registrationId : first < second;
 }
 
 /** The joined content of the chunks received so far. */

@@ -123,6 +123,15 @@ export class ServiceView {
     return drained;
   }
 
+  /** The ids of the registrations for which `outSince` can have a version. */
+  leaving(): Set<string> {
+    const removed = Array.from(this.#removals.values(), ({ item }) => item.registrationId);
+    const draining = [...this.#drains.keys()].flatMap(
+      (id) => this.#endpoints.get(id)?.registrationId ?? [],
+    );
+    return new Set([...removed, ...draining]);
+  }
+
   #findOther(id: InstanceId): number | undefined {
     const others = new Set<InstanceId>();
     for (const endpoint of this.#endpoints.values()) {

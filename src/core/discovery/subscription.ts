@@ -58,6 +58,8 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   lastSent: "nothing" | "by-other-replica" | "unsettled" | "settled" = "nothing";
   trouble: Trouble | undefined;
   chunks: PendingChunks | undefined;
+  /** In simple mode, from the first list on: the requests in flight to leaving processes, by registration id. */
+  declare busy: ReadonlyMap<string, number> | undefined;
   #sent: Sent[] | undefined;
 
   constructor(watcher: Owner, view: ServiceView) {
@@ -74,10 +76,15 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
   }
 
   inFlightTo(registrationId: string): number | undefined {
-    return this.watcher.inFlightTo(registrationId);
+    const { busy, watcher } = this;
+    return busy === undefined
+      ? watcher.inFlightTo(registrationId)
+      : (busy.get(registrationId) ?? 0);
   }
 
   whyNotConfigured(version: number, capability: string | undefined): string {
+    if (capability !== undefined && this.busy !== undefined)
+      return "it uses simple mode, which applies no such resources";
     if (capability !== undefined && !this.watcher.can(capability))
       return `its release reads no ${capability}; upgrade it`;
     const isSent = this.serviceSentVersion >= version;

@@ -52,6 +52,8 @@ export interface EndpointsUpdate {
   readonly digest: Digest;
   /** What this answer includes at least; left out by a server that does not say. */
   readonly positions?: readonly OriginPosition[];
+  /** Set by the receiving client if it has seen newer resources than this update includes. */
+  readonly lacksResources?: boolean;
 }
 
 /** Identifies an update; the same for every watcher. */
@@ -76,6 +78,15 @@ export interface ResourceAck {
   readonly digestMismatch: boolean;
   /** The agent holds endpoints that an unsettled server did not list. */
   readonly held: boolean;
+}
+
+/** Confirms an endpoint list in simple mode. */
+export interface ListApplied {
+  readonly namespace: string;
+  readonly service: string;
+  readonly version: number;
+  /** The registration id of each request in flight to an endpoint that the list omits. */
+  readonly busy: readonly string[];
 }
 
 /** What an agent holds of a service when it subscribes; `undefined` fields never occur. */

@@ -19,6 +19,7 @@ export function withWeight(registered: Endpoint, weight: number): Endpoint {
   const endpoint: Reweighted = {
     ...{ id, registrationId, address, ports, priority, locality, state, metadata },
     ...{ operatorRevision, firstRegistered, weight, registered, native: registered.native },
+    contentVersion: registered.contentVersion,
     hash: hash64(`${registered.hash} ${weight}`),
   };
   return endpoint;

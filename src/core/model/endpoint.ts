@@ -7,6 +7,9 @@ export type EndpointState = "healthy" | "unhealthy" | "suspect" | "draining";
 /** Why an endpoint was removed. */
 export type RemovalReason = "deregistered" | "expired" | "superseded" | "evicted";
 
+/** Orders what one process has registered and reported, across replicas. Earlier numbers are more significant. */
+export type ContentVersion = readonly number[];
+
 /** An instance as agents see it. Immutable: a change makes a new one. */
 export interface Endpoint {
   readonly id: InstanceId;
@@ -28,6 +31,7 @@ export interface Endpoint {
   readonly operatorRevision: number;
   /** Orders the processes of one id across replicas: the newer one has the larger number. 0 or absent when unknown. */
   readonly firstRegistered?: number;
+  readonly contentVersion?: ContentVersion | undefined;
   /** In the control plane only: see `Instance.native`. */
   readonly native?: string | undefined;
 }
@@ -37,4 +41,6 @@ export interface Removal {
   readonly id: InstanceId;
   readonly registrationId: RegistrationId;
   readonly reason: RemovalReason;
+  /** The last version of an expired endpoint. */
+  readonly contentVersion?: ContentVersion | undefined;
 }

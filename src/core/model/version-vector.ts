@@ -6,6 +6,9 @@ export interface OriginPosition {
   readonly sequence: number;
 }
 
+/** The origin of resources, such as weights. Its epoch is the store's identity. No replica can have this id. */
+export const RESOURCES_ORIGIN = "/resources";
+
 /** More than any cluster has replicas; the oldest entry is dropped first. */
 export const MAX_POSITIONS = 64;
 
@@ -41,6 +44,20 @@ export class VersionVector {
         this.#positions.set(position.replicaId, position);
       }
     }
+  }
+
+  /** Whether an answer with these positions may lack a resource that an earlier answer included. */
+  hasNewerResources(positions: readonly OriginPosition[]): boolean {
+    const known = this.#positions.get(RESOURCES_ORIGIN);
+    const offered = known && positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
+    return known !== undefined && (offered === undefined || isBefore(offered, known));
+  }
+
+  /** A settled replica's store is the current one, even if an earlier store had a higher identity. */
+  followStore(positions: readonly OriginPosition[]): void {
+    const offered = positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
+    if (offered !== undefined && offered.epoch !== this.#positions.get(RESOURCES_ORIGIN)?.epoch)
+      this.#positions.set(RESOURCES_ORIGIN, offered);
   }
 
   #forgetOldest(): void {

@@ -51,7 +51,7 @@ export interface LeaseKey {
   readonly registrationId: RegistrationId | "";
 }
 
-export type LeaseResult = "renewed" | "not-found" | "superseded";
+export type LeaseResult = "renewed" | "not-found" | "superseded" | "evicted";
 
 /**
  * Gives a registration its lease group: the session's, or a single one for a unary call.
@@ -193,6 +193,14 @@ export class Registry {
     const end = state.find((process) => process.registrationId === registrationId)?.end;
     const isOut = end?.generation === FOR_GOOD && end.reason !== "deregistered";
     return isOut || served(state) !== undefined ? "superseded" : "not-found";
+  }
+
+  /** Whether an operator has evicted the registration. */
+  wasEvicted({ service, instanceId, registrationId }: LeaseKey): boolean {
+    const state = this.stateOf(service, instanceId);
+    return state.some(
+      (one) => one.registrationId === registrationId && one.end?.reason === "evicted",
+    );
   }
 
   renew(lease: LeaseKey, nowMs: number): LeaseResult {

@@ -1,4 +1,4 @@
-import type { Endpoint, EndpointState } from "../model/endpoint.ts";
+import type { ContentVersion, Endpoint, EndpointState } from "../model/endpoint.ts";
 import { SequenceHash } from "../model/hash.ts";
 import type { Address, Instance, Locality, Metadata, Port } from "../model/instance.ts";
 import type { InstanceId, RegistrationId } from "../model/names.ts";
@@ -35,6 +35,12 @@ export class ServedEndpoint implements Endpoint {
 
   get firstRegistered(): number {
     return this.#process.firstHlc;
+  }
+
+  /** Follows the order in which replicas merge attachments. */
+  get contentVersion(): ContentVersion {
+    const { instance, adoption, owner, revision } = this.#process.attachment;
+    return [instance.generation, adoption, owner.epoch, revision];
   }
 
   get hash(): bigint {

@@ -1,5 +1,11 @@
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
-import type { Endpoint, EndpointState, Removal, RemovalReason } from "../../core/model/endpoint.ts";
+import type {
+  ContentVersion,
+  Endpoint,
+  EndpointState,
+  Removal,
+  RemovalReason,
+} from "../../core/model/endpoint.ts";
 import type { InstanceId, RegistrationId } from "../../core/model/names.ts";
 import type { Removal as RemovalMessage } from "../../gen/weir/v1/discovery.ts";
 import {
@@ -51,6 +57,7 @@ export function endpointToWire(endpoint: Endpoint): EndpointMessage {
     hash: endpoint.hash,
     operatorRevision: BigInt(endpoint.operatorRevision),
     firstRegistered: BigInt(endpoint.firstRegistered ?? 0),
+    contentVersion: versionToWire(endpoint.contentVersion),
   };
 }
 
@@ -74,7 +81,16 @@ export function endpointFromWire(message: EndpointMessage): Endpoint {
     hash: message.hash,
     operatorRevision: wholeNumber(message.operatorRevision, "operator_revision"),
     firstRegistered: wholeNumber(message.firstRegistered, "first_registered"),
+    ...versionFromWire(message.contentVersion),
   };
+}
+
+function versionToWire(version: ContentVersion = []): bigint[] {
+  return version.map(BigInt);
+}
+
+function versionFromWire(numbers: readonly bigint[]): Pick<Endpoint, "contentVersion"> {
+  return numbers.length === 0 ? {} : { contentVersion: numbers.map(Number) };
 }
 
 const STATE_CODES: Readonly<Record<EndpointState, StateCode>> = {
@@ -102,15 +118,31 @@ export function endpointStateFromWire(code: StateCode): EndpointState {
   }
 }
 
-export function removalToWire({ id, registrationId, reason }: Removal): RemovalMessage {
-  return { id, registrationId, reason: removalReasonToWire(reason) };
+export function removalToWire({
+  id,
+  registrationId,
+  reason,
+  contentVersion,
+}: Removal): RemovalMessage {
+  return {
+    id,
+    registrationId,
+    reason: removalReasonToWire(reason),
+    contentVersion: versionToWire(contentVersion),
+  };
 }
 
-export function removalFromWire({ id, registrationId, reason }: RemovalMessage): Removal {
+export function removalFromWire({
+  id,
+  registrationId,
+  reason,
+  contentVersion,
+}: RemovalMessage): Removal {
   return {
     id: id as InstanceId,
     registrationId: registrationId as RegistrationId,
     reason: removalReasonFromWire(reason),
+    ...versionFromWire(contentVersion),
   };
 }
 

@@ -14,6 +14,8 @@ function answerTo({ instance }: InstanceRecord): RegisterResponse {
     leaseToken: aLeaseToken(registrationId, FIRST_REGISTERED_HLC),
     lease: msToDuration(leaseMs),
     renewInterval: msToDuration(Math.max(1_000, Math.floor(leaseMs / 3))),
+    warnings: [],
+    partitioned: false,
   };
 }
 

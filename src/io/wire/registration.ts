@@ -1,5 +1,6 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { errorMessage } from "../../core/model/mesh-error.ts";
+import type { RegistrationWarning } from "../../core/model/registration-warning.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
 import type { RegisterInput } from "../../core/registry/admission.ts";
 import { renewIntervalMs } from "../../core/registry/lease.ts";
@@ -65,10 +66,11 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
 }
 
 /** The response to an accepted registration. */
-export function registeredToWire({
-  instance,
-  firstRegisteredHlc,
-}: InstanceRecord): RegisterResponse {
+export function registeredToWire(
+  { instance, firstRegisteredHlc }: InstanceRecord,
+  warnings: RegistrationWarning[] = [],
+  partitioned = false,
+): RegisterResponse {
   const { registrationId, generation, leaseMs } = instance;
   return {
     registrationId,
@@ -76,5 +78,7 @@ export function registeredToWire({
     leaseToken: encodeLeaseToken(registrationId, firstRegisteredHlc),
     lease: msToDuration(leaseMs),
     renewInterval: msToDuration(renewIntervalMs(leaseMs)),
+    warnings,
+    partitioned,
   };
 }

@@ -1,4 +1,5 @@
 import { type Digest, digestAdd, digestRemove, EMPTY_DIGEST } from "../../core/model/digest.ts";
+import { hasMetadata } from "../../core/model/has-metadata.ts";
 import { invariant } from "../../core/model/invariant.ts";
 import {
   type Removal,
@@ -13,12 +14,6 @@ type Metadata = ReadonlyMap<string, string>;
 
 /** All watchers of a service receive the same frame, so it is decoded once for all filters. */
 const decoded = new WeakMap<Uint8Array, ResourceUpdate>();
-
-/** Whether `metadata` contains every pair of `wanted`. */
-export function hasMetadata(metadata: Metadata, wanted: Metadata): boolean {
-  for (const [name, value] of wanted) if (metadata.get(name) !== value) return false;
-  return true;
-}
 
 /**
  * Narrows the updates of one subscription to the endpoints with certain metadata. The result is still a valid stream:
@@ -71,6 +66,7 @@ export class UpdateFilter {
         id,
         registrationId: previous,
         reason: RemovalReason.REMOVAL_REASON_FILTERED,
+        contentVersion: [],
       });
     return false;
   }

@@ -8,7 +8,7 @@ import { scratchFolder } from "../../support/harness/scratch-folder.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { WeirProcess } from "../../support/programs/weir-process.ts";
 
-test("the example agent delays a drain, resumes, and keeps its endpoints when a replica lost them", async () => {
+test("the example agent delays a drain, and keeps its endpoints when a replica has lost them", async () => {
   const [address, port, cwd] = [`127.0.0.1:${await freePort()}`, await freePort(), scratchFolder()];
   const startServer = async (...flags: string[]) => {
     const server = new WeirProcess(
@@ -49,14 +49,14 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
     ["examples/agent/agent.mjs", "orders", `${port}`, address],
     {},
   );
-  await agent.line(/SNAPSHOT a\n/);
+  await agent.line(/endpoints: a\n/);
   expect(await weir("drain", "orders", "a", "--deadline=0s")).toContain("no other instance");
-  await agent.line(/DELTA a\n/);
+  await agent.line(/(endpoints: a\n){2}/);
   expect(await get()).toBe("a");
   const pending = get("/slow");
   const response = await slow.promise;
   await register("b");
-  await agent.line(/DELTA a,b\n/);
+  await agent.line(/endpoints: b\n/);
   await waitUntil(async () =>
     expect(await weir("drain", "orders", "a", "--deadline=200ms")).toContain(
       "1 requests in flight",
@@ -69,10 +69,11 @@ test("the example agent delays a drain, resumes, and keeps its endpoints when a 
 
   await first.end();
   const second = await startServer("--state-dir=state", "--settle-after=0s");
-  await agent.line(/RESUMED a,b\n/);
+  await agent.line(/(endpoints: b\n){2}/);
   await second.end("SIGKILL");
   await startServer("--settle-after=5m");
   await register("c");
-  await agent.line(/SNAPSHOT a,b,c\n/);
+  await agent.line(/(keep your endpoint lists[^]*){2}/);
+  expect(await get()).toBe("b");
   expect(await agent.end()).toBe(0);
 });

@@ -184,3 +184,23 @@ test("the copy of another one's records is no more complete than what that one h
   await cluster.pass(10_000);
   expect(toldForGood(moved)).toContain("+a:");
 });
+
+test("a partitioned replica publishes the version of a process that registers again unchanged", async () => {
+  const cluster = new FakeCluster();
+  const one = cluster.replica("one");
+  cluster.replica("two");
+  await cluster.pass(5_000, 100);
+  const agent = new TestAgent(one, "agent-1", false).watch();
+  const generations = () =>
+    agent.updates.flatMap(({ upserts }) => upserts.map((a) => a.contentVersion?.[0]));
+  attach(one, 1);
+  await cluster.pass(100);
+  attach(one, 2);
+  await cluster.pass(100);
+  expect(generations()).toHaveLength(1);
+  cluster.network.partition(["one"], ["two"]);
+  await cluster.pass(7_000, 100);
+  attach(one, 3);
+  await cluster.pass(100);
+  expect(generations().slice(1)).toEqual([3]);
+});

@@ -104,10 +104,13 @@ export class FakeControlPlaneApi implements ControlPlaneApi {
         leaseToken: new Uint8Array([7]),
         leaseMs: 15_000,
         renewIntervalMs: 5_000,
+        warnings: [],
+        partitioned: false,
       };
     },
     renew: async ({ leases }) => ({
       results: leases.map(({ instanceId }) => this.#answer(`renew ${instanceId}`, "renewed")),
+      partitioned: false,
     }),
     deregister: async ({ lease }) =>
       this.#answer(`deregister ${lease?.instanceId} ${lease?.registrationId}`, REMOVED),

@@ -3,6 +3,7 @@ import { limitBatch } from "../../../core/model/batch-limit.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { Address, Metadata } from "../../../core/model/instance.ts";
 import type { InstanceId, ServiceKey } from "../../../core/model/names.ts";
+import type { RegistrationWarning } from "../../../core/model/registration-warning.ts";
 import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ExplainedWeight } from "../../../core/model/weight-source.ts";
 import type { RegisterInput } from "../../../core/registry/admission.ts";
@@ -28,6 +29,7 @@ import type { RegistryReplica } from "../registry-replica.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
+import { registrationWarnings } from "./registration-warnings.ts";
 
 /** Default and longest deadline of a drain. */
 const DEFAULT_DRAIN_MS = 30_000;
@@ -60,12 +62,25 @@ export class RegistryAccess implements RegistryService {
     return this.#discovery.isRestored;
   }
 
+  get isCutOff(): boolean {
+    return this.#discovery.isCutOff;
+  }
+
   get awaitsPeers(): boolean {
     return this.#discovery.awaitsPeers;
   }
 
   register(caller: Principal, read: () => RegisterInput): InstanceRecord {
     return this.#guard.admit(caller, read, (input) => this.#replica.register(input));
+  }
+
+  warningsFor({ peer }: Principal, record: InstanceRecord): RegistrationWarning[] {
+    const resources = this.#discovery.resourcesOf(record.service.key);
+    return registrationWarnings(record, {
+      peer,
+      resources,
+      meshMode: this.#guard.rights.rules?.mode,
+    });
   }
 
   checkRight(caller: Principal, verb: Verb, target: ServiceKey | LeaseKey): void {

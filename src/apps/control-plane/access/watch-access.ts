@@ -1,4 +1,4 @@
-import type { InFlightReport, ResourceAck } from "../../../core/discovery/update.ts";
+import type { InFlightReport, ListApplied, ResourceAck } from "../../../core/discovery/update.ts";
 import type { LimitDemand } from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { hash64 } from "../../../core/model/hash.ts";
@@ -112,6 +112,10 @@ class GuardedWatch implements WatchSession {
 
   reportInFlight(reports: readonly InFlightReport[]): void {
     this.#session.reportInFlight(reports);
+  }
+
+  applied(applied: ListApplied): void {
+    this.#session.applied(applied);
   }
 
   /** What agents may not watch they cannot send requests to; what they may not register they cannot serve. */

@@ -73,9 +73,16 @@ export class Discovery implements RegistryObserver, FollowedServices {
     if (record.isDraining) this.#isUrgent = true;
   }
 
+  /** Stages an endpoint whose content has not changed. */
+  republish(key: ServiceKey, endpoint: Endpoint): void {
+    this.#stage(key).stage(endpoint);
+  }
+
   removed(record: InstanceRecord, reason: RemovalReason): void {
     const { id, registrationId } = record.instance;
-    this.#stage(record.service.key).stage({ id, registrationId, reason });
+    // Only an expired process can return, and agents must tell its return from a replica that lags.
+    const version = reason === "expired" && { contentVersion: record.endpoint.contentVersion };
+    this.#stage(record.service.key).stage({ id, registrationId, reason, ...version });
     this.#isUrgent = true;
   }
 
@@ -177,6 +184,11 @@ export class Discovery implements RegistryObserver, FollowedServices {
   /** The published view of the service; `undefined` while the service is unknown. */
   find(key: ServiceKey): ServiceView | undefined {
     return this.#services.get(key)?.view;
+  }
+
+  /** The resources that agents receive for a service, even before its first instance is published. */
+  resourcesOf(key: ServiceKey): readonly DeliveredResource[] | undefined {
+    return this.#resources.get(key)?.list;
   }
 
   views(): ServiceView[] {

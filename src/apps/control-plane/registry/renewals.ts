@@ -44,7 +44,17 @@ export class Renewals {
       return "not-found";
     });
     this.#registry.publish();
-    return elsewhere === undefined ? results : this.#renewElsewhere(elsewhere, results);
+    if (elsewhere === undefined) return this.#withEvictions(leases, results);
+    return this.#renewElsewhere(elsewhere, results).then((all) => this.#withEvictions(leases, all));
+  }
+
+  /** Between replicas, an eviction is reported as `superseded`, because older replicas know no other outcome. */
+  #withEvictions(leases: readonly LeaseKey[], results: LeaseResult[]): LeaseResult[] {
+    for (const [at, lease] of leases.entries()) {
+      if (results[at] === "superseded" && this.#registry.records.wasEvicted(lease))
+        results[at] = "evicted";
+    }
+    return results;
   }
 
   /** For another replica that a client of this one reached. */

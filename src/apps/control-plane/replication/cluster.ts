@@ -79,6 +79,8 @@ export interface ClusterContext {
   readonly log: Log;
   readonly epoch: number;
   readonly store: Pick<RegistryStore, "peerCopies">;
+  /** Whether this replica has the resources that a client has seen. */
+  readonly hasResources: (seen: OriginPosition) => boolean;
   /** What the last run saved. */
   readonly loaded: Pick<LoadedState, "header" | "peerCopies">;
 }
@@ -181,6 +183,7 @@ export class Cluster {
     this.#caughtUp = new MonotonicReads({
       ...{ clock, selfId: self.replicaId, replicator: this.replicator },
       isToldOfAll: () => this.isSynced && members.hearsAny,
+      hasResources: context.hasResources,
     });
     this.calls = new OwnerCalls({
       ...{ ...options, log, origin: self },

@@ -1,4 +1,4 @@
-import type { OriginPosition } from "../../../core/model/version-vector.ts";
+import { type OriginPosition, RESOURCES_ORIGIN } from "../../../core/model/version-vector.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Replicator } from "./replicator.ts";
 
@@ -11,6 +11,7 @@ export interface MonotonicReadsOptions {
   readonly replicator: Pick<Replicator, "peers" | "incoming">;
   /** Whether every replica that any reachable one knows has been reported. */
   readonly isToldOfAll: () => boolean;
+  readonly hasResources: (seen: OriginPosition) => boolean;
 }
 
 /** Agents that wait until this replica has received what they saw elsewhere. */
@@ -41,8 +42,10 @@ export class MonotonicReads {
     });
   }
 
-  #hasReceived({ replicaId, epoch, sequence }: OriginPosition): boolean {
-    const { selfId, replicator, isToldOfAll } = this.#options;
+  #hasReceived(seen: OriginPosition): boolean {
+    const { replicaId, epoch, sequence } = seen;
+    const { selfId, replicator, isToldOfAll, hasResources } = this.#options;
+    if (replicaId === RESOURCES_ORIGIN) return hasResources(seen);
     // This replica's earlier runs are over; no agent has seen more of this one than was sent.
     if (replicaId === selfId) return true;
     if (replicator.incoming.earlyCount > 0) return false;

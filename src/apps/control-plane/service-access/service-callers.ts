@@ -1,13 +1,9 @@
 import type { ServiceCallers } from "../../../api/callers.ts";
-import {
-  ACCESS_KIND,
-  BACKEND_TLS_KIND,
-  readAccessSpec,
-} from "../../../core/identity/access-rules.ts";
 import { speaksMeshTls } from "../../../core/model/mesh-tls.ts";
 import { type ServiceKey, splitServiceKey } from "../../../core/model/names.ts";
 import type { Discovery } from "../discovery/discovery.ts";
 import type { Traffic } from "../traffic/traffic.ts";
+import { transportRulesOf } from "./transport-rules.ts";
 
 /** Enough to find them; a service may have thousands. */
 const MAX_NAMED = 10;
@@ -21,15 +17,13 @@ export function serviceCallers(
 ): ServiceCallers {
   const nowMs = clock.nowMs();
   const view = discovery.find(key);
-  const specOf = (wanted: string) => view?.resources?.find(({ kind }) => kind === wanted)?.spec;
-  const access = readAccessSpec(specOf(ACCESS_KIND) ?? "{}");
+  const { access, isStrict, isPlaintext } = transportRulesOf(view?.resources, meshMode);
   const unmarked = (view?.endpoints() ?? []).filter((endpoint) => !speaksMeshTls(endpoint));
-  const isBackend = specOf(BACKEND_TLS_KIND) !== undefined;
-  const plaintext = isBackend ? [] : unmarked.filter(({ address }) => address.kind !== "unix");
+  const plaintext = unmarked.filter(isPlaintext);
   return {
     ...splitServiceKey(key),
     mode: access?.mode ?? "",
-    isStrict: meshMode !== undefined && (access?.mode ?? meshMode) === "strict",
+    isStrict,
     hasRules: access?.allow !== undefined,
     isAudit: access?.audit === true,
     unguardedCount: unmarked.length,

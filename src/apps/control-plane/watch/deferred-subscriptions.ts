@@ -42,10 +42,10 @@ export class DeferredSubscriptions {
     return (this.#held ?? []).some(({ wanted }) => wanted === "all" || wanted.includes(key));
   }
 
-  /** The services that held requests subscribe to. @param all every known service */
-  wanted(all: Iterable<ServiceKey>): ServiceKey[] {
+  /** The services that held requests subscribe to. @param all returns every known service */
+  wanted(all: () => ServiceKey[]): ServiceKey[] {
     const held = this.#held ?? [];
-    if (held.some(({ wanted }) => wanted === "all")) return [...all];
+    if (held.some(({ wanted }) => wanted === "all")) return all();
     return held.flatMap(({ wanted }) => (wanted === "all" ? [] : wanted));
   }
 

@@ -4,6 +4,7 @@ import type { ResumeToken } from "../../../core/discovery/update.ts";
 import { digestsEqual } from "../../../core/model/digest.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
+import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { FollowedServices } from "../../../ports/follower.ts";
 import type { UpdateEncoder } from "../../../ports/update-encoder.ts";
@@ -17,6 +18,9 @@ const MAX_SILENT_ACK_MS = 30_000;
 /** A large snapshot continues in the next turn of the event loop after this much: encoding it takes 40 ms. */
 const CHUNK_BYTES_A_TURN = 512 * 1_024;
 
+/** Estimates the size of a list for flow control. */
+const USUAL_ENDPOINT_BYTES = 200;
+
 /**
  * Brings every watcher from its cursor to the present version. No watcher has a queue: one that
  * cannot take an update gets one merged delta later.
@@ -28,11 +32,18 @@ export class FanOut {
   readonly #clock: Clock;
   readonly #discovery: FollowedServices;
   readonly #encoder: UpdateEncoder;
+  readonly #positions: () => readonly OriginPosition[];
   /** Services with at least one subscribed stream. */
   readonly #services = new Map<ServiceKey, WatchedService>();
   readonly #all = new Set<Watcher>();
 
-  constructor(clock: Clock, discovery: FollowedServices, encoder: UpdateEncoder) {
+  constructor(
+    clock: Clock,
+    discovery: FollowedServices,
+    encoder: UpdateEncoder,
+    positions: () => readonly OriginPosition[],
+  ) {
+    this.#positions = positions;
     this.#clock = clock;
     this.#discovery = discovery;
     this.#encoder = encoder;
@@ -53,6 +64,7 @@ export class FanOut {
       const isSettled = this.#isSettledFor(watcher);
       const isEven =
         canDelta &&
+        subscription.busy === undefined &&
         subscription.sentVersion === before &&
         subscription.serviceSentVersion === view.serviceVersion &&
         subscription.lastSent === (isSettled ? "settled" : "unsettled") &&
@@ -98,7 +110,8 @@ export class FanOut {
     }
     const subscription = watcher.add(view);
     subscribers.add(subscription);
-    if (resume !== undefined && view.exists) this.#resume(subscription, resume);
+    if (resume !== undefined && view.exists && !watcher.hello.simple)
+      this.#resume(subscription, resume);
     watcher.markDirty(subscription);
     this.pump(watcher);
   }
@@ -146,7 +159,7 @@ export class FanOut {
       const service = this.#serviceOf(subscription.view.key);
       const isSettled = this.#isSettledFor(watcher);
       const step = { subscription, service, isSettled, nowMs: this.#clock.nowMs() };
-      if (sendNext(step)) continue;
+      if (watcher.hello.simple ? sendList(step, this.#positions) : sendNext(step)) continue;
       watcher.clean(subscription);
       this.#dropIfUnknown(subscription);
     }
@@ -254,6 +267,26 @@ function sendNext(step: Step): boolean {
   // The agent may hold more than this replica ever listed: only a full list says what to drop.
   if (subscription.trouble?.isHeld && view.size > 0) return beginSnapshot(step);
   return sendNotice(step, view.size === 0 ? "absent" : "resumed");
+}
+
+/** Sends the current list to a watcher in simple mode. @returns false when the watcher is up to date */
+function sendList(
+  { subscription, service, isSettled, nowMs }: Step,
+  positions: () => readonly OriginPosition[],
+): boolean {
+  const { watcher, view } = subscription;
+  subscription.serviceSentVersion = view.serviceVersion;
+  subscription.lastSent = isSettled ? "settled" : "unsettled";
+  // An empty list would claim that the service has no instances.
+  const isUnknown = !view.exists && !isSettled;
+  if (subscription.sentVersion === view.version || isUnknown) return false;
+  const list = service.list(watcher.hello.simple?.metadata);
+  subscription.busy ??= new Map();
+  subscription.sentVersion = view.version;
+  const bytes = USUAL_ENDPOINT_BYTES * (list.endpoints.length + list.backups.length);
+  subscription.sent({ type: "endpoints", version: view.version, chunk: 0, bytes }, nowMs);
+  if (watcher.sink.sendList?.(list, positions()) === false) watcher.isWritable = false;
+  return true;
 }
 
 /** Writes one frame and counts it until it is acknowledged. */

@@ -1,6 +1,12 @@
 import { MAX_SUBSCRIPTIONS } from "../../../core/discovery/subscription.ts";
-import type { InFlightReport, Nonce, ResourceAck } from "../../../core/discovery/update.ts";
+import type {
+  InFlightReport,
+  ListApplied,
+  Nonce,
+  ResourceAck,
+} from "../../../core/discovery/update.ts";
 import type { LimitDemand, LimitShares } from "../../../core/limits/limit-spec.ts";
+import { MeshError } from "../../../core/model/mesh-error.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import type { TapAnswer } from "../../../core/tap/tap.ts";
 import { findsNoInstance } from "../../../core/telemetry/request-rows.ts";
@@ -86,6 +92,23 @@ export class OpenWatch implements WatchSession {
       this.#watcher.reported(report);
       this.#context.discovery.progressed(serviceKey(report.namespace, report.service));
     }
+  }
+
+  applied({ busy, ...applied }: ListApplied): void {
+    if (this.#watcher.hello.simple === undefined)
+      throw new MeshError(
+        "PROTOCOL_VIOLATION",
+        "`applied` needs `hello.simple`; send `acknowledge` instead",
+      );
+    const subscription = this.#watcher.subscriptions.get(keyOf(applied));
+    if (subscription?.busy === undefined) return;
+    // Only drains need the counts. Other ids are dropped, so that a client cannot fill the memory.
+    const leaving = busy.length === 0 ? undefined : subscription.view.leaving();
+    const counts = new Map<string, number>();
+    for (const id of busy) if (leaving?.has(id)) counts.set(id, (counts.get(id) ?? 0) + 1);
+    subscription.busy = counts;
+    const nonce = { ...applied, type: "endpoints", chunk: 0 } as const;
+    this.acknowledge([{ nonce, rejected: [], digestMismatch: false, held: false }]);
   }
 
   reportTraffic(traffic: readonly ServiceTraffic[]): void {

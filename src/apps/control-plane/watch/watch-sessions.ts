@@ -26,6 +26,7 @@ import {
 import { FanOut } from "./fan-out.ts";
 import { type LostAgent, LostAgents } from "./lost-agents.ts";
 import { OpenWatch, type WatchContext } from "./open-watch.ts";
+import { SimpleAdmission } from "./simple-admission.ts";
 import { Watcher } from "./watcher.ts";
 
 /** About 12 KB each: 20,000 take 240 MB, and their fan-out takes a tenth of a second. */
@@ -37,16 +38,23 @@ export const HEARTBEAT_INTERVAL_MS = 10_000;
 /** Heartbeats are spread over the interval: 10,000 at once would block the loop. */
 const HEARTBEAT_SLOTS = 20;
 
+/** A client sends its subscriptions directly after its hello, or after the welcome. */
+const SUBSCRIBE_WITHIN_MS = 500;
+
 export interface WatchSessionsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
   readonly discovery: FollowedServices;
+  /** Whether this replica has known all instances at some time since its start. */
+  readonly hasKnownAll: () => boolean;
   readonly encoder: UpdateEncoder;
   readonly peers: () => readonly ReplicaAddress[];
   readonly turnover: StreamTurnover;
   /** Takes what agents see of their requests. Default: it is dropped. */
   readonly traffic?: (traffic: ServiceTraffic) => void;
   readonly limits?: LimitDivider;
+  /** What this replica's answers include. Default: it runs alone, and has no positions. */
+  readonly positions?: (() => readonly OriginPosition[]) | undefined;
   /** Without it no stream waits. */
   readonly whenCaughtUp?: WhenCaughtUp | undefined;
   /** Whether all other replicas are heard. Otherwise missing changes may still arrive. */
@@ -67,6 +75,7 @@ export class WatchSessions implements Follower {
   readonly #lost = new LostAgents(MAX_WATCHERS);
   /** Streams with held requests: their agents use services that they are not subscribed to yet. */
   readonly #waiting = new Map<Watcher, DeferredSubscriptions>();
+  readonly #simple = new SimpleAdmission();
   readonly #context: WatchContext;
   #cancelBeat: () => void;
   #slot = 0;
@@ -79,7 +88,7 @@ export class WatchSessions implements Follower {
     this.epoch = discovery.epoch;
     this.peers = options.peers;
     this.#options = options;
-    this.#fanOut = new FanOut(clock, discovery, encoder);
+    this.#fanOut = new FanOut(clock, discovery, encoder, options.positions ?? (() => []));
     this.questions = new AgentQuestions(clock);
     this.#context = {
       clock,
@@ -133,7 +142,11 @@ export class WatchSessions implements Follower {
     this.#fanOut.watchers.add(watcher);
     turnover.opened(sink, "watch", hello.agentId);
     const held = new DeferredSubscriptions();
-    if (whenCaughtUp !== undefined && hello.seen?.length) {
+    if (hello.simple?.hasLists) {
+      held.hold();
+      this.#waiting.set(watcher, held);
+      void this.#admitSimple(watcher, held);
+    } else if (whenCaughtUp !== undefined && hello.seen?.length) {
       held.hold();
       this.#waiting.set(watcher, held);
       void this.#catchUp(watcher, held, hello.seen, whenCaughtUp);
@@ -216,6 +229,30 @@ export class WatchSessions implements Follower {
     this.#fanOut.caughtUp(watcher);
   }
 
+  /** A simple client cannot merge, so it gets either lists that are at least as new as its own, or none. */
+  async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
+    const { clock, discovery, whenCaughtUp, positions, hasKnownAll } = this.#options;
+    const { seen = [] } = watcher.hello;
+    const isCaughtUp = (await whenCaughtUp?.(seen, CATCH_UP_MS)) ?? true;
+    const freshness = {
+      hasKnownAll: hasKnownAll(),
+      isComplete: discovery.isComplete,
+      isCaughtUp,
+      positions: positions?.() ?? [],
+    };
+    const refusal = this.#simple.refusal(seen, freshness, clock.nowMs());
+    if (refusal === undefined) {
+      this.#waiting.delete(watcher);
+      discovery.commit();
+      held.release();
+      return;
+    }
+    // Drains must wait for a refused agent, so its subscriptions need time to arrive.
+    clock.after(SUBSCRIBE_WITHIN_MS, () => {
+      if (this.#waiting.has(watcher)) watcher.sink.end(refusal);
+    });
+  }
+
   /** Those that lost their stream a moment ago, and have not come back here. */
   lostAgents(): LostAgent[] {
     const nowMs = this.#options.clock.nowMs();
@@ -231,7 +268,7 @@ export class WatchSessions implements Follower {
     turnover.closed(watcher.sink);
     const services = new Set(watcher.subscriptions.keys());
     const held = this.#waiting.get(watcher);
-    const all = held === undefined ? [] : discovery.views().map(({ key }) => key);
+    const all = (): ServiceKey[] => discovery.views().map(({ key }) => key);
     for (const key of held?.wanted(all) ?? []) services.add(key);
     this.#waiting.delete(watcher);
     this.#fanOut.leave(watcher);

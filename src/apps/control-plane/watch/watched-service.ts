@@ -1,6 +1,11 @@
+import { endpointListOf } from "../../../core/discovery/endpoint-list.ts";
 import type { ServiceView } from "../../../core/discovery/service-view.ts";
 import type { SnapshotFrames } from "../../../core/discovery/subscription.ts";
+import type { Endpoint } from "../../../core/model/endpoint.ts";
+import { hasMetadata } from "../../../core/model/has-metadata.ts";
+import type { Metadata } from "../../../core/model/instance.ts";
 import type { UpdateEncoder } from "../../../ports/update-encoder.ts";
+import type { ServiceList } from "../../../ports/watch-service.ts";
 import type { StreamSubscription } from "./watcher.ts";
 
 /** Watchers are rarely at more than a few different versions. */
@@ -29,6 +34,7 @@ export class WatchedService {
   readonly #formers = new Map<number, Uint8Array>();
   #snapshot: SnapshotFrames | undefined;
   #record: Uint8Array | undefined;
+  #list: ServiceList | undefined;
   #isSettled = false;
 
   constructor(view: ServiceView, encoder: UpdateEncoder) {
@@ -75,6 +81,21 @@ export class WatchedService {
     };
   }
 
+  /** The current list for a watcher in simple mode. */
+  list(wanted: Metadata | undefined): ServiceList {
+    if (wanted !== undefined)
+      return this.#listOf(
+        this.view.endpoints().filter(({ metadata }) => hasMetadata(metadata, wanted)),
+      );
+    this.#list ??= this.#listOf(this.view.endpoints());
+    return this.#list;
+  }
+
+  #listOf(endpoints: readonly Endpoint[]): ServiceList {
+    const { namespace, service, version } = this.view;
+    return { namespace, service, version, ...endpointListOf(endpoints) };
+  }
+
   recordFrame(settled: boolean): Uint8Array {
     this.#useSettled(settled);
     this.#record ??= this.#encoder.encode(this.view.record(settled));
@@ -112,6 +133,7 @@ export class WatchedService {
 
   #forget(): void {
     this.#snapshot = undefined;
+    this.#list = undefined;
     // Clearing an empty map costs a new table, and most services have no watcher at all.
     if (this.#notices.size > 0) this.#notices.clear();
     if (this.#formers.size > 0) this.#formers.clear();

@@ -134,6 +134,9 @@ export interface WatchRequest {
     | //
     /** The response to the server's `tap` message. */
     { $case: "tap"; value: TapAnswer }
+    | //
+    /** In simple mode, confirms an endpoint list. This message replaces `acknowledge` and `in_flight`. */
+    { $case: "applied"; value: ListApplied }
     | undefined;
 }
 
@@ -182,11 +185,69 @@ export interface WatchHello {
    * by this name.
    */
   gatewayRoute: string;
+  /** Selects simple mode, in which the server sends `list` messages instead of `update` messages. */
+  simple?: SimpleMode | undefined;
+}
+
+/**
+ * In simple mode, the server sends complete endpoint lists that the client can use without further checks. If the replica
+ * may have older state than the client, the stream fails with UNAVAILABLE/NOT_SYNCED before the first list. The client
+ * then keeps its lists and tries another replica.
+ */
+export interface SimpleMode {
+  /**
+   * The `cursor` of the last list that the client received, from any replica. Leave this field empty if the client has
+   * no list.
+   */
+  cursor: Buffer;
+}
+
+/**
+ * The endpoints to which a client in simple mode sends the requests for one service. Each list replaces the previous
+ * list of that service.
+ */
+export interface EndpointList {
+  /** The namespace of the service. */
+  namespace: string;
+  /** The name of the service. */
+  service: string;
+  /** The version to confirm in ListApplied. */
+  version: bigint;
+  /**
+   * The endpoints that receive requests, in proportion to their weights. Every weight is above 0. The list is empty if
+   * no endpoint can take requests.
+   */
+  endpoints: Endpoint[];
+  /** Endpoints to try in this order if the client cannot connect to any of `endpoints`. */
+  backups: Endpoint[];
+  /** An opaque value that the client sends in SimpleMode when it reconnects. */
+  cursor: Buffer;
+}
+
+/**
+ * Confirms that new requests follow an EndpointList. Send this message after each list, and again whenever a request to
+ * an unlisted endpoint ends.
+ */
+export interface ListApplied {
+  /** The namespace of the service. An empty value means `default`. */
+  namespace: string;
+  /** The name of the service. */
+  service: string;
+  /** The `version` of the list. */
+  version: bigint;
+  /**
+   * For each request in flight to an endpoint that is not in the list, the endpoint's `registration_id`. A drain waits
+   * for these requests.
+   */
+  busy: string[];
 }
 
 /** A replication position, which identifies the last change received from one originating replica. */
 export interface OriginPosition {
-  /** The ID of the replica that made the changes. */
+  /**
+   * The ID of the replica that made the changes. The ID `/resources` stands for the resource store, which holds the
+   * weights that operators set. Its epoch identifies the store, and its sequence is the latest revision.
+   */
   replicaId: string;
   /** The epoch of the originating replica. The epoch increases at each start of the replica. */
   epoch: bigint;
@@ -346,6 +407,9 @@ export interface WatchResponse {
     | //
     /** Requests a sample of the agent's traffic. Only agents with the capability `tap` receive this message. */
     { $case: "tap"; value: TapQuestion }
+    | //
+    /** In simple mode, the current endpoints of a service. */
+    { $case: "list"; value: EndpointList }
     | undefined;
 }
 
@@ -425,6 +489,8 @@ export interface Removal {
   registrationId: string;
   /** The reason why the endpoint was removed. */
   reason: RemovalReason;
+  /** For an expired lease, the last `Endpoint.content_version`. A process that registers again has a higher version. */
+  contentVersion: bigint[];
 }
 
 /** An update of a service record or of a service's endpoints. An endpoint ID occurs at most once in an update. */
@@ -595,7 +661,7 @@ export interface ExplainedEndpoint {
   weightWhy: string;
 }
 
-/** The request of DiscoveryService.WatchEndpoints. It has the same fields as ResolveRequest. */
+/** The request of DiscoveryService.WatchEndpoints. */
 export interface WatchEndpointsRequest {
   /** The namespace of the service. An empty value means `default`. */
   namespace: string;
@@ -606,6 +672,8 @@ export interface WatchEndpointsRequest {
    * An endpoint that stops matching is removed with REMOVAL_REASON_FILTERED.
    */
   metadata: Map<string, string>;
+  /** Selects simple mode, in which the server sends `list` messages instead of `update` messages. */
+  simple?: SimpleMode | undefined;
 }
 
 export interface WatchEndpointsRequest_MetadataEntry {
@@ -629,6 +697,9 @@ export interface WatchEndpointsResponse {
     | //
     /** The last message before the replica closes the stream. It lists the replicas to try next. */
     { $case: "drain"; value: StreamDrain }
+    | //
+    /** In simple mode, the current endpoints of the service. */
+    { $case: "list"; value: EndpointList }
     | undefined;
 }
 
@@ -665,6 +736,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
         break;
       case "tap":
         TapAnswer.encode(message.message.value, writer.uint32(74).fork()).join();
+        break;
+      case "applied":
+        ListApplied.encode(message.message.value, writer.uint32(82).fork()).join();
         break;
     }
     return writer;
@@ -755,6 +829,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.message = { $case: "tap", value: TapAnswer.decode(reader, reader.uint32()) };
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.message = { $case: "applied", value: ListApplied.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -781,6 +863,7 @@ function createBaseWatchHello(): WatchHello {
     servedServices: [],
     meshMetricsAddress: "",
     gatewayRoute: "",
+    simple: undefined,
   };
 }
 
@@ -818,6 +901,9 @@ export const WatchHello: MessageFns<WatchHello> = {
     }
     if (message.gatewayRoute !== "") {
       writer.uint32(90).string(message.gatewayRoute);
+    }
+    if (message.simple !== undefined) {
+      SimpleMode.encode(message.simple, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -921,6 +1007,246 @@ export const WatchHello: MessageFns<WatchHello> = {
             }
 
             message.gatewayRoute = reader.string();
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.simple = SimpleMode.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSimpleMode(): SimpleMode {
+  return { cursor: Buffer.alloc(0) };
+}
+
+export const SimpleMode: MessageFns<SimpleMode> = {
+  encode(message: SimpleMode, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.cursor.length !== 0) {
+      writer.uint32(10).bytes(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SimpleMode {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSimpleMode();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.cursor = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEndpointList(): EndpointList {
+  return { namespace: "", service: "", version: 0n, endpoints: [], backups: [], cursor: Buffer.alloc(0) };
+}
+
+export const EndpointList: MessageFns<EndpointList> = {
+  encode(message: EndpointList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    if (message.version !== 0n) {
+      if (BigInt.asUintN(64, message.version) !== message.version) {
+        throw new globalThis.Error("value provided for field message.version of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.version);
+    }
+    for (const v of message.endpoints) {
+      Endpoint.encode(v!, writer.uint32(34).fork()).join();
+    }
+    for (const v of message.backups) {
+      Endpoint.encode(v!, writer.uint32(42).fork()).join();
+    }
+    if (message.cursor.length !== 0) {
+      writer.uint32(50).bytes(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndpointList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndpointList();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.version = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.endpoints.push(Endpoint.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.backups.push(Endpoint.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.cursor = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseListApplied(): ListApplied {
+  return { namespace: "", service: "", version: 0n, busy: [] };
+}
+
+export const ListApplied: MessageFns<ListApplied> = {
+  encode(message: ListApplied, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.service !== "") {
+      writer.uint32(18).string(message.service);
+    }
+    if (message.version !== 0n) {
+      if (BigInt.asUintN(64, message.version) !== message.version) {
+        throw new globalThis.Error("value provided for field message.version of type uint64 too large");
+      }
+      writer.uint32(24).uint64(message.version);
+    }
+    for (const v of message.busy) {
+      writer.uint32(34).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ListApplied {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseListApplied();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.service = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.version = reader.uint64() as bigint;
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.busy.push(reader.string());
             continue;
           }
         }
@@ -1814,6 +2140,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       case "tap":
         TapQuestion.encode(message.message.value, writer.uint32(58).fork()).join();
         break;
+      case "list":
+        EndpointList.encode(message.message.value, writer.uint32(66).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1885,6 +2214,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             }
 
             message.message = { $case: "tap", value: TapQuestion.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.message = { $case: "list", value: EndpointList.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -2312,7 +2649,7 @@ export const WatchWelcome: MessageFns<WatchWelcome> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { id: "", registrationId: "", reason: 0 };
+  return { id: "", registrationId: "", reason: 0, contentVersion: [] };
 }
 
 export const Removal: MessageFns<Removal> = {
@@ -2325,6 +2662,16 @@ export const Removal: MessageFns<Removal> = {
     }
     if (message.reason !== 0) {
       writer.uint32(24).int32(message.reason);
+    }
+    if (message.contentVersion.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.contentVersion) {
+        if (BigInt.asUintN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field contentVersion of type uint64 is too large");
+        }
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -2365,6 +2712,24 @@ export const Removal: MessageFns<Removal> = {
 
             message.reason = reader.int32() as any;
             continue;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.contentVersion.push(reader.uint64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.contentVersion.push(reader.uint64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {
@@ -3208,7 +3573,7 @@ export const ExplainedEndpoint: MessageFns<ExplainedEndpoint> = {
 };
 
 function createBaseWatchEndpointsRequest(): WatchEndpointsRequest {
-  return { namespace: "", service: "", metadata: new Map() };
+  return { namespace: "", service: "", metadata: new Map(), simple: undefined };
 }
 
 export const WatchEndpointsRequest: MessageFns<WatchEndpointsRequest> = {
@@ -3222,6 +3587,9 @@ export const WatchEndpointsRequest: MessageFns<WatchEndpointsRequest> = {
     message.metadata.forEach((value, key) => {
       WatchEndpointsRequest_MetadataEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
     });
+    if (message.simple !== undefined) {
+      SimpleMode.encode(message.simple, writer.uint32(34).fork()).join();
+    }
     return writer;
   },
 
@@ -3263,6 +3631,14 @@ export const WatchEndpointsRequest: MessageFns<WatchEndpointsRequest> = {
             if (entry3.value !== undefined) {
               message.metadata.set(entry3.key, entry3.value);
             }
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.simple = SimpleMode.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -3354,6 +3730,9 @@ export const WatchEndpointsResponse: MessageFns<WatchEndpointsResponse> = {
       case "drain":
         StreamDrain.encode(message.message.value, writer.uint32(34).fork()).join();
         break;
+      case "list":
+        EndpointList.encode(message.message.value, writer.uint32(66).fork()).join();
+        break;
     }
     return writer;
   },
@@ -3401,6 +3780,14 @@ export const WatchEndpointsResponse: MessageFns<WatchEndpointsResponse> = {
             }
 
             message.message = { $case: "drain", value: StreamDrain.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.message = { $case: "list", value: EndpointList.decode(reader, reader.uint32()) };
             continue;
           }
         }

@@ -41,6 +41,8 @@ export const LeaseResult = {
    * and then assigns a new registration ID.
    */
   LEASE_RESULT_SUPERSEDED: 3,
+  /** LEASE_RESULT_EVICTED - An operator evicted this registration. Stop renewing, and do not register again. Only Renew returns this value. */
+  LEASE_RESULT_EVICTED: 4,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -51,6 +53,7 @@ export namespace LeaseResult {
   export type LEASE_RESULT_RENEWED = typeof LeaseResult.LEASE_RESULT_RENEWED;
   export type LEASE_RESULT_NOT_FOUND = typeof LeaseResult.LEASE_RESULT_NOT_FOUND;
   export type LEASE_RESULT_SUPERSEDED = typeof LeaseResult.LEASE_RESULT_SUPERSEDED;
+  export type LEASE_RESULT_EVICTED = typeof LeaseResult.LEASE_RESULT_EVICTED;
   export type UNRECOGNIZED = typeof LeaseResult.UNRECOGNIZED;
 }
 
@@ -177,7 +180,24 @@ export interface RegisterResponse {
     | Duration
     | undefined;
   /** The interval at which the client should renew the lease. */
-  renewInterval: Duration | undefined;
+  renewInterval:
+    | Duration
+    | undefined;
+  /** Reasons why callers will not be able to reach the instance, although it is registered. Show them to the operator. */
+  warnings: RegistrationWarning[];
+  /**
+   * True if this replica is partitioned from the other replicas, so that their agents do not learn of the registration.
+   * Register again at another replica. Attach sessions receive a `drain` message instead.
+   */
+  partitioned: boolean;
+}
+
+/** A reason why callers cannot reach a registered instance. */
+export interface RegistrationWarning {
+  /** The ID of the corresponding rule of `weir check`: `plaintext-in-strict` or `loopback-address`. */
+  check: string;
+  /** A human-readable description of the problem and its fix. */
+  message: string;
 }
 
 /** Identifies the lease of an instance. */
@@ -202,6 +222,8 @@ export interface RenewRequest {
 export interface RenewResponse {
   /** One result for each lease, in request order. */
   results: LeaseResult[];
+  /** True if this replica is partitioned from the other replicas. Register again at another replica. */
+  partitioned: boolean;
 }
 
 /** The request of RegistryService.Deregister. */
@@ -638,6 +660,8 @@ function createBaseRegisterResponse(): RegisterResponse {
     leaseToken: Buffer.alloc(0),
     lease: undefined,
     renewInterval: undefined,
+    warnings: [],
+    partitioned: false,
   };
 }
 
@@ -660,6 +684,12 @@ export const RegisterResponse: MessageFns<RegisterResponse> = {
     }
     if (message.renewInterval !== undefined) {
       Duration.encode(message.renewInterval, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.warnings) {
+      RegistrationWarning.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.partitioned !== false) {
+      writer.uint32(56).bool(message.partitioned);
     }
     return writer;
   },
@@ -715,6 +745,79 @@ export const RegisterResponse: MessageFns<RegisterResponse> = {
             }
 
             message.renewInterval = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.warnings.push(RegistrationWarning.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.partitioned = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRegistrationWarning(): RegistrationWarning {
+  return { check: "", message: "" };
+}
+
+export const RegistrationWarning: MessageFns<RegistrationWarning> = {
+  encode(message: RegistrationWarning, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.check !== "") {
+      writer.uint32(10).string(message.check);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegistrationWarning {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegistrationWarning();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.check = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.string();
             continue;
           }
         }
@@ -856,7 +959,7 @@ export const RenewRequest: MessageFns<RenewRequest> = {
 };
 
 function createBaseRenewResponse(): RenewResponse {
-  return { results: [] };
+  return { results: [], partitioned: false };
 }
 
 export const RenewResponse: MessageFns<RenewResponse> = {
@@ -867,6 +970,9 @@ export const RenewResponse: MessageFns<RenewResponse> = {
         writer.int32(v);
       }
       writer.join();
+    }
+    if (message.partitioned !== false) {
+      writer.uint32(16).bool(message.partitioned);
     }
     return writer;
   },
@@ -901,6 +1007,14 @@ export const RenewResponse: MessageFns<RenewResponse> = {
             }
 
             break;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.partitioned = reader.bool();
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

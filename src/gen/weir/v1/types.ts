@@ -325,6 +325,11 @@ export interface Endpoint {
    * value 0 means unknown.
    */
   firstRegistered: bigint;
+  /**
+   * Orders what one process has registered and reported, across all replicas. Compare two versions number by number,
+   * starting with the first. An empty list means unknown.
+   */
+  contentVersion: bigint[];
 }
 
 export interface Endpoint_MetadataEntry {
@@ -1176,6 +1181,7 @@ function createBaseEndpoint(): Endpoint {
     hash: 0n,
     operatorRevision: 0n,
     firstRegistered: 0n,
+    contentVersion: [],
   };
 }
 
@@ -1225,6 +1231,16 @@ export const Endpoint: MessageFns<Endpoint> = {
         throw new globalThis.Error("value provided for field message.firstRegistered of type uint64 too large");
       }
       writer.uint32(96).uint64(message.firstRegistered);
+    }
+    if (message.contentVersion.length !== 0) {
+      writer.uint32(106).fork();
+      for (const v of message.contentVersion) {
+        if (BigInt.asUintN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field contentVersion of type uint64 is too large");
+        }
+        writer.uint64(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -1340,6 +1356,24 @@ export const Endpoint: MessageFns<Endpoint> = {
 
             message.firstRegistered = reader.uint64() as bigint;
             continue;
+          }
+          case 13: {
+            if (tag === 104) {
+              message.contentVersion.push(reader.uint64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 106) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.contentVersion.push(reader.uint64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -99,6 +99,7 @@ function resultFromWire({ accepted, code, reason, message }: RegisterResult): Re
     generation: Number(accepted.generation),
     leaseToken: accepted.leaseToken,
     renewIntervalMs: durationToMs(accepted.renewInterval) || DEFAULT_RENEW_MS,
+    ...(accepted.warnings.length > 0 && { warnings: accepted.warnings }),
   };
 }
 

@@ -11,6 +11,7 @@ import {
   type HealthBatch,
   LeaseResult,
   NoticeKind as NoticeCode,
+  type RegisterResult,
 } from "../../../gen/weir/v1/registry.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
@@ -143,8 +144,21 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     const results = session.register(registrations, (bytes, i) =>
       readRegistration(bytes, `registrations[${i}]`),
     );
-    const value = { requestId, results: results.map(resultToWire), unannounced: !session.isShared };
+    const value = {
+      requestId,
+      results: results.map((one) => this.#resultToWire(one)),
+      unannounced: !session.isShared,
+    };
     this.#write({ $case: "registered", value });
+  }
+
+  #resultToWire(result: InstanceRecord | MeshError): RegisterResult {
+    if (result instanceof MeshError) {
+      const { code, message } = result;
+      return { accepted: undefined, code: grpcCode(code), reason: code, message };
+    }
+    const accepted = registeredToWire(result, this.#registry.warningsFor(this.#caller, result));
+    return { accepted, code: 0, reason: "", message: "" };
   }
 
   #health(session: AttachSession, { reports }: HealthBatch): void {
@@ -167,13 +181,6 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
   #write(message: NonNullable<AttachResponse["message"]>): void {
     this.#call.write({ message });
   }
-}
-
-function resultToWire(result: InstanceRecord | MeshError) {
-  if (!(result instanceof MeshError))
-    return { accepted: registeredToWire(result), code: 0, reason: "", message: "" };
-  const { code, message } = result;
-  return { accepted: undefined, code: grpcCode(code), reason: code, message };
 }
 
 const REMOVED = {

@@ -12,6 +12,7 @@ import {
 } from "../../../core/limits/limit-spec.ts";
 import { limitBatch } from "../../../core/model/batch-limit.ts";
 import { announced } from "../../../core/model/capabilities.ts";
+import { hasMetadata } from "../../../core/model/has-metadata.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_NAMESPACE, serviceKey } from "../../../core/model/names.ts";
 import type { TapQuestion } from "../../../core/tap/tap.ts";
@@ -35,13 +36,13 @@ import type {
   WatchSession,
 } from "../../../ports/watch-service.ts";
 import { encodeEndpoint } from "../../wire/endpoint.ts";
+import { simpleModeFromWire } from "../../wire/endpoint-list.ts";
 import { defaultsToWire } from "../../wire/instance.ts";
-import { localityFromWire } from "../../wire/parts.ts";
+import { localityFromWire, wholeNumber } from "../../wire/parts.ts";
 import { positionsFromWire } from "../../wire/positions.ts";
 import { answerFromWire, questionToWire } from "../../wire/tap.ts";
 import { trafficFromWire } from "../../wire/traffic.ts";
 import { ackFromWire, inFlightFromWire, resumeFromWire } from "../../wire/update.ts";
-import { hasMetadata } from "../../wire/update-filter.ts";
 import {
   duplex,
   type OutgoingStream,
@@ -198,6 +199,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
         meshMetricsAddress: hello.meshMetricsAddress.slice(0, 300),
         gatewayRoute: hello.gatewayRoute.slice(0, 300),
         served: hello.servedServices.slice(0, MAX_SERVED).filter((key) => SERVICE_KEY.test(key)),
+        ...simpleModeFromWire(hello.simple, "hello.simple"),
       },
       this,
     );
@@ -213,6 +215,10 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
       session.acknowledge(message.value.acks.map(ackFromWire));
     } else if (message.$case === "inFlight") {
       session.reportInFlight(message.value.endpoints.map(reportFrom));
+    } else if (message.$case === "applied") {
+      const { version, busy } = message.value;
+      const name = serviceNameFromWire(message.value, "applied.");
+      session.applied({ ...name, version: wholeNumber(version, "applied.version"), busy });
     } else if (message.$case === "traffic") {
       session.reportTraffic(trafficFromWire(message.value));
     } else if (message.$case === "demands") {

@@ -5,6 +5,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { WatchEndpointsRequest } from "../../../gen/weir/v1/discovery.ts";
 import type { Principal } from "../../../ports/authorizer.ts";
 import type { WatchService, WatchSession } from "../../../ports/watch-service.ts";
+import { simpleModeFromWire } from "../../wire/endpoint-list.ts";
 import { localityFromWire } from "../../wire/parts.ts";
 import { UpdateFilter } from "../../wire/update-filter.ts";
 import type { OutgoingStream, StreamListener } from "../server/handler.ts";
@@ -26,7 +27,8 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
 
   message(request: WatchEndpointsRequest): void {
     const name = serviceNameFromWire(request);
-    if (request.metadata.size > 0) this.#filter = new UpdateFilter(request.metadata);
+    const metadata = request.metadata.size > 0 ? request.metadata : undefined;
+    this.#filter = metadata && new UpdateFilter(metadata);
     // A stable id lets a partitioned replica recognise a client that has nowhere else to go, and keep it longer.
     const client = `${withoutPort(this.#caller.peer)} ${name.namespace}/${name.service}`;
     const hello = {
@@ -35,6 +37,7 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
       isDataPlane: false,
       locality: localityFromWire(undefined),
       softwareVersion: "",
+      ...simpleModeFromWire(request.simple, "simple", metadata),
     };
     this.#session = this.watches.open(this.#caller, hello, this);
     this.welcome();

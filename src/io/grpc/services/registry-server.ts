@@ -42,10 +42,13 @@ export function registryHandlers(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],
 ): RegistryHandlers {
+  const renewedToWire = (results: readonly LeaseResult[]): RenewResponse =>
+    RENEWALS.write({ results, partitioned: registry.isCutOff });
   return {
-    register: unary((request, { principal }) =>
-      registeredToWire(registry.register(principal, () => registrationFromWire(request, ""))),
-    ),
+    register: unary((request, { principal }) => {
+      const record = registry.register(principal, () => registrationFromWire(request, ""));
+      return registeredToWire(record, registry.warningsFor(principal, record), registry.isCutOff);
+    }),
     renew: unary(({ leases }, { principal }) => {
       const keys = leaseKeysFromWire(leases, "leases");
       const results = registry.renew(principal, keys);
@@ -82,10 +85,6 @@ export function registryHandlers(
       };
     }),
   };
-}
-
-function renewedToWire(results: readonly LeaseResult[]): RenewResponse {
-  return RENEWALS.write({ results });
 }
 
 function drainToWire(result: DrainResult): DrainResponse {

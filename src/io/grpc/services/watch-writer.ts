@@ -1,8 +1,10 @@
 import { REPLICA_CAPABILITIES } from "../../../core/model/capabilities.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
+import type { OriginPosition } from "../../../core/model/version-vector.ts";
 import { WatchResponse } from "../../../gen/weir/v1/discovery.ts";
-import type { WatchService, WatchSink } from "../../../ports/watch-service.ts";
+import type { ServiceList, WatchService, WatchSink } from "../../../ports/watch-service.ts";
 import { msToDuration } from "../../wire/duration.ts";
+import { encodeList } from "../../wire/endpoint-list.ts";
 import { asBuffer } from "../../wire/update.ts";
 import type { OutgoingStream } from "../server/handler.ts";
 
@@ -19,6 +21,10 @@ export class WatchWriter implements WatchSink {
 
   send(frame: Uint8Array): boolean {
     return this.#call.write(frame);
+  }
+
+  sendList(list: ServiceList, positions: readonly OriginPosition[]): boolean {
+    return this.#call.write(encodeList(list, positions));
   }
 
   heartbeat(reportSeconds: number = 1): void {

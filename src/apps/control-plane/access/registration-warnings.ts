@@ -1,0 +1,39 @@
+import { withoutPort } from "../../../core/model/host-port.ts";
+import { isThisMachine } from "../../../core/model/loopback.ts";
+import { machineOf } from "../../../core/model/machine-tag.ts";
+import type { RegistrationWarning } from "../../../core/model/registration-warning.ts";
+import type { InstanceRecord } from "../../../core/registry/record.ts";
+import type { DeliveredResource } from "../../../core/resources/resource.ts";
+import { transportRulesOf } from "../service-access/transport-rules.ts";
+
+interface Circumstances {
+  /** The address from which the client registered, as `host:port`. */
+  readonly peer: string;
+  readonly resources: readonly DeliveredResource[] | undefined;
+  readonly meshMode: string | undefined;
+}
+
+/** Finds the reasons why callers will not reach an instance. */
+export function registrationWarnings(
+  { endpoint, service }: InstanceRecord,
+  { peer, resources, meshMode }: Circumstances,
+): RegistrationWarning[] {
+  const warnings: RegistrationWarning[] = [];
+  const rules = meshMode === undefined ? undefined : transportRulesOf(resources, meshMode);
+  if (rules?.isStrict && rules.isPlaintext(endpoint)) {
+    warnings.push({
+      check: "plaintext-in-strict",
+      message: `callers cannot reach this instance, because ${service.key} requires mutual TLS; register the instance through an agent (weir agent --join TOKEN), or set mode: permissive in the Access resource ${service.key}`,
+    });
+  }
+  // An id with a machine tag marks a loopback address that is meant for local callers only.
+  const isLoopback =
+    isThisMachine(endpoint.address.value) && machineOf(endpoint.registrationId) === "";
+  if (isLoopback && peer.includes(":") && !isThisMachine(withoutPort(peer))) {
+    warnings.push({
+      check: "loopback-address",
+      message: `callers on other machines cannot reach this instance at ${endpoint.address.value}; register an address that they can reach, such as ${withoutPort(peer)}`,
+    });
+  }
+  return warnings;
+}

@@ -1,0 +1,15 @@
+/** Presents a shared resource store as one more origin of changes, so that reads are monotonic for weights as well. */
+import { type OriginPosition, RESOURCES_ORIGIN } from "../../../core/model/version-vector.ts";
+import type { ResourceStore } from "./ports/resource-store.ts";
+
+/** Returns no position before the replica has a copy of a shared store. */
+export function storePositions({ shared, history }: ResourceStore): OriginPosition[] {
+  if (shared === undefined || shared.identity === 0) return [];
+  return [{ replicaId: RESOURCES_ORIGIN, epoch: shared.identity, sequence: history.lastRevision }];
+}
+
+/** Whether the replica has the resources that a client has seen. Revisions of different stores cannot be compared. */
+export function hasReached({ shared, history }: ResourceStore, seen: OriginPosition): boolean {
+  if (shared === undefined || seen.sequence === 0) return true;
+  return shared.identity === seen.epoch ? history.lastRevision >= seen.sequence : shared.wasRead;
+}

@@ -1,0 +1,127 @@
+import { expect, test } from "vitest";
+import {
+  B,
+  BASE,
+  delta,
+  type EndpointOverrides,
+  EPOCH,
+  endpoint,
+  ids,
+  removal,
+  setWith,
+  snapshot,
+} from "../../../test/support/client/endpoint-updates.ts";
+import type { EndpointSet } from "./endpoint-set.ts";
+
+const a = (version: number, more: EndpointOverrides = {}) => ({
+  ...endpoint("a", more),
+  contentVersion: [1, 0, 5, version],
+});
+
+const LAGGING = { settled: false, version: 9 };
+const content = (set: EndpointSet) =>
+  set.endpoints().map(({ state, weight, ports }) => `${state} ${weight} ${ports[0]?.port}`);
+
+test.each([
+  {
+    name: "older health",
+    known: a(2, { state: "unhealthy" }),
+    offered: a(1),
+    expected: "unhealthy 100 80",
+  },
+  {
+    name: "newer health",
+    known: a(2, { state: "unhealthy" }),
+    offered: a(3),
+    expected: "healthy 100 80",
+  },
+  { name: "an older port", known: a(2, { port: 81 }), offered: a(1), expected: "healthy 100 81" },
+  {
+    name: "an undone drain",
+    known: a(1, { revision: 2 }),
+    offered: a(1, { state: "draining", revision: 1 }),
+    expected: "healthy 100 80",
+  },
+  {
+    name: "a new drain of older content",
+    known: a(2, { port: 81 }),
+    offered: a(1, { state: "draining", revision: 1 }),
+    expected: "draining 100 81",
+  },
+  {
+    name: "an older weight",
+    known: a(1, { weight: 0 }),
+    offered: a(1),
+    lacksResources: true,
+    expected: "healthy 0 80",
+  },
+  {
+    name: "newer health with an older weight",
+    known: a(1, { weight: 7 }),
+    offered: a(2, { state: "unhealthy" }),
+    lacksResources: true,
+    expected: "unhealthy 7 80",
+  },
+  {
+    name: "a new process with an older weight",
+    known: a(1, { weight: 0, since: 1 }),
+    offered: a(1, { process: "a-2", port: 81, since: 2 }),
+    lacksResources: true,
+    expected: "healthy 0 81",
+  },
+  {
+    name: "an adopted lease",
+    known: a(2, { state: "unhealthy" }),
+    offered: { ...a(0, { state: "suspect" }), contentVersion: [1, 1, 6, 0] },
+    expected: "unhealthy 100 80",
+  },
+  {
+    name: "content without a version",
+    known: a(2, { state: "unhealthy" }),
+    offered: endpoint("a"),
+    expected: "healthy 100 80",
+  },
+])("an unsettled replica offers $name", ({ known, offered, lacksResources = false, expected }) => {
+  const set = setWith(known);
+  const { held, digestMismatch } = set.apply(
+    snapshot([offered], { ...LAGGING, lacksResources }),
+    EPOCH + 1,
+  );
+  expect(content(set)).toEqual([expected]);
+  expect([held, digestMismatch]).toEqual([expected !== content(setWith(offered))[0], false]);
+
+  // The newer state was lost, so the settled replica is right.
+  set.apply({ ...BASE, kind: "resumed", version: 9 }, EPOCH + 1);
+  expect([content(set), set.heldCount]).toEqual([content(setWith(offered)), 0]);
+});
+
+test("health changes apply while the weight is held", () => {
+  const set = setWith(endpoint("a", { weight: 7 }));
+  for (const state of ["healthy", "unhealthy"] as const)
+    set.apply(
+      snapshot([endpoint("a", { state })], { ...LAGGING, lacksResources: true }),
+      EPOCH + 1,
+    );
+  expect(content(set)).toEqual(["unhealthy 7 80"]);
+});
+
+const EXPIRY = { removals: [{ ...removal("a", "expired"), contentVersion: [1, 0, 5, 2] }] };
+
+test.each([
+  { how: "expired", update: delta(1, [B], EXPIRY) },
+  { how: "been omitted", update: snapshot([B], { version: 2 }) },
+])("a process that has $how returns only with a newer version", ({ update }) => {
+  const set = setWith(a(2), B);
+  set.apply(update, EPOCH);
+  set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
+  expect(ids(set)).toEqual(["b"]);
+  set.apply(delta(9, [a(3), B], { upserts: [a(3)], settled: false }), EPOCH + 1);
+  expect([ids(set), set.heldCount]).toEqual([["a", "b"], 0]);
+});
+
+test("the expiry of an older lease does not remove a process that has registered again", () => {
+  const set = setWith(a(3), B);
+  set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);
+  set.apply(delta(9, [B], { ...EXPIRY, settled: false }), EPOCH + 1);
+  expect(ids(set)).toEqual(["a", "b"]);
+});

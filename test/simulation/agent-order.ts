@@ -1,0 +1,78 @@
+import { isOlderContent } from "../../src/core/discovery/older-state.ts";
+import type { EndpointsUpdate } from "../../src/core/discovery/update.ts";
+import type { ContentVersion, Endpoint } from "../../src/core/model/endpoint.ts";
+import {
+  isBefore,
+  type OriginPosition,
+  RESOURCES_ORIGIN,
+} from "../../src/core/model/version-vector.ts";
+
+/** One complete update, and the endpoints that the agent routed to before and after it. */
+interface Applied extends Pick<EndpointsUpdate, "settled" | "positions" | "upserts" | "removals"> {
+  readonly before: readonly Endpoint[];
+  readonly after: readonly Endpoint[];
+}
+
+/**
+ * An agent never goes back to older state because of a replica that is not settled. A settled replica has everything that the
+ * agent has seen, unless that was lost with a disk or a replica.
+ */
+export class AgentOrder {
+  /** The version of the content that the agent last used, by registration id. */
+  readonly #used = new Map<string, ContentVersion | undefined>();
+  readonly #expired = new Map<string, ContentVersion>();
+  #resources: OriginPosition | undefined;
+
+  #hasResources = false;
+
+  /** The agent has opened a new stream. */
+  welcomed(): void {
+    this.#hasResources = false;
+  }
+
+  /** @returns how the agent went back */
+  check(applied: Applied): string[] {
+    const { settled, positions, upserts, removals, before, after } = applied;
+    const resources = positions?.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
+    const isBehind = !!this.#resources && !!resources && isBefore(resources, this.#resources);
+    if (resources && (!isBehind || (settled && resources.epoch !== this.#resources?.epoch)))
+      this.#resources = resources;
+    this.#hasResources ||= resources === this.#resources;
+    const lacksResources = isBehind && !this.#hasResources;
+    const faults = upserts.flatMap((offered) => {
+      const isSame = ({ registrationId }: Endpoint) => registrationId === offered.registrationId;
+      const [former, now] = [before.find(isSame), after.find(isSame)];
+      if (now === undefined) return [];
+      const fault = settled ? undefined : this.#faultOf(offered, former, now, lacksResources);
+      if (now.hash === offered.hash && now.hash !== former?.hash)
+        this.#used.set(offered.registrationId, offered.contentVersion);
+      return fault === undefined ? [] : [`${fault} of ${offered.registrationId}`];
+    });
+    for (const { registrationId, contentVersion } of removals) {
+      const isGone = !after.some((endpoint) => endpoint.registrationId === registrationId);
+      if (contentVersion && isGone) this.#expired.set(registrationId, contentVersion);
+    }
+    return faults;
+  }
+
+  #faultOf(
+    offered: Endpoint,
+    former: Endpoint | undefined,
+    now: Endpoint,
+    lacksResources: boolean,
+  ) {
+    const { registrationId, contentVersion, operatorRevision } = offered;
+    if (former === undefined) {
+      const last = this.#expired.get(registrationId);
+      return last && !isOlderContent(last, contentVersion) ? "undid the expiry" : undefined;
+    }
+    if (lacksResources && now.weight !== former.weight) return "went back to an older weight";
+    if (now.hash !== offered.hash || now.hash === former.hash) return undefined;
+    const startsDrain = now.state === "draining" && former.state !== "draining";
+    if (startsDrain && offered.state === "draining" && operatorRevision < former.operatorRevision)
+      return "went back to an undone drain";
+    return isOlderContent(contentVersion, this.#used.get(registrationId))
+      ? "went back to older content"
+      : undefined;
+  }
+}

@@ -1,0 +1,129 @@
+import { expect, test } from "vitest";
+import type { ControlPlane } from "../../../src/apps/control-plane/start.ts";
+import { NO_LOCALITY, NO_METADATA } from "../../../src/core/model/instance.ts";
+import type { MeshError } from "../../../src/core/model/mesh-error.ts";
+import type { OriginPosition } from "../../../src/core/model/version-vector.ts";
+import type { SimpleMode } from "../../../src/ports/watch-service.ts";
+import { anInput } from "../../support/control-plane/control-plane.ts";
+import { FakeCluster } from "../../support/replication/fake-cluster.ts";
+
+const ORDERS = { namespace: "default", service: "orders" };
+
+function simpleAgent(
+  plane: ControlPlane,
+  seen?: readonly OriginPosition[],
+  metadata?: SimpleMode["metadata"],
+) {
+  const agent = {
+    lists: [] as string[],
+    version: 0,
+    cursor: [] as readonly OriginPosition[],
+    error: "",
+  };
+  const hello = {
+    agentId: "simple",
+    isDataPlane: true,
+    locality: NO_LOCALITY,
+    softwareVersion: "",
+    peer: "p",
+  };
+  const session = plane.watches.open(
+    { ...hello, seen: seen ?? [], simple: { hasLists: seen !== undefined, metadata } },
+    {
+      send: () => expect.unreachable("an update in simple mode"),
+      sendList({ endpoints, version }, cursor) {
+        agent.lists.push(endpoints.map(({ id }) => id).join(""));
+        Object.assign(agent, { version, cursor });
+        return true;
+      },
+      heartbeat() {},
+      drain() {},
+      end(error?: MeshError) {
+        agent.error = error?.code ?? "ok";
+        session.closed(false);
+      },
+    },
+  );
+  session.subscribe([{ ...ORDERS, resume: undefined }]);
+  const applied = (...busy: string[]) =>
+    session.applied({ ...ORDERS, version: agent.version, busy });
+  return Object.assign(agent, { applied, leave: () => session.closed(true) });
+}
+
+const register = ({ replica }: ControlPlane, id: string, metadata = NO_METADATA) =>
+  replica.register(anInput({ id, registrationId: `r-${id}` as never, leaseMs: 300_000, metadata }));
+
+const leaseOf = (id: string) =>
+  ({ service: "default/orders", instanceId: id, registrationId: "" }) as never;
+
+async function settledPair() {
+  const cluster = new FakeCluster();
+  const [one, two] = [cluster.replica("one"), cluster.replica("two")];
+  await cluster.pass(35_000, 100);
+  register(one, "a");
+  register(one, "b", new Map([["zone", "x"]]));
+  await cluster.pass(1_000);
+  return { cluster, one, two };
+}
+
+test("a lagging replica refuses the cursor, waits for the agent in drains, and accepts it after catching up", async () => {
+  const { cluster, one, two } = await settledPair();
+  const first = simpleAgent(one);
+  cluster.network.partition(["one"], ["two"]);
+  await one.replica.deregister(leaseOf("a"));
+  expect(first.lists).toEqual(["ab", "b"]);
+  first.leave();
+
+  const refused = simpleAgent(two, first.cursor);
+  await cluster.pass(3_000, 100);
+  expect(refused).toMatchObject({ lists: [], error: "NOT_SYNCED" });
+  expect(two.discovery.agentsOf("default/orders" as never)).toHaveLength(1);
+
+  // The agent's own replica has everything that the agent has seen, even during the partition.
+  await cluster.pass(10_000, 100);
+  const back = simpleAgent(one, first.cursor);
+  await cluster.pass(100);
+  expect(back.lists).toEqual(["b"]);
+
+  cluster.network.calm();
+  await cluster.pass(5_000, 100);
+  const moved = simpleAgent(two, first.cursor);
+  await cluster.pass(100);
+  expect(moved).toMatchObject({ lists: ["b"], error: "" });
+});
+
+test("changes that never arrive count as lost after 30 s", async () => {
+  const { cluster, one } = await settledPair();
+  const lost = simpleAgent(one).cursor.map((position) => ({ ...position, sequence: 99 }));
+  const early = simpleAgent(one, lost);
+  await cluster.pass(31_000, 100);
+  const late = simpleAgent(one, lost);
+  await cluster.pass(3_000, 100);
+  expect([early.lists, late.lists]).toEqual([[], ["ab"]]);
+});
+
+test("a drain waits for the list's confirmation and for busy requests", async () => {
+  const { cluster, one } = await settledPair();
+  const agent = simpleAgent(one);
+  const pending = async (id: string) => {
+    const report = one.replica.drain(leaseOf(id), 200, new AbortController().signal);
+    await cluster.pass(500, 10);
+    return (await report).pending.map(({ kind }) => kind);
+  };
+  agent.applied();
+  expect(await pending("a")).toEqual(["not-acknowledged"]);
+  agent.applied("r-a");
+  expect(await pending("a")).toEqual(["in-flight"]);
+  agent.applied();
+  expect(await pending("a")).toEqual([]);
+
+  await pending("b");
+  agent.applied();
+  expect(agent.lists.at(-1)).toBe("ab");
+  expect(await pending("b")).toEqual(["last-endpoint"]);
+});
+
+test("a filter applies before the choice of endpoints", async () => {
+  const { one } = await settledPair();
+  expect(simpleAgent(one, undefined, new Map([["zone", "x"]])).lists).toEqual(["b"]);
+});
