@@ -3,52 +3,38 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
-	"strconv"
 	"syscall"
-	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/keepalive"
-
-	"greetings/registration"
-	api "greetings/weir/v1"
+	"weir.dev/mesh"
 )
 
-// Detects a dead connection before the lease of 15 s ends.
-var alive = keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second}
-
 func main() {
-	port, err := strconv.Atoi(cmp.Or(os.Getenv("PORT"), "8080"))
-	if err != nil {
-		log.Fatal("PORT: ", err)
-	}
-	http.HandleFunc("/", func(answer http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(answer, "greetings from Go")
-	})
-	go func() { log.Fatal(http.ListenAndServe(fmt.Sprintf("127.0.0.1:%d", port), nil)) }()
-
-	connection, err := grpc.NewClient(cmp.Or(os.Getenv("WEIR_CONTROL_PLANE"), "127.0.0.1:7400"),
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithKeepaliveParams(alive))
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	listener, err := net.Listen("tcp", ":"+cmp.Or(os.Getenv("PORT"), "8080"))
 	if err != nil {
 		log.Fatal(err)
 	}
-	registered := registration.Keep(connection, &api.Instance{
-		Service: "greetings",
-		Id:      fmt.Sprintf("greetings-%d", port),
-		Address: &api.Address{Target: &api.Address_Ip{Ip: "127.0.0.1"}},
-		Ports:   []*api.Port{{Port: uint32(port)}},
-	})
+	port := listener.Addr().(*net.TCPAddr).Port
+	server := &http.Server{Handler: http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(response, "greetings from Go")
+	})}
+	go server.Serve(listener)
+	defer server.Shutdown(context.Background())
 
-	terminated := make(chan os.Signal, 1)
-	signal.Notify(terminated, syscall.SIGTERM)
-	<-terminated
-	if err := registered.Leave(); err != nil {
-		log.Print("cannot drain: ", err)
+	registration, err := mesh.Register(ctx, mesh.Instance{Service: "greetings", Port: port})
+	if err != nil {
+		log.Fatal(err)
+	}
+	<-ctx.Done()
+	if err := registration.Close(context.Background()); err != nil {
+		log.Print(err)
 	}
 }

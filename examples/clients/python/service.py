@@ -1,36 +1,26 @@
-"""An HTTP service that joins Weir by itself, and leaves on SIGTERM without losing a request."""
+"""An HTTP service that registers itself with Weir, and leaves on SIGTERM without losing a request."""
 
 import os
-import signal
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from registration import Registration
-from weir.v1.types_pb2 import Address, Instance, Port
+import weir
 
 
 class Greetings(BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.send_response(200)
         self.end_headers()
         self.wfile.write(b"greetings from Python\n")
 
 
 port = int(os.environ.get("PORT", "8080"))
-server = ThreadingHTTPServer(("127.0.0.1", port), Greetings)
+server = ThreadingHTTPServer(("", port), Greetings)
+server.daemon_threads = False  # Lets server_close wait for the last requests.
 threading.Thread(target=server.serve_forever, daemon=True).start()
 
-registration = Registration(
-    os.environ.get("WEIR_CONTROL_PLANE", "127.0.0.1:7400"),
-    Instance(
-        service="greetings",
-        id=f"greetings-{port}",
-        address=Address(ip="127.0.0.1"),
-        ports=[Port(port=port)],
-    ),
-)
+with weir.register("greetings", port):
+    weir.wait_for_signal()
 
-terminated = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: terminated.set())
-terminated.wait()
-registration.leave()
+server.shutdown()
+server.server_close()

@@ -1,0 +1,104 @@
+package mesh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	api "weir.dev/mesh/weirv1"
+)
+
+const drainTimeout = 20 * time.Second
+
+// Close drains and deregisters the instance. Keep serving requests until Close returns. The context limits the drain,
+// which takes at most 20 s without a deadline. Do not pass a context that a signal has already cancelled.
+//
+// An error means that agents may still use the instance. The registration is closed in either case.
+func (r *Registration) Close(ctx context.Context) error {
+	r.closing.Lock()
+	defer r.closing.Unlock()
+	if r.Status() == Closed {
+		return nil
+	}
+	_, replica := r.position()
+	drains := &connection{plane: r.plane, replica: replica}
+	isSafe, err := r.drain(ctx, drains)
+	drains.close()
+	close(r.stop)
+	<-r.stopped
+	// Only a safe drain shows that a replica can tell the others, so all replicas are told otherwise.
+	err = errors.Join(err, r.deregister(context.WithoutCancel(ctx), drains.replica, !isSafe))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.status = Closed
+	return err
+}
+
+func (r *Registration) position() (*api.LeaseKey, int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lease, r.replica
+}
+
+func (r *Registration) drain(ctx context.Context, drains *connection) (isSafe bool, err error) {
+	ctx, cancel := withDefaultTimeout(ctx, drainTimeout)
+	defer cancel()
+	refusals, problem, step := 0, "the context had ended", 100*time.Millisecond
+	for ctx.Err() == nil && refusals < r.plane.attempts() {
+		lease, _ := r.position()
+		var report api.DrainResponse
+		request := &api.DrainRequest{Lease: lease, Deadline: durationpb.New(step)}
+		if failure := drains.call(ctx, "Drain", request, &report, callTimeout); failure != nil {
+			// A partitioned replica may not know this process, so one refusal is not final.
+			if failure.isRefusal() || failure.Reason == "INSTANCE_NOT_FOUND" {
+				refusals++
+			}
+			if sleep(ctx, 100*time.Millisecond) {
+				problem = failure.Message
+			}
+			continue
+		}
+		reasons, details := map[api.PendingReason]bool{}, []string{}
+		for _, pending := range report.Pending {
+			reasons[pending.Reason] = true
+			details = append(details, pending.AgentId+": "+pending.Detail)
+		}
+		delete(reasons, api.PendingReason_PENDING_REASON_NOT_SETTLED)
+		isSafe = report.Outcome == api.DrainOutcome_DRAIN_OUTCOME_SAFE
+		// Waiting does not help the last instance of a service, unless requests are in flight.
+		if isSafe || (len(reasons) == 1 && reasons[api.PendingReason_PENDING_REASON_LAST_ENDPOINT]) {
+			return isSafe, nil
+		}
+		refusals, problem, step = 0, strings.Join(details, "; "), time.Second
+		// This replica may be the partitioned one, and the others must learn of the drain.
+		if reasons[api.PendingReason_PENDING_REASON_REPLICA_UNREACHABLE] {
+			drains.moveOn()
+		}
+	}
+	if status := r.Status(); status == Superseded || status == Evicted {
+		return false, nil
+	}
+	return false, fmt.Errorf("the drain did not complete (%s)", problem)
+}
+
+func (r *Registration) deregister(ctx context.Context, first int, everywhere bool) error {
+	lease, _ := r.position()
+	isGone := false
+	for i := range r.plane.attempts() {
+		replica := &connection{plane: r.plane, replica: first + i}
+		failure := replica.call(ctx, "Deregister", &api.DeregisterRequest{Lease: lease}, &api.DeregisterResponse{}, callTimeout/2)
+		replica.close()
+		isGone = isGone || failure == nil || failure.Reason == "INSTANCE_NOT_FOUND" || failure.Reason == "SUPERSEDED"
+		if isGone && !everywhere {
+			break
+		}
+	}
+	if !isGone {
+		return errors.New("no replica confirmed the deregistration, so the lease must expire")
+	}
+	return nil
+}

@@ -1,0 +1,293 @@
+"""Keeps one instance registered."""
+
+import ipaddress
+import logging
+import os
+import random
+import signal
+import threading
+import time
+import uuid
+from collections.abc import Mapping
+from typing import Literal
+
+from google.protobuf.duration_pb2 import Duration
+
+from weir._control_plane import Connection, ControlPlane, RegistrationError, own_address
+from weir.v1 import registry_pb2 as api
+from weir.v1 import types_pb2 as types
+
+Status = Literal["registered", "away", "superseded", "evicted", "closed"]
+
+_log = logging.getLogger("weir")
+
+# Leaves time to try three replicas within the lease of 15 s.
+_CALL_SECONDS = 3.0
+_NEXT_REPLICA_SECONDS = 0.05
+_SUPERSEDED_RETRY_SECONDS = 5.0
+_REFUSALS = {"INVALID_ARGUMENT", "PERMISSION_DENIED", "UNAUTHENTICATED", "SUPERSEDED", "EVICTED"}
+
+
+def register(
+    service: str,
+    port: int,
+    *,
+    address: str | None = None,
+    id: str | None = None,
+    namespace: str | None = None,
+    protocol: Literal["http1", "http2", "grpc", "tcp"] = "http1",
+    weight: int = 100,
+    priority: int = 0,
+    metadata: Mapping[str, str] | None = None,
+    healthy: bool = True,
+    control_plane: ControlPlane | None = None,
+    timeout: float = 30.0,
+) -> "Registration":
+    """Registers an instance, and renews its lease in a background thread until the registration is closed.
+
+    `address` defaults to the network interface that reaches the control plane, `id` to ADDRESS:PORT, and `namespace`
+    to WEIR_NAMESPACE. Raises RegistrationError if the instance is refused, or not accepted within `timeout` seconds.
+    """
+    control_plane = control_plane or ControlPlane.from_environment()
+    address = address or own_address(control_plane)
+    instance = types.Instance(
+        namespace=namespace or os.environ.get("WEIR_NAMESPACE", ""),
+        service=service,
+        id=id or f"{address}:{port}",
+        address=_address_of(address),
+        ports=[types.Port(port=port, protocol=f"PROTOCOL_{protocol.upper()}")],
+        weight=weight,
+        priority=priority,
+        metadata=metadata,
+        registration_id=str(uuid.uuid4()),
+    )
+    return Registration(control_plane, instance, healthy, timeout)
+
+
+def wait_for_signal() -> None:
+    """Blocks the main thread until SIGTERM or SIGINT. A second signal has its usual effect."""
+    received: list[int] = []
+    numbers = (signal.SIGTERM, signal.SIGINT)
+    previous = [signal.signal(number, lambda number, _: received.append(number)) for number in numbers]
+    while not received:
+        time.sleep(0.05)
+    for number, handler in zip(numbers, previous, strict=True):
+        signal.signal(number, handler)
+
+
+class Registration:
+    """A registered instance. Leaving its `with` block drains and deregisters the instance."""
+
+    status: Status
+    """`away` means that no replica responds. A `superseded` instance returns when the other process has left."""
+    warnings: list[str]
+    """The reasons why callers cannot reach the instance. They are also logged."""
+
+    def __init__(self, control_plane: ControlPlane, instance: types.Instance, healthy: bool, timeout: float) -> None:
+        self.status = "away"
+        self.warnings = []
+        self._control_plane = control_plane
+        self._connection = Connection(control_plane, random.randrange(len(control_plane.addresses)))
+        # One name can stand for several replicas.
+        self._attempts = max(3, len(control_plane.addresses))
+        self._failures = 0
+        self._instance = instance
+        self._is_healthy = healthy
+        self._grant: api.RegisterResponse | None = None
+        self._must_register = True
+        self._first_sent_at = time.monotonic()
+        self._is_stopped = False
+        self._wake = threading.Event()
+        self._closing = threading.Lock()
+        try:
+            wait = self._register_first(self._first_sent_at + timeout)
+        except BaseException as error:
+            self._connection.close()
+            # A replica may have accepted an attempt whose response never arrived.
+            if not (isinstance(error, RegistrationError) and error.reason in _REFUSALS):
+                self._deregister(self._connection.replica, everywhere=True)
+            raise
+        self._thread = threading.Thread(target=self._keep, args=(wait,), name="weir-registration", daemon=True)
+        self._thread.start()
+
+    def __enter__(self) -> "Registration":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def set_healthy(self, healthy: bool) -> None:
+        """Reports the instance's health in the background. Agents send no requests to an unhealthy instance."""
+        if healthy != self._is_healthy:
+            self._is_healthy = healthy
+            self._wake.set()
+
+    def close(self, drain_timeout: float = 20.0) -> bool:
+        """Drains and deregisters the instance. Keep serving requests until this method returns.
+
+        Returns True if all agents have confirmed that they no longer use the instance.
+        """
+        with self._closing:
+            if self.status == "closed":
+                return False
+            is_safe, replica = self._drain(time.monotonic() + drain_timeout)
+            self._is_stopped = True
+            self._wake.set()
+            self._thread.join()
+            if not self._deregister(replica, everywhere=not is_safe):
+                _log.warning("%s: no replica confirmed the deregistration, so the lease must expire", self._name())
+            self.status = "closed"
+            return is_safe
+
+    def _register_first(self, deadline: float) -> float:
+        while True:
+            try:
+                return self._refresh()
+            except RegistrationError as error:
+                if error.reason in _REFUSALS or time.monotonic() >= deadline:
+                    raise
+                time.sleep(self._retry_seconds())
+
+    def _keep(self, wait: float) -> None:
+        while self.status != "evicted":
+            self._wake.wait(wait)
+            self._wake.clear()
+            if self._is_stopped:
+                break
+            try:
+                wait = self._refresh()
+                self._failures = 0
+            except RegistrationError as error:
+                wait = self._failed(error)
+        self._connection.close()
+
+    def _refresh(self) -> float:
+        """Renews the lease, or registers again. Returns the seconds until the next refresh."""
+        health = types.HEALTH_HEALTHY if self._is_healthy else types.HEALTH_UNHEALTHY
+        must_register = self._must_register or health != self._instance.health
+        # A failure leads to another replica, which may not have received the latest registration.
+        self._must_register = True
+        if not must_register and self._grant is not None:
+            renewal = api.RenewRequest(leases=[self._lease()])
+            renewed = self._connection.call("Renew", renewal, api.RenewResponse, _CALL_SECONDS)
+            if renewed.results[0] == api.LEASE_RESULT_EVICTED:
+                raise RegistrationError("EVICTED", "an operator evicted the instance")
+            if renewed.partitioned:
+                self._connection.move_on()
+            elif renewed.results[0] == api.LEASE_RESULT_RENEWED:
+                self._must_register = False
+                return self._grant.renew_interval.ToMilliseconds() / 1000
+        self._instance.health = health
+        return self._register()
+
+    def _register(self) -> float:
+        self._instance.generation += 1
+        request = api.RegisterRequest(instance=self._instance)
+        if self._grant is None:
+            request.unanswered_ms = round(1000 * (time.monotonic() - self._first_sent_at))
+        else:
+            request.lease_token = self._grant.lease_token
+        grant = self._grant = self._connection.call("Register", request, api.RegisterResponse, _CALL_SECONDS)
+        # A process that returns after a takeover receives a new registration id.
+        self._instance.registration_id = grant.registration_id
+        messages = [warning.message for warning in grant.warnings]
+        for message in messages:
+            if message not in self.warnings:
+                _log.warning("%s: %s", self._name(), message)
+        self.warnings = messages
+        self.status = "registered"
+        self._must_register = grant.partitioned
+        if grant.partitioned:
+            self._connection.move_on()
+            if not self._is_new_round():
+                return _NEXT_REPLICA_SECONDS
+        return grant.renew_interval.ToMilliseconds() / 1000
+
+    def _failed(self, error: RegistrationError) -> float:
+        self._failures += 1
+        status: Status = "away" if self._failures >= self._attempts else self.status
+        advice = "cannot renew the registration, and will try again"
+        if error.reason == "EVICTED":
+            status, advice = "evicted", "the instance was removed, and returns only after a restart"
+        elif error.reason == "SUPERSEDED":
+            status, advice = "superseded", "another process has this id, and gets the requests until it leaves"
+        if status != self.status:
+            _log.warning("%s: %s (%s)", self._name(), advice, error)
+        self.status = status
+        return _SUPERSEDED_RETRY_SECONDS if error.reason == "SUPERSEDED" else self._retry_seconds()
+
+    def _retry_seconds(self) -> float:
+        return random.uniform(0.5, 1.5) if self._is_new_round() else _NEXT_REPLICA_SECONDS
+
+    def _is_new_round(self) -> bool:
+        return self._connection.replica % self._attempts == 0
+
+    def _drain(self, deadline: float) -> tuple[bool, int]:
+        """Returns whether the drain is safe, and the replica that was asked last."""
+        connection = Connection(self._control_plane, self._connection.replica)
+        refusals, problem, step_ms = 0, "the timeout is 0", 100
+        try:
+            while time.monotonic() < deadline and refusals < self._attempts:
+                wait = Duration()
+                wait.FromMilliseconds(step_ms)
+                request = api.DrainRequest(lease=self._lease(), deadline=wait)
+                try:
+                    report = connection.call("Drain", request, api.DrainResponse, _CALL_SECONDS)
+                except RegistrationError as error:
+                    # A partitioned replica may not know this process, so one refusal is not final.
+                    refusals += error.reason in _REFUSALS or error.reason == "INSTANCE_NOT_FOUND"
+                    problem = str(error)
+                    time.sleep(0.1)
+                    continue
+                reasons = {pending.reason for pending in report.pending}
+                is_safe = report.outcome == api.DRAIN_OUTCOME_SAFE
+                # Waiting does not help the last instance of a service, unless requests are in flight.
+                if is_safe or reasons - {api.PENDING_REASON_NOT_SETTLED} == {api.PENDING_REASON_LAST_ENDPOINT}:
+                    return is_safe, connection.replica
+                refusals, step_ms = 0, 1000
+                problem = "; ".join(f"{pending.agent_id}: {pending.detail}" for pending in report.pending)
+                # This replica may be the partitioned one, and the others must learn of the drain.
+                if api.PENDING_REASON_REPLICA_UNREACHABLE in reasons:
+                    connection.move_on()
+            if self.status not in ("superseded", "evicted"):
+                _log.warning("%s: the drain did not complete (%s)", self._name(), problem)
+            return False, connection.replica
+        finally:
+            connection.close()
+
+    def _deregister(self, first: int, everywhere: bool) -> bool:
+        """Only a safe drain shows that a replica can tell the others, so all replicas are told otherwise."""
+        request = api.DeregisterRequest(lease=self._lease())
+        is_gone = False
+        for replica in range(first, first + self._attempts):
+            connection = Connection(self._control_plane, replica)
+            try:
+                connection.call("Deregister", request, api.DeregisterResponse, _CALL_SECONDS / 2)
+                is_gone = True
+            except RegistrationError as error:
+                is_gone = is_gone or error.reason in ("INSTANCE_NOT_FOUND", "SUPERSEDED")
+            finally:
+                connection.close()
+            if is_gone and not everywhere:
+                break
+        return is_gone
+
+    def _lease(self) -> api.LeaseKey:
+        instance = self._instance
+        return api.LeaseKey(
+            namespace=instance.namespace,
+            service=instance.service,
+            instance_id=instance.id,
+            registration_id=instance.registration_id,
+        )
+
+    def _name(self) -> str:
+        return f"{self._instance.service}/{self._instance.id}"
+
+
+def _address_of(host: str) -> types.Address:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return types.Address(hostname=host)
+    return types.Address(ip=host)
