@@ -10,6 +10,7 @@ import { alarms } from "./alarms/alarms.ts";
 import { application } from "./application/application.ts";
 import { sessionCookies } from "./balancing/session-cookies.ts";
 import { smallFleet } from "./balancing/small-fleet.ts";
+import { clients } from "./clients/clients.ts";
 import { natsOutage } from "./cluster/nats-outage.ts";
 import { partition } from "./cluster/partition.ts";
 import { rebalance } from "./cluster/rebalance.ts";
@@ -82,6 +83,7 @@ const RUNS: Readonly<Record<string, (scale: Scale, say: (line: string) => void) 
     alarms,
     "small-fleet": smallFleet,
     failover,
+    clients,
     upgrade,
     weights,
     canary,

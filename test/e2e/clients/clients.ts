@@ -1,0 +1,117 @@
+/** The contract suites for registration clients and for agents, against three real replicas. */
+import { type Run, runOf, type Scale } from "../harness/scale.ts";
+import { Stage } from "../harness/stage.ts";
+import { type RegistrationClient, registrationClients, WATCH_CLIENTS } from "./programs.ts";
+import { registrationEvents, registrationFaults } from "./registration-suite.ts";
+import { type Prepared, Round, type Scenario } from "./round.ts";
+import { laggingReplica, watchFaults } from "./watch-suite.ts";
+
+interface Plan {
+  readonly name: string;
+  scenarios(round: Round): Scenario[];
+  fault(round: Round): unknown;
+}
+
+const FAULTS: Record<string, Plan["fault"]> = {
+  kill: ({ victim }) => victim.kill(),
+  freeze({ victim, stage }) {
+    victim.freeze();
+    stage.onClose(() => victim.kill());
+  },
+  partition: ({ victim }) => victim.cut(),
+  async restart({ victim }) {
+    victim.program().signal("SIGTERM");
+    await victim.program().exited;
+    await victim.restart();
+  },
+};
+
+export async function clients(
+  { isSmall, only = "" }: Scale,
+  say: (line: string) => void,
+): Promise<Run> {
+  const registering = await registrationClients();
+  const plans = isSmall ? [smallPlan(registering), LAGGING] : fullPlans(registering);
+  const wrong: string[] = [];
+  let scenarios = 0;
+  for (const plan of plans.filter(({ name }) => name.includes(only))) {
+    const { result, shortfalls } = await Stage.run(say, (stage) => play(stage, plan));
+    scenarios += result.figures["scenarios"] ?? 0;
+    wrong.push(...shortfalls);
+  }
+  const figures = {
+    clients: registering.length + WATCH_CLIENTS.length,
+    scenarios,
+    wrong: wrong.length,
+  };
+  return runOf("clients", figures, wrong);
+}
+
+function fullPlans(registering: readonly RegistrationClient[]): Plan[] {
+  return [
+    ...Object.entries(FAULTS).map(([name, fault]) => ({
+      name,
+      fault,
+      scenarios: () => [...registrationFaults(registering), ...watchFaults()],
+    })),
+    { name: "no fault", fault: () => undefined, scenarios: () => registrationEvents(registering) },
+    LAGGING,
+  ];
+}
+
+/** A graceful restart is the only fault that drains need not wait 30 s for. */
+function smallPlan(registering: readonly RegistrationClient[]): Plan {
+  return {
+    name: "restart",
+    fault: (round) => FAULTS["restart"]?.(round),
+    scenarios: () => [
+      ...registrationFaults(registering, ["drain"]),
+      ...registrationEvents(registering, ["aborted-takeover", "namespace"]),
+      ...watchFaults(["drain"]),
+    ],
+  };
+}
+
+const LAGGING: Plan = {
+  name: "lag",
+  fault: ({ others }) => Promise.all(others.map((replica) => replica.kill())),
+  scenarios({ victim, others }) {
+    let returned: Promise<unknown> | undefined;
+    // The scenarios observe for the same number of requests, so the first one to finish ends the fault for all.
+    return laggingReplica(() => {
+      victim.heal();
+      returned ??= Promise.all(others.map((replica) => replica.restart()));
+      return returned;
+    });
+  },
+};
+
+async function play(stage: Stage, plan: Plan): Promise<Run> {
+  const round = await Round.start(stage);
+  const scenarios = plan.scenarios(round);
+  const wrong: string[] = [];
+  const attempt = async <T>(
+    { name }: Scenario,
+    phase: () => Promise<T>,
+  ): Promise<T | undefined> => {
+    try {
+      return await phase();
+    } catch (error) {
+      wrong.push(`${plan.name}: ${name}: ${error instanceof Error ? error.message : error}`);
+      return undefined;
+    }
+  };
+  const prepared = await Promise.all(
+    scenarios.map((one) => attempt(one, () => one.prepare(round))),
+  );
+  const inAll = (phase: (one: Prepared) => Promise<unknown> | undefined) =>
+    Promise.all(
+      scenarios.map((one, i) => attempt(one, async () => prepared[i] && phase(prepared[i]))),
+    );
+  await inAll((one) => one.justBefore?.());
+  stage.note(`${plan.name}: ${scenarios.length} scenarios are prepared`);
+  const fault = Promise.resolve(plan.fault(round));
+  await Promise.all([fault, inAll((one) => one.after())]);
+  stage.note(`${plan.name}: ${wrong.length} wrong`);
+  return runOf(plan.name, { scenarios: scenarios.length }, wrong);
+}

@@ -1,0 +1,35 @@
+// See library.ts.
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+
+	"weir.dev/mesh"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	port, _ := strconv.Atoi(os.Args[4])
+	registration, err := mesh.Register(ctx, mesh.Instance{Namespace: os.Args[1], Service: os.Args[2], ID: os.Args[3], Port: port})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go func() {
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			registration.SetHealthy(lines.Text() == "healthy")
+		}
+	}()
+	fmt.Println("registered")
+	<-ctx.Done()
+	if err := registration.Close(context.Background()); err != nil {
+		log.Print(err)
+	}
+}

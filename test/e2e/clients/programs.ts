@@ -1,0 +1,170 @@
+/** The clients under test, and the commands that start them. */
+import { createHash } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from "node:fs";
+import { tmpdir, userInfo } from "node:os";
+import { join } from "node:path";
+import { repositoryFile } from "../../support/docs/text-fences.ts";
+import { runIn } from "../../support/programs/npm.ts";
+import { MAIN as WEIR } from "../../support/programs/weir-process.ts";
+import { buildGo } from "../harness/grpc-programs.ts";
+
+const DRIVERS = repositoryFile("test/e2e/clients/drivers");
+const BUILDS = join(tmpdir(), `weir-clients-${userInfo().uid}`);
+
+export interface Registrant {
+  readonly namespace: string;
+  readonly service: string;
+  readonly id: string;
+  readonly port: number;
+}
+
+export interface RegistrationClient {
+  readonly name: string;
+  /** `weir register` stands beside a server that it does not control. It neither drains nor reports health, and exits after a takeover. */
+  readonly isInApplication: boolean;
+  command(registrant: Registrant, replicas: string): readonly string[];
+}
+
+export interface WatchClient {
+  readonly name: string;
+  /** Starts an HTTP proxy for `service`, which is `NAMESPACE/NAME`. */
+  command(service: string, port: number, replicas: readonly string[]): readonly string[];
+}
+
+export const WATCH_CLIENTS: readonly WatchClient[] = [
+  {
+    name: "agent",
+    command: (_, port, replicas) => [
+      ...[process.execPath, WEIR, "agent", "--id", `agent-${port}`, "--state-dir", `agent-${port}`],
+      ...[
+        "--listen",
+        `127.0.0.1:${port}`,
+        "--admin",
+        "127.0.0.1:0",
+        "--control-plane",
+        replicas.join(),
+      ],
+    ],
+  },
+  {
+    name: "example",
+    command: (service, port, replicas) => [
+      process.execPath,
+      repositoryFile("examples/agent/agent.mjs"),
+      service,
+      `${port}`,
+      ...replicas,
+    ],
+  },
+];
+
+/** @throws Error if Python, Go or Maven is missing, or cannot reach its packages */
+export async function registrationClients(): Promise<RegistrationClient[]> {
+  const [python, go, java] = await Promise.all([
+    pythonPackage(),
+    buildGo(join(DRIVERS, "go"), "registration-driver"),
+    javaExample(),
+  ]);
+  const classPath = join(java, "target/classes:") + join(java, "target/dependency/*");
+  const drivers = {
+    library: [process.execPath, join(DRIVERS, "library.ts")],
+    python: [`PYTHONPATH=${python}`, "python3", join(DRIVERS, "driver.py")],
+    go: [go],
+    // The optimising compiler would only take CPU time from the replicas.
+    java: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", classPath, "Driver"],
+  };
+  return [
+    ...Object.entries(drivers).map(
+      ([name, program]): RegistrationClient => ({
+        name,
+        isInApplication: true,
+        command: ({ namespace, service, id, port }, replicas) => [
+          "env",
+          `WEIR_CONTROL_PLANE=${replicas}`,
+          ...program,
+          namespace,
+          service,
+          id,
+          `${port}`,
+        ],
+      }),
+    ),
+    {
+      name: "command",
+      isInApplication: false,
+      command: ({ namespace, service, id, port }, replicas) => [
+        ...[process.execPath, WEIR, "register", `${namespace}/${service}`, `127.0.0.1:${port}`],
+        ...["--id", id, "--server", replicas],
+      ],
+    },
+  ];
+}
+
+/** Installs the package with its dependencies. @returns the folder for PYTHONPATH */
+export async function pythonPackage(): Promise<string> {
+  const version = await runIn(tmpdir(), "python3", ["--version"]);
+  return built(`python-${version.replace(/\D/g, "")}`, ["clients/python"], (folder) =>
+    runIn(folder, "python3", [
+      "-m",
+      "pip",
+      "install",
+      "--quiet",
+      "--target",
+      ".",
+      repositoryFile("clients/python"),
+    ]),
+  );
+}
+
+function javaExample(): Promise<string> {
+  const sources = ["examples/clients/java/src", "proto/weir/v1", "test/e2e/clients/drivers"];
+  return built("java", sources, (folder) => {
+    for (const name of ["src", "pom.xml"])
+      cpSync(repositoryFile(`examples/clients/java/${name}`), join(folder, name), {
+        recursive: true,
+      });
+    cpSync(join(DRIVERS, "Driver.java"), join(folder, "src/main/java/Driver.java"));
+    return runIn(folder, "mvn", [
+      "-q",
+      "-B",
+      `-Dprotos=${repositoryFile("proto")}`,
+      "compile",
+      "dependency:copy-dependencies",
+    ]);
+  });
+}
+
+/** Keeps a build until its sources change. It is made in a folder of its own, because two runs may build at the same time. */
+async function built(
+  name: string,
+  sources: readonly string[],
+  build: (folder: string) => Promise<unknown>,
+): Promise<string> {
+  const hash = createHash("sha256");
+  for (const source of sources)
+    for (const file of readdirSync(repositoryFile(source), {
+      recursive: true,
+      withFileTypes: true,
+    }))
+      if (file.isFile()) hash.update(readFileSync(join(file.parentPath, file.name)));
+  const folder = join(BUILDS, `${name}-${hash.digest("hex").slice(0, 16)}`);
+  if (existsSync(folder)) return folder;
+  mkdirSync(BUILDS, { recursive: true, mode: 0o700 });
+  const unfinished = mkdtempSync(join(BUILDS, "unfinished-"));
+  try {
+    await build(unfinished);
+    if (!existsSync(folder)) renameSync(unfinished, folder);
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return folder;
+}

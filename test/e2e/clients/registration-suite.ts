@@ -1,0 +1,289 @@
+/** What every registration client must do. An agent sends requests to the client's service throughout, and none may fail. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { EndpointState } from "../../../src/gen/weir/v1/types.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { startAgent } from "../harness/agents.ts";
+import type { Started } from "../harness/stage.ts";
+import type { RegistrationClient } from "./programs.ts";
+import type { Prepared, Round, Scenario } from "./round.ts";
+import { Backend, Load } from "./traffic.ts";
+
+/** A client that had stopped renewing would lose its lease of 15 s within this time. */
+const BEYOND_LEASE_MS = 20_000;
+
+/** Longer than the 5 s after which a client renews, or asks for its id again. */
+const BEYOND_RETRY_MS = 7_000;
+
+const POLL = { intervalMs: 250 };
+
+const callers = new WeakMap<Round, Promise<number>>();
+
+/** One client with a service of its own, in which a second instance can take all requests. */
+class Subject {
+  readonly round: Round;
+  readonly client: RegistrationClient;
+  readonly backend: Backend;
+  readonly load: Load;
+  hasExited = false;
+  #program: Started | undefined;
+
+  private constructor(round: Round, client: RegistrationClient, backend: Backend, load: Load) {
+    this.round = round;
+    this.client = client;
+    this.backend = backend;
+    this.load = load;
+  }
+
+  static async create(round: Round, client: RegistrationClient, step: string): Promise<Subject> {
+    const name = {
+      namespace: step === "namespace" ? "shop" : "default",
+      service: `${client.name}-${step}`,
+    };
+    const steady = await Backend.start(round.stage, { ...name, id: "steady" });
+    await round.register(steady);
+    const backend = await Backend.start(round.stage, { ...name, id: "own" });
+    const load = new Load(round.stage, await callerOf(round), backend);
+    // Otherwise the agent could subscribe at the moment of the fault.
+    await steady.getsRequests();
+    return new Subject(round, client, backend, load);
+  }
+
+  async start(): Promise<void> {
+    const { round, client, backend } = this;
+    const replicas = await round.addressesStartingAt(round.victim);
+    const program = round.stage.foreign(backend.service, client.command(backend, replicas.join()));
+    this.#program = program;
+    void program.exited.then(() => {
+      this.hasExited = true;
+      if (client.isInApplication) backend.kill();
+      else backend.stop();
+    });
+    await this.logs(/registered/);
+    await backend.getsRequests();
+  }
+
+  logs(pattern: RegExp): Promise<unknown> {
+    const path = this.#program?.logPath ?? "";
+    return waitUntil(
+      `the client logs ${pattern}`,
+      () => pattern.test(readFileSync(path, "utf8")),
+      POLL,
+    );
+  }
+
+  reportHealth(health: "healthy" | "unhealthy"): void {
+    this.#program?.child.stdin?.write(`${health}\n`);
+  }
+
+  terminate(): void {
+    this.#program?.signal("SIGTERM");
+  }
+
+  async state(): Promise<number | undefined> {
+    return (await this.round.viewOf(this.backend))?.state;
+  }
+
+  becomes(what: string, ...states: readonly (number | undefined)[]): Promise<unknown> {
+    return waitUntil(
+      `the instance is ${what}`,
+      async () => states.includes(await this.state()),
+      POLL,
+    );
+  }
+
+  async exits(): Promise<void> {
+    await waitUntil("the client exits", () => this.hasExited);
+  }
+
+  /** A deregistration that only the victim has received leaves the instance drained at the other replicas. */
+  async leavesDespiteFault(): Promise<void> {
+    await this.exits();
+    await this.becomes("out of service", undefined, EndpointState.ENDPOINT_STATE_DRAINING);
+    await this.load.end();
+  }
+}
+
+type Step = (subject: Subject) => Promise<Prepared>;
+
+/** The steps of a client's life at which its replica fails. */
+const STEPS: Record<string, Step> = {
+  start: async (subject) => ({
+    after: async () => {
+      await subject.start();
+      await subject.load.end();
+    },
+  }),
+
+  async renewal(subject) {
+    await subject.start();
+    return {
+      async after() {
+        for (
+          const endMs = performance.now() + BEYOND_LEASE_MS;
+          performance.now() < endMs;
+          await delay(500)
+        )
+          assert.notEqual(await subject.state(), undefined, "the instance was removed");
+        await subject.becomes("healthy", EndpointState.ENDPOINT_STATE_HEALTHY);
+        // Only a client that has found a working replica can learn of its eviction.
+        await subject.round.evict(subject.backend);
+        await subject.logs(/evicted/);
+        await subject.load.end();
+      },
+    };
+  },
+
+  async health(subject) {
+    await subject.start();
+    return {
+      async after() {
+        subject.reportHealth("unhealthy");
+        await subject.becomes("unhealthy", EndpointState.ENDPOINT_STATE_UNHEALTHY);
+        await subject.load.leaves(subject.backend);
+        subject.reportHealth("healthy");
+        await subject.backend.getsRequests();
+        await subject.load.end();
+      },
+    };
+  },
+
+  async stop(subject) {
+    await subject.start();
+    return {
+      async after() {
+        subject.terminate();
+        await subject.leavesDespiteFault();
+      },
+    };
+  },
+
+  async drain(subject) {
+    await subject.start();
+    let complete = (): void => undefined;
+    return {
+      async justBefore() {
+        complete = await subject.backend.holdRequest();
+        subject.terminate();
+        await subject.becomes("draining", EndpointState.ENDPOINT_STATE_DRAINING);
+      },
+      async after() {
+        await delay(3_000);
+        assert(!subject.hasExited, "the client exited during a request");
+        complete();
+        await subject.leavesDespiteFault();
+      },
+    };
+  },
+};
+
+/** Events that need no fault. */
+const EVENTS: Record<string, (subject: Subject) => Promise<void>> = {
+  async takeover(subject) {
+    const { round, backend, load } = subject;
+    const successor = await takeOver(subject);
+    await delay(BEYOND_RETRY_MS);
+    subject.terminate();
+    await subject.exits();
+    const view = await round.viewOf(backend);
+    assert.equal(view?.instance?.ports[0]?.port, successor.port, "the successor lost its id");
+    assert(!view.draining, "the successor was drained");
+    await load.end();
+  },
+
+  async "aborted-takeover"(subject) {
+    const successor = await takeOver(subject);
+    await delay(BEYOND_RETRY_MS);
+    await subject.round.deregister(successor);
+    await subject.backend.getsRequests();
+    await leavesCleanly(subject);
+  },
+
+  async eviction(subject) {
+    await subject.load.end();
+    await subject.round.evict(subject.backend);
+    await delay(BEYOND_RETRY_MS);
+    await subject.logs(/evicted/);
+    assert.equal(await subject.state(), undefined, "the instance returned");
+    subject.terminate();
+    await subject.exits();
+  },
+
+  namespace: leavesCleanly,
+};
+
+const NEEDS_APPLICATION = ["health", "drain", "aborted-takeover"];
+
+async function takeOver({ round, backend, load }: Subject): Promise<Backend> {
+  const successor = await Backend.start(round.stage, backend);
+  await round.register(successor, { registrationId: "successor" });
+  await successor.getsRequests();
+  await load.leaves(backend);
+  return successor;
+}
+
+async function leavesCleanly(subject: Subject): Promise<void> {
+  subject.terminate();
+  await subject.exits();
+  await waitUntil("the instance is removed", async () => (await subject.state()) === undefined, {
+    timeoutMs: 10_000,
+  });
+  await subject.load.end();
+}
+
+/** @param steps the names of the steps to test; by default all */
+export function registrationFaults(
+  clients: readonly RegistrationClient[],
+  steps = Object.keys(STEPS),
+): Scenario[] {
+  return scenariosOf(
+    clients,
+    Object.entries(STEPS).filter(([name]) => steps.includes(name)),
+  );
+}
+
+/** @param events the names of the events to test; by default all */
+export function registrationEvents(
+  clients: readonly RegistrationClient[],
+  events = Object.keys(EVENTS),
+): Scenario[] {
+  const steps = Object.entries(EVENTS)
+    .filter(([name]) => events.includes(name))
+    .map(([name, event]): [string, Step] => [
+      name,
+      async (subject) => {
+        await subject.start();
+        return { after: () => event(subject) };
+      },
+    ]);
+  return scenariosOf(clients, steps);
+}
+
+function scenariosOf(
+  clients: readonly RegistrationClient[],
+  steps: readonly [string, Step][],
+): Scenario[] {
+  return clients.flatMap((client) =>
+    steps
+      .filter(([name]) => client.isInApplication || !NEEDS_APPLICATION.includes(name))
+      .map(([name, step]) => ({
+        name: `${client.name}, ${name}`,
+        prepare: async (round) => step(await Subject.create(round, client, name)),
+      })),
+  );
+}
+
+/** One agent calls all services of a round. @returns its port */
+function callerOf(round: Round): Promise<number> {
+  const start = async (): Promise<number> => {
+    const { origin } = await startAgent(round.stage, {
+      id: "caller",
+      controlPlane: round.witness.address,
+    });
+    return Number(new URL(origin).port);
+  };
+  const caller = callers.get(round) ?? start();
+  callers.set(round, caller);
+  return caller;
+}

@@ -1,0 +1,141 @@
+/** One cluster, in which many scenarios meet the same fault at the same moment. */
+import { once } from "node:events";
+import { connect, createServer, type Socket } from "node:net";
+import type {
+  DrainResponse,
+  InstanceView,
+  ListInstancesResponse,
+} from "../../../src/gen/weir/v1/registry.ts";
+import { Instance } from "../../../src/gen/weir/v1/types.ts";
+import { freePort } from "../../support/harness/free-port.ts";
+import { type Replica, startCluster, waitUntilAllSettled } from "../harness/cluster.ts";
+import { answer } from "../harness/control-plane.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Registrant } from "./programs.ts";
+
+/** A scenario that has reached the step at which the fault occurs. */
+export interface Prepared {
+  /** For a step that lasts only a moment. It runs when all scenarios are prepared. */
+  justBefore?(): Promise<unknown>;
+  after(): Promise<unknown>;
+}
+
+export interface Scenario {
+  readonly name: string;
+  /** Each phase throws if the client breaks the contract. */
+  prepare(round: Round): Promise<Prepared>;
+}
+
+export class Round {
+  readonly stage: Stage;
+  /** The replica that suffers the fault. */
+  readonly victim: Replica;
+  /** The replica through which the scenarios act and observe. */
+  readonly witness: Replica;
+  readonly others: readonly Replica[];
+
+  private constructor(stage: Stage, [victim, ...others]: readonly Replica[]) {
+    const [witness] = others;
+    if (victim === undefined || witness === undefined)
+      throw new Error("a round needs several replicas");
+    this.stage = stage;
+    this.victim = victim;
+    this.witness = witness;
+    this.others = others;
+  }
+
+  static async start(stage: Stage): Promise<Round> {
+    const { replicas } = await startCluster(stage, { settleAfter: "2s" });
+    await waitUntilAllSettled(replicas);
+    return new Round(stage, replicas);
+  }
+
+  /**
+   * Returns an address for each replica. Clients choose their replica at random, so the other addresses close all connections until
+   * the client has tried `first`.
+   */
+  addressesStartingAt(first: Replica): Promise<string[]> {
+    let hasTried = false;
+    const replicas = [this.victim, ...this.others];
+    return Promise.all(
+      replicas.map((replica) =>
+        this.#relay(replica, () => {
+          hasTried ||= replica === first;
+          return hasTried;
+        }),
+      ),
+    );
+  }
+
+  /** Registers an instance that needs no renewal during the round. */
+  async register(
+    { namespace, service, id, port }: Registrant,
+    more: Partial<Instance> = {},
+  ): Promise<void> {
+    const instance: Instance = {
+      ...Instance.decode(new Uint8Array()),
+      namespace,
+      service,
+      id,
+      address: { target: { $case: "ip", value: "127.0.0.1" } },
+      ports: [{ name: "http", port, protocol: 0 }],
+      lease: { seconds: 300n, nanos: 0 },
+      ...more,
+    };
+    const request = { instance, serviceDefaults: undefined, leaseToken: Buffer.alloc(0) };
+    await answer((done) => this.witness.registry.register(request, done));
+  }
+
+  async deregister(registrant: Registrant): Promise<void> {
+    await answer((done) => this.witness.registry.deregister({ lease: leaseOf(registrant) }, done));
+  }
+
+  async evict(registrant: Registrant): Promise<void> {
+    await answer((done) => this.witness.admin.evict({ lease: leaseOf(registrant) }, done));
+  }
+
+  drain(registrant: Registrant, seconds: number): Promise<DrainResponse> {
+    const request = {
+      lease: leaseOf(registrant),
+      deadline: { seconds: BigInt(seconds), nanos: 0 },
+    };
+    return answer((done) => this.witness.registry.drain(request, done));
+  }
+
+  async viewOf(
+    { namespace, service, id }: Registrant,
+    at = this.witness,
+  ): Promise<InstanceView | undefined> {
+    const request = { namespace, service, metadata: new Map(), pageSize: 0, pageToken: "" };
+    const { instances } = await answer<ListInstancesResponse>((done) =>
+      at.registry.listInstances(request, done),
+    );
+    return instances.find(({ instance }) => instance?.id === id);
+  }
+
+  async #relay({ address }: Replica, admits: () => boolean): Promise<string> {
+    const sockets = new Set<Socket>();
+    const server = createServer((client) => {
+      if (!admits()) return void client.destroy();
+      const replica = connect(Number(address.split(":")[1]), "127.0.0.1");
+      for (const [from, to] of [
+        [client, replica],
+        [replica, client],
+      ] as const) {
+        sockets.add(from.setNoDelay());
+        from.on("error", () => to.destroy()).pipe(to);
+      }
+    });
+    const port = await freePort();
+    await once(server.listen(port, "127.0.0.1"), "listening");
+    this.stage.onClose(async () => {
+      for (const socket of sockets) socket.destroy();
+      await once(server.close(), "close");
+    });
+    return `127.0.0.1:${port}`;
+  }
+}
+
+function leaseOf({ namespace, service, id }: Registrant) {
+  return { namespace, service, instanceId: id, registrationId: "" };
+}

@@ -1,0 +1,114 @@
+/** The servers behind the registrations, and the requests that they get. */
+import { once } from "node:events";
+import { createServer, type Server, type ServerResponse } from "node:http";
+import { freePort } from "../../support/harness/free-port.ts";
+import { waitUntil } from "../../support/harness/wait-until.ts";
+import { ask } from "../../support/proxy/http-client.ts";
+import type { Stage } from "../harness/stage.ts";
+import type { Registrant } from "./programs.ts";
+
+/** Requests overlap, so that a server that stops without a drain breaks one. */
+const RESPONSE_MS = 300;
+const REQUEST_INTERVAL_MS = 150;
+
+export class Backend implements Registrant {
+  readonly namespace: string;
+  readonly service: string;
+  readonly id: string;
+  readonly port: number;
+  requestCount = 0;
+  readonly #server: Server;
+  #hold: ((response: ServerResponse) => void) | undefined;
+
+  private constructor({ namespace, service, id, port }: Registrant) {
+    this.namespace = namespace;
+    this.service = service;
+    this.id = id;
+    this.port = port;
+    this.#server = createServer((_, response) => {
+      this.requestCount++;
+      response.setHeader("connection", "close");
+      if (this.#hold === undefined) setTimeout(() => response.end(), RESPONSE_MS);
+      else this.#hold(response);
+      this.#hold = undefined;
+    });
+  }
+
+  static async start(stage: Stage, name: Omit<Registrant, "port">): Promise<Backend> {
+    const backend = new Backend({ ...name, port: await freePort() });
+    await once(backend.#server.listen(backend.port, "127.0.0.1"), "listening");
+    stage.onClose(() => void backend.kill());
+    return backend;
+  }
+
+  async getsRequests(): Promise<void> {
+    const before = this.requestCount;
+    await waitUntil(`${this.id} gets requests`, () => this.requestCount > before);
+  }
+
+  /** Keeps the next request open. @returns a function that completes it */
+  async holdRequest(): Promise<() => void> {
+    let held: ServerResponse | undefined;
+    this.#hold = (response) => {
+      held = response;
+    };
+    const response = await waitUntil(`${this.id} gets a request`, () => held);
+    return () => void response.end();
+  }
+
+  /** Accepts no more connections, and completes the open requests. */
+  stop(): void {
+    this.#server.close();
+  }
+
+  /** Breaks the open requests, as the end of its process would. */
+  kill(): void {
+    this.#server.close().closeAllConnections();
+  }
+}
+
+/** Sends POST requests, which no proxy may repeat, to one service. */
+export class Load {
+  sentCount = 0;
+  readonly #failures: string[] = [];
+  readonly #open = new Set<Promise<unknown>>();
+  readonly #timer: NodeJS.Timeout;
+
+  constructor(stage: Stage, proxyPort: number, { namespace, service }: Registrant) {
+    const asked = { method: "POST", body: "x", headers: { host: `${service}.${namespace}.weir` } };
+    this.#timer = setInterval(() => {
+      this.sentCount++;
+      const request = ask({ port: proxyPort }, asked)
+        .then(({ status, body }) => status === 200 || this.#failures.push(`${status} ${body}`))
+        .catch((error: unknown) => this.#failures.push(String(error)))
+        .finally(() => this.#open.delete(request));
+      this.#open.add(request);
+    }, REQUEST_INTERVAL_MS);
+    stage.onClose(() => void clearInterval(this.#timer));
+  }
+
+  /** Waits until none of the next 20 requests has reached any of the backends. */
+  async leaves(...backends: readonly Backend[]): Promise<void> {
+    const ids = backends.map(({ id }) => id).join(", ");
+    await waitUntil(
+      `requests leave ${ids}`,
+      async () => (await this.reached(20, backends)).length === 0,
+    );
+  }
+
+  /** Returns the ids of the backends that some of the next requests reach. */
+  async reached(count: number, backends: readonly Backend[]): Promise<string[]> {
+    const [until, before] = [this.sentCount + count, backends.map((one) => one.requestCount)];
+    await waitUntil("the requests are sent", () => this.sentCount >= until);
+    return backends.filter((one, i) => one.requestCount !== before[i]).map(({ id }) => id);
+  }
+
+  /** @throws Error if a request has failed */
+  async end(): Promise<void> {
+    clearInterval(this.#timer);
+    await waitUntil("the last requests end", () => this.#open.size === 0);
+    const [first] = this.#failures;
+    if (first !== undefined)
+      throw new Error(`${this.#failures.length} of ${this.sentCount} requests failed: ${first}`);
+  }
+}
