@@ -139,7 +139,9 @@ export function assemble(
   const reconnectedAtMs = clock.nowMs() + (options.settleAfterMs ?? DEFAULT_SETTLE_AFTER_MS);
   const hasKnownAll = (): boolean =>
     discovery.isSettled || (discovery.isRestored && clock.nowMs() >= reconnectedAtMs);
-  const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll });
+  const silentMsOf = (id: string): number =>
+    cluster?.list().find(({ origin }) => origin.replicaId === id)?.silentMs ?? 0;
+  const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll, silentMsOf });
   const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
   followResources(delivery, weights);

@@ -102,6 +102,19 @@ test("changes that never arrive count as lost after 30 s", async () => {
   expect([early.lists, late.lists]).toEqual([[], ["ab"]]);
 });
 
+test("the majority accepts a cursor of a replica that has been silent for 30 s", async () => {
+  const { cluster, one, two } = await settledPair();
+  cluster.replica("three");
+  await cluster.pass(5_000, 100);
+  cluster.network.partition(["one"], ["two", "three"]);
+  register(one, "c");
+  const { cursor } = simpleAgent(one);
+  await cluster.pass(31_000, 100);
+  const moved = simpleAgent(two, cursor);
+  await cluster.pass(3_000, 100);
+  expect(moved.lists).toEqual(["ab"]);
+});
+
 test("a drain waits for the list's confirmation and for busy requests", async () => {
   const { cluster, one } = await settledPair();
   const agent = simpleAgent(one);

@@ -14,6 +14,8 @@ export interface ReplicaFreshness {
   /** Whether it is settled, and not partitioned from the cluster. */
   readonly isComplete: boolean;
   readonly positions: readonly OriginPosition[];
+  /** How long another replica has not been heard; 0 for an unknown one. */
+  readonly silentMsOf: (replicaId: string) => number;
 }
 
 /** Decides whether a replica's lists may replace those that a client in simple mode received elsewhere. */
@@ -41,7 +43,11 @@ export class SimpleAdmission {
     if (this.#behindSinceMs.size >= MAX_REMEMBERED) this.#behindSinceMs.clear();
     this.#behindSinceMs.set(key, sinceMs);
     // The changes are stuck at a failed replica. Further waiting would keep all of the cluster's newer changes from the client.
-    const isLost = replica.isComplete && nowMs - sinceMs >= GIVE_UP_MS;
+    const silentMs =
+      behind.length === 0
+        ? 0
+        : Math.min(...behind.map(({ replicaId }) => replica.silentMsOf(replicaId)));
+    const isLost = replica.isComplete && Math.max(nowMs - sinceMs, silentMs) >= GIVE_UP_MS;
     return isLost ? undefined : keepYourLists("lacks changes that the client has seen");
   }
 }

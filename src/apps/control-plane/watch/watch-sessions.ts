@@ -45,6 +45,8 @@ export interface WatchSessionsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
   readonly discovery: FollowedServices;
+  /** How long another replica has not been heard; 0 for an unknown one. */
+  readonly silentMsOf: (replicaId: string) => number;
   /** Whether this replica has known all instances at some time since its start. */
   readonly hasKnownAll: () => boolean;
   readonly encoder: UpdateEncoder;
@@ -231,13 +233,14 @@ export class WatchSessions implements Follower {
 
   /** A simple client cannot merge, so it gets either lists that are at least as new as its own, or none. */
   async #admitSimple(watcher: Watcher, held: DeferredSubscriptions): Promise<void> {
-    const { clock, discovery, whenCaughtUp, positions, hasKnownAll } = this.#options;
+    const { clock, discovery, whenCaughtUp, positions, hasKnownAll, silentMsOf } = this.#options;
     const { seen = [] } = watcher.hello;
     const isCaughtUp = (await whenCaughtUp?.(seen, CATCH_UP_MS)) ?? true;
     const freshness = {
       hasKnownAll: hasKnownAll(),
       isComplete: discovery.isComplete,
       isCaughtUp,
+      silentMsOf,
       positions: positions?.() ?? [],
     };
     const refusal = this.#simple.refusal(seen, freshness, clock.nowMs());
