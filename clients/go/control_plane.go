@@ -154,7 +154,7 @@ func (p *ControlPlane) credentials() (credentials.TransportCredentials, error) {
 
 func (p *ControlPlane) token() (string, error) {
 	if p.TokenFile == "" {
-		return p.Token, nil
+		return strings.TrimSpace(p.Token), nil
 	}
 	content, err := os.ReadFile(p.TokenFile)
 	return strings.TrimSpace(string(content)), err
@@ -196,7 +196,7 @@ func (c *connection) open(address string) error {
 		return err
 	}
 	c.client, err = grpc.NewClient("dns:///"+address, grpc.WithTransportCredentials(transport),
-		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithDisableServiceConfig())
+		grpc.WithDefaultServiceConfig(serviceConfig), grpc.WithDisableServiceConfig(), grpc.WithNoProxy())
 	return err
 }
 

@@ -109,7 +109,7 @@ func Register(ctx context.Context, instance Instance) (*Registration, error) {
 	}
 	r := &Registration{
 		plane:        &plane,
-		log:          cmp.Or(instance.Logger, slog.Default()).With("service", message.Service, "instance", message.Id),
+		log:          cmp.Or(instance.Logger, slog.Default()).With("service", cmp.Or(message.Namespace, "default")+"/"+message.Service, "instance", message.Id),
 		wake:         make(chan struct{}, 1),
 		stop:         make(chan struct{}),
 		stopped:      make(chan struct{}),
@@ -231,6 +231,9 @@ func (r *Registration) register(ctx context.Context) (time.Duration, *Error) {
 			wait = nextReplicaDelay
 		}
 	}
+	if status := r.Status(); status == Away || status == Superseded {
+		r.log.Info("the instance is registered again")
+	}
 	var warnings []string
 	for _, warning := range grant.Warnings {
 		if !slices.Contains(r.Warnings(), warning.Message) {
@@ -282,6 +285,9 @@ func (i Instance) message(ctx context.Context, plane *ControlPlane) (*api.Instan
 	if protocol == 0 {
 		return nil, &Error{"INVALID_ARGUMENT", fmt.Sprintf("the protocol must be http1, http2, grpc or tcp, not %q", i.Protocol)}
 	}
+	if i.Port < 1 || i.Port > 65535 {
+		return nil, &Error{"INVALID_ARGUMENT", fmt.Sprintf("the port must be from 1 to 65535, not %d", i.Port)}
+	}
 	if i.Address == "" {
 		var err error
 		if i.Address, err = plane.ownAddress(ctx); err != nil {
@@ -292,10 +298,14 @@ func (i Instance) message(ctx context.Context, plane *ControlPlane) (*api.Instan
 	if net.ParseIP(i.Address) == nil {
 		address.Target = &api.Address_Hostname{Hostname: i.Address}
 	}
+	id := fmt.Sprintf("%s:%d", i.Address, i.Port)
+	if strings.HasPrefix(id, ":") {
+		id = "0" + id // An id cannot start with the colon of "::1".
+	}
 	return &api.Instance{
 		Namespace:      cmp.Or(i.Namespace, os.Getenv("WEIR_NAMESPACE")),
 		Service:        i.Service,
-		Id:             cmp.Or(i.ID, fmt.Sprintf("%s:%d", i.Address, i.Port)),
+		Id:             cmp.Or(i.ID, id),
 		Address:        address,
 		Ports:          []*api.Port{{Port: uint32(i.Port), Protocol: api.Protocol(protocol)}},
 		Weight:         i.Weight,

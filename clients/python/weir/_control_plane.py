@@ -1,9 +1,12 @@
 """Connects to the replicas of a control plane."""
 
+import functools
+import importlib
 import ipaddress
 import os
 import re
 import socket
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -64,18 +67,24 @@ class ControlPlane:
 
     def __post_init__(self) -> None:
         if not self.addresses or not all(re.fullmatch(r"(\[.+\]|[^:,/]+):\d+", one) for one in self.addresses):
-            raise ValueError(f"addresses must be a list of HOST:PORT, not {self.addresses!r}")
+            raise RegistrationError(
+                "INVALID_ARGUMENT", f"addresses must be a list of HOST:PORT, not {self.addresses!r}"
+            )
         if self.identity and (self.ca_file or self.cert_file or self.server_name):
-            raise ValueError("identity cannot be combined with ca_file, cert_file or server_name")
+            raise RegistrationError(
+                "INVALID_ARGUMENT", "identity cannot be combined with ca_file, cert_file or server_name"
+            )
         if bool(self.cert_file) != bool(self.key_file):
-            raise ValueError("cert_file and key_file must be set together")
+            raise RegistrationError("INVALID_ARGUMENT", "cert_file and key_file must be set together")
         if (self.cert_file or self.server_name) and not self.ca_file:
-            raise ValueError("cert_file and server_name need TLS; set ca_file")
+            raise RegistrationError("INVALID_ARGUMENT", "cert_file and server_name need TLS; set ca_file")
         if self.token and self.token_file:
-            raise ValueError("set either token or token_file")
+            raise RegistrationError("INVALID_ARGUMENT", "set either token or token_file")
         may_send_token = self.identity or self.ca_file or self.insecure or all(map(_is_loopback, self.addresses))
         if (self.token or self.token_file) and not may_send_token:
-            raise ValueError("the token would cross the network without TLS; set ca_file, or insecure=True")
+            raise RegistrationError(
+                "INVALID_ARGUMENT", "the token would cross the network without TLS; set ca_file, or insecure=True"
+            )
 
 
 class Connection:
@@ -91,7 +100,7 @@ class Connection:
         try:
             self._channel = self._channel or _open_channel(self._settings, address)
             token_file = self._settings.token_file
-            token = Path(token_file).read_text().strip() if token_file else self._settings.token
+            token = (Path(token_file).read_text() if token_file else self._settings.token or "").strip()
             metadata = (("authorization", f"Bearer {token}"),) if token else ()
             invoke: grpc.UnaryUnaryMultiCallable[bytes, bytes]
             invoke = self._channel.unary_unary(f"/weir.v1.RegistryService/{method}")
@@ -129,8 +138,11 @@ def own_address(control_plane: ControlPlane) -> str:
 
 
 def _open_channel(settings: ControlPlane, address: str) -> grpc.Channel:
+    _cooperate_with_gevent()
     # A shared subchannel would keep a frozen connection, and its reconnect backoff.
     options = [("grpc.use_local_subchannel_pool", 1), ("grpc.service_config", _SERVICE_CONFIG)]
+    # An application's http_proxy is for the internet, and often is a Weir agent.
+    options.append(("grpc.enable_http_proxy", 0))
     files, name = [settings.ca_file, settings.key_file, settings.cert_file], settings.server_name
     if settings.identity:
         files = [os.path.join(settings.identity, f"{part}.pem") for part in ("ca", "key", "cert")]
@@ -141,6 +153,14 @@ def _open_channel(settings: ControlPlane, address: str) -> grpc.Channel:
     if name:
         options.append(("grpc.ssl_target_name_override", name))
     return grpc.secure_channel(f"dns:///{address}", grpc.ssl_channel_credentials(ca, key, cert), options)
+
+
+@functools.cache
+def _cooperate_with_gevent() -> None:
+    """Without this, a blocking call would stall the very requests that a drain waits for."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is not None and monkey.is_module_patched("threading"):
+        importlib.import_module("grpc.experimental.gevent").init_gevent()
 
 
 def _reason_of(error: grpc.RpcError) -> str:

@@ -4,6 +4,7 @@ import ipaddress
 import logging
 import os
 import random
+import re
 import signal
 import threading
 import time
@@ -49,11 +50,26 @@ def register(
     to WEIR_NAMESPACE. Raises RegistrationError if the instance is refused, or not accepted within `timeout` seconds.
     """
     control_plane = control_plane or ControlPlane.from_environment()
+    labels = [text for label in (metadata or {}).items() for text in label]
+    for is_valid, problem in (
+        (isinstance(control_plane, ControlPlane), "control_plane must be a weir.ControlPlane"),
+        (_is_between(port, 1, 65535), f"port must be an integer from 1 to 65535, not {port!r}"),
+        (_is_between(weight, 0, 10000), f"weight must be an integer from 0 to 10000, not {weight!r}"),
+        (_is_between(priority, 0, 127), f"priority must be an integer from 0 to 127, not {priority!r}"),
+        (
+            protocol in ("http1", "http2", "grpc", "tcp"),
+            f"protocol must be http1, http2, grpc or tcp, not {protocol!r}",
+        ),
+        (all(isinstance(text, str) for text in labels), "the keys and values of metadata must be strings"),
+        (isinstance(timeout, int | float), f"timeout must be a number of seconds, not {timeout!r}"),
+    ):
+        if not is_valid:
+            raise RegistrationError("INVALID_ARGUMENT", problem)
     address = address or own_address(control_plane)
     instance = types.Instance(
         namespace=namespace or os.environ.get("WEIR_NAMESPACE", ""),
         service=service,
-        id=id or f"{address}:{port}",
+        id=id or re.sub("^:", "0:", f"{address}:{port}"),  # An id cannot start with the colon of "::1".
         address=_address_of(address),
         ports=[types.Port(port=port, protocol=f"PROTOCOL_{protocol.upper()}")],
         weight=weight,
@@ -97,6 +113,7 @@ class Registration:
         self._must_register = True
         self._first_sent_at = time.monotonic()
         self._is_stopped = False
+        self._process_id = os.getpid()
         self._wake = threading.Event()
         self._closing = threading.Lock()
         try:
@@ -127,6 +144,9 @@ class Registration:
 
         Returns True if all agents have confirmed that they no longer use the instance.
         """
+        # A forked worker that exits also leaves the `with` block of its parent.
+        if os.getpid() != self._process_id:
+            return False
         with self._closing:
             if self.status == "closed":
                 return False
@@ -195,6 +215,8 @@ class Registration:
             if message not in self.warnings:
                 _log.warning("%s: %s", self._name(), message)
         self.warnings = messages
+        if self.status != "registered":
+            _log.info("%s: registered", self._name())
         self.status = "registered"
         self._must_register = grant.partitioned
         if grant.partitioned:
@@ -282,7 +304,11 @@ class Registration:
         )
 
     def _name(self) -> str:
-        return f"{self._instance.service}/{self._instance.id}"
+        return f"{self._instance.namespace or 'default'}/{self._instance.service}/{self._instance.id}"
+
+
+def _is_between(value: object, least: int, most: int) -> bool:
+    return isinstance(value, int) and least <= value <= most
 
 
 def _address_of(host: str) -> types.Address:

@@ -158,6 +158,8 @@ function endedMessage(
     instance === undefined
       ? "the id is free now"
       : `registration ${instance.registrationId} at ${formatAddress(instance.address, instance.ports[0]?.port ?? 0)} holds the id now`;
+  if (reason === "superseded")
+    return `this registration of ${name} was superseded; ${by}; if both processes should run, give each its own id`;
   return `this registration of ${name} was ${reason} and cannot come back; ${by}; restart the process, or give it an id of its own`;
 }
 

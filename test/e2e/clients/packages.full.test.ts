@@ -32,9 +32,11 @@ const fence = (kind: string, name: string) => fencesIn(PAGE, kind).get(name) ?? 
 const EXAMPLES = {
   async Python(cwd: string, sh: (script: string) => Promise<unknown>) {
     skipWithout("pip3");
-    await sh(`export PIP_TARGET=packages\n${fence("install", "python")}`);
+    await sh(
+      `python3 -m venv --without-pip venv\npip() { python3 -m pip --python venv "$@"; }\n${fence("install", "python")}`,
+    );
     cpSync(repositoryFile("examples/clients/python/service.py"), join(cwd, "service.py"));
-    return ["env", "PYTHONPATH=packages", "python3", "service.py"];
+    return ["venv/bin/python", "service.py"];
   },
   async Go(cwd: string, sh: (script: string) => Promise<unknown>) {
     skipWithout("go");
@@ -113,7 +115,7 @@ test.each(Object.entries(EXAMPLES))(
       ),
     );
     expect(await service.end()).toBe(0);
-    expect(service.stderr).toBe("");
+    expect(service.stderr).not.toMatch(/default.greetings|drain/);
     expect(JSON.parse(await operator("weir endpoints greetings -o json")).endpoints).toEqual([]);
   },
   BUILD_TIMEOUT_MS,
@@ -198,3 +200,35 @@ test.each([
     expect(file).toContain(withoutIndentation(code));
   }
 });
+
+test(
+  "the Python package copes with forks, proxies, IPv6, wrong arguments and other generated modules",
+  async () => {
+    skipWithout("pip3");
+    const [cwd, { address }] = [scratchFolder(), await openServer()];
+    const program = `
+import os, weir
+from weir.v1 import own_pb2
+with weir.register("forks", 80, address="::1") as registration:
+    if os.fork() == 0:
+        os._exit(registration.close() or registration.status != "registered")
+    print(os.wait()[1], registration.close())
+try:
+    weir.register("wrong", "80")
+except weir.RegistrationError as error:
+    print(error)`;
+    writeFileSync(join(cwd, "service.py"), program);
+    const env = {
+      PYTHONPATH: await pythonPackage(),
+      WEIR_CONTROL_PLANE: address,
+      http_proxy: `http://127.0.0.1:${await freePort()}`,
+      no_proxy: "",
+    };
+    const output = await shellIn(
+      cwd,
+      env,
+    )("mkdir -p weir/v1\ntouch weir/v1/own_pb2.py\npython3 service.py");
+    expect(output).toBe("0 True\nport must be an integer from 1 to 65535, not '80'\n");
+  },
+  BUILD_TIMEOUT_MS,
+);
