@@ -43,40 +43,51 @@ export async function drainInstance(
 ): Promise<DrainReport | undefined> {
   const deadlineMs = clock.nowMs() + budgetMs;
   let report: DrainReport | undefined;
-  let others: ControlPlaneApi[] | undefined;
+  const others = new OtherReplicas(plane, openApi);
   for (let leftMs = budgetMs; leftMs > 0; leftMs = deadlineMs - clock.nowMs()) {
     const lease = leaseOf(plane, local);
     if (lease === undefined || !(await isConnected(plane, clock, leftMs))) break;
     const stepMs = report === undefined ? FIRST_STEP_MS : STEP_MS;
     const answer = await ask(openApi(plane.connection.address), lease, Math.min(leftMs, stepMs));
     if (answer === "refused") break;
-    if (mayNotHaveSpread(answer)) others ??= tellOthers(plane, lease, openApi);
+    others.tellIfNeeded(lease, answer);
     if (answer === "away") await pause(clock, RECONNECT_CHECK_MS);
     else report = answer;
     if (report !== undefined && isOver(report)) break;
   }
-  for (const api of others ?? []) api.close();
+  others.close();
   return report && { ...report, waitedMs: clock.nowMs() - (deadlineMs - budgetMs) };
-}
-
-function mayNotHaveSpread(answer: DrainReport | "away"): boolean {
-  return answer === "away" || answer.pending.some(({ reason }) => reason === "replica-unreachable");
 }
 
 /**
  * Starts the drain at the other replicas too. A client needs longer than its drain to leave a frozen or partitioned replica, and the
  * other replicas' agents would keep sending requests meanwhile.
  */
-function tellOthers(
-  plane: DrainedPlane,
-  lease: LeaseName,
-  openApi: DrainDependencies["openApi"],
-): ControlPlaneApi[] {
-  const others = plane.replicas
-    .filter((address) => address !== plane.connection.address)
-    .map((address) => openApi(address));
-  for (const api of others) api.registry.drain({ lease, deadlineMs: 0 }).catch(() => undefined);
-  return others;
+class OtherReplicas {
+  readonly #plane: DrainedPlane;
+  readonly #openApi: DrainDependencies["openApi"];
+  #told: ControlPlaneApi[] | undefined;
+
+  constructor(plane: DrainedPlane, openApi: DrainDependencies["openApi"]) {
+    this.#plane = plane;
+    this.#openApi = openApi;
+  }
+
+  tellIfNeeded(lease: LeaseName, answer: DrainReport | "away"): void {
+    const isNeeded =
+      answer === "away" || answer.pending.some(({ reason }) => reason === "replica-unreachable");
+    if (!isNeeded || this.#told !== undefined) return;
+    const { replicas, connection } = this.#plane;
+    this.#told = replicas
+      .filter((address) => address !== connection.address)
+      .map((address) => this.#openApi(address));
+    for (const api of this.#told)
+      api.registry.drain({ lease, deadlineMs: 0 }).catch(() => undefined);
+  }
+
+  close(): void {
+    for (const api of this.#told ?? []) api.close();
+  }
 }
 
 async function ask(

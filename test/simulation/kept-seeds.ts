@@ -48,4 +48,5 @@ export const KEPT_SEEDS: readonly { readonly seed: number; readonly found: strin
   { seed: 463, found: "a new replica did not wait for a frozen one that its peer had mentioned" },
   { seed: 4285, found: "a write filled the store while another one released the reserve" },
   { seed: 4546, found: "a drain did not wait for a replica that was unheard since the start" },
+  { seed: 50032, found: "an undrain lowered the content version that an agent remembered" },
 ];

@@ -14,18 +14,23 @@ export function withoutOlderState(
   lacksResources: boolean,
 ): Endpoint {
   if (isOlderProcess(offered, known)) return known;
-  if (offered.registrationId === known.registrationId && offered.hash !== known.hash) {
-    const { state, operatorRevision } = offered;
-    const startsDrain = state === "draining" && known.state !== "draining";
-    if (startsDrain && operatorRevision < known.operatorRevision) return known;
-    if (isOlderContent(offered.contentVersion, known.contentVersion))
-      return startsDrain ? combined(known, { state, operatorRevision }) : known;
-    // A replica that adopts a silent lease raises the version, but has heard nothing new from the process.
-    const isSameGeneration = offered.contentVersion?.[0] === (known.contentVersion?.[0] ?? -1);
-    if (isSameGeneration && state === "suspect" && known.state === "unhealthy") return known;
-  }
+  const isChange = offered.registrationId === known.registrationId && offered.hash !== known.hash;
+  const kept = isChange ? keptAgainst(offered, known) : undefined;
+  if (kept !== undefined) return kept;
   if (!lacksResources || offered.weight === known.weight) return offered;
   return combined(offered, { weight: known.weight });
+}
+
+/** Compares two states of one process. @returns `undefined` if the offered one is not older */
+function keptAgainst(offered: Endpoint, known: Endpoint): Endpoint | undefined {
+  const { state, operatorRevision } = offered;
+  const startsDrain = state === "draining" && known.state !== "draining";
+  if (startsDrain && operatorRevision < known.operatorRevision) return known;
+  if (isOlderContent(offered.contentVersion, known.contentVersion))
+    return startsDrain ? combined(known, { state, operatorRevision }) : known;
+  // A replica that adopts a silent lease raises the version, but has heard nothing new from the process.
+  const isSameGeneration = offered.contentVersion?.[0] === (known.contentVersion?.[0] ?? -1);
+  return isSameGeneration && state === "suspect" && known.state === "unhealthy" ? known : undefined;
 }
 
 /** The result gets a hash of its own, because equal hashes mean equal content. */

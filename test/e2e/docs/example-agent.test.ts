@@ -73,7 +73,7 @@ test("the example agent delays a drain, and keeps its endpoints when a replica h
   await second.end("SIGKILL");
   await startServer("--settle-after=5m");
   await register("c");
-  await agent.line(/(keep your endpoint lists[^]*){2}/);
+  await agent.line(/(keep your endpoint lists.*){2}/s);
   expect(await get()).toBe("b");
   expect(await agent.end()).toBe(0);
 });

@@ -124,6 +124,9 @@ function receive(
       listener.drain(durationToMs(retryAfter) ?? 0, reason, replicas, moveTo);
       return;
     }
+    case "list":
+      // Only simple mode has lists, and this client never asks for it.
+      return;
     case undefined:
       // A message that only a newer protocol has; the server knows this client's version from `hello`.
       return;
