@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { durationText } from "../core/model/duration-text.ts";
+import { conditionDetail } from "../core/model/error-condition.ts";
 import { type FieldViolation, MeshError } from "../core/model/mesh-error.ts";
 import { shortened } from "../core/model/text.ts";
 import { closest } from "./closest.ts";
@@ -141,7 +142,10 @@ export function settingsError(
   if (violations.length > MAX_SHOWN)
     lines.push(`and ${violations.length - MAX_SHOWN} more; only the first ${MAX_SHOWN} are shown`);
   const message = `settings cannot be used:\n  ${lines.join("\n  ")}`;
-  return new MeshError("INVALID_ARGUMENT", message, { violations: fields });
+  return new MeshError("INVALID_ARGUMENT", message, {
+    violations: fields,
+    ...conditionDetail("INVALID_SETTINGS"),
+  });
 }
 
 function givenOf(leaf: Leaf, { flags, env }: RawSettings): Given | undefined {

@@ -1,4 +1,5 @@
-import { isOverdue, NEEDS_FILE } from "../core/model/gateway-report.ts";
+import { isOverdue } from "../core/model/gateway-report.ts";
+import { NEEDS_FILE } from "../core/model/problem-phrases.ts";
 import { day } from "./certificate-rules.ts";
 import type { GatewayCertificateFacts } from "./facts.ts";
 import { type Found, type Rule, sentence, weir } from "./rule.ts";

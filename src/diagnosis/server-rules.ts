@@ -2,6 +2,7 @@ import type { ProcessState } from "../api/server.ts";
 import { formatDuration } from "../core/model/duration-text.ts";
 import { withoutPort } from "../core/model/host-port.ts";
 import { isThisMachine } from "../core/model/loopback.ts";
+import { SET_ASIDE } from "../core/model/problem-phrases.ts";
 import type { ServerState } from "../ports/control-plane-api.ts";
 import type { MeshFacts } from "./facts.ts";
 import { type Found, NEAR_LIMIT, onlyIf, type Rule, weir } from "./rule.ts";
@@ -84,7 +85,7 @@ export const SERVER_RULES: readonly Rule[] = [
           subject: `server ${server.replicaId}`,
           what: `Degraded: ${what}.`,
           fix:
-            /set aside/.test(what) || what === server.policyStore?.problem
+            what.includes(SET_ASIDE) || what === server.policyStore?.problem
               ? "weir apply -f FILES    # or use weir restore to recover the missing data (docs/tasks/backup.md). Then restart the replica to clear this finding"
               : `ls -ld ${server.stateDirectory?.path || "STATE_DIR"} && df -h ${server.stateDirectory?.path || "STATE_DIR"}    # make the directory writable for the server's user, or free disk space`,
         })),

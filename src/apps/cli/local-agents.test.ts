@@ -7,7 +7,9 @@ let cli: FakeCli;
 
 beforeEach(() => {
   cli = new FakeCli();
-  cli.api.failure = new MeshError("UNREACHABLE", "nothing answers at 127.0.0.1:7400");
+  cli.api.failure = new MeshError("UNREACHABLE", "nothing answers", {
+    info: { address: "127.0.0.1:7400" },
+  });
   cli.others.set("cp:7400", new FakeControlPlaneApi());
 });
 

@@ -1,3 +1,4 @@
+import { conditionDetail, hasCondition } from "../model/error-condition.ts";
 import { parseHostPort } from "../model/host-port.ts";
 import { MeshError } from "../model/mesh-error.ts";
 
@@ -55,16 +56,14 @@ export function isAccountHolder(holder: string): boolean {
   return holder.startsWith(ACCOUNT_HOLDER);
 }
 
-const IS_FOR_ANOTHER = "the token is for another identity";
-
 /** The refusal of a join that would replace one identity by another. */
 export function forAnotherIdentity(tokenFor: string, present: string): MeshError {
   const remedy =
     "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";
-  const message = `${IS_FOR_ANOTHER}: ${tokenFor} would replace ${present}; ${remedy}`;
-  return new MeshError("INVALID_ARGUMENT", message);
+  const message = `the token is for another identity: ${tokenFor} would replace ${present}; ${remedy}`;
+  return new MeshError("INVALID_ARGUMENT", message, conditionDetail("TOKEN_FOR_ANOTHER_IDENTITY"));
 }
 
-export function isForAnotherIdentity({ message }: Error): boolean {
-  return message.includes(IS_FOR_ANOTHER);
+export function isForAnotherIdentity(error: unknown): boolean {
+  return hasCondition(error, "TOKEN_FOR_ANOTHER_IDENTITY");
 }

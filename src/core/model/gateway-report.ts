@@ -9,9 +9,6 @@ export interface CertificateState {
   readonly problem: string;
 }
 
-/** Ends the `problem` of a host for which a gateway never orders a certificate. */
-export const NEEDS_FILE = "add a file for it to certificates";
-
 /** `weir.v1.ReportGatewayRequest`. */
 export interface GatewayReport {
   readonly runId: string;

@@ -18,5 +18,10 @@ export function allFailed(failures: readonly MeshError[]): MeshError {
   const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
   const clauses = failures.flatMap(({ message }) => message.split("; "));
   const distinct = clauses.filter((clause, i) => clauses.lastIndexOf(clause) === i);
-  return new MeshError(code, distinct.join("; "));
+  const address = failures[0]?.detail.info?.["address"];
+  return new MeshError(
+    code,
+    distinct.join("; "),
+    address === undefined ? {} : { info: { address } },
+  );
 }

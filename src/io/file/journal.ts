@@ -2,6 +2,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { MeshError } from "../../core/model/mesh-error.ts";
+import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
 import type { JournalEntry } from "../../ports/registry-store.ts";
 import { syncFolder } from "./atomic-file.ts";
 import { setAside } from "./checksummed.ts";
@@ -49,7 +50,7 @@ export class Journal {
       if (segment.problem === undefined) continue;
       // The next snapshot deletes segments, but a damaged one is kept for inspection.
       const aside = setAside(path, segment.entries.length > 0);
-      problems.push(`${path}: ${segment.problem}; it was set aside as ${aside}`);
+      problems.push(`${path}: ${segment.problem}; ${SET_ASIDE} ${aside}`);
     }
     return { entries, problems };
   }

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { errorMessage } from "../../core/model/mesh-error.ts";
+import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
 import type {
   JournalEntry,
   LoadedState,
@@ -80,7 +81,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   #setAside(reason: string, path = this.#path): string {
-    return `${path} cannot be used: ${reason}; it was set aside as ${setAside(path)}`;
+    return `${path} cannot be used: ${reason}; ${SET_ASIDE} ${setAside(path)}`;
   }
 
   appendJournal(entry: JournalEntry): Promise<void> {

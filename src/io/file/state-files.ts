@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
 import type { Log } from "../../ports/log.ts";
 import type { SavedBody } from "../../ports/saved-body.ts";
 import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
@@ -58,7 +59,7 @@ export class StateFiles {
         const file = readChecksummed(path, format);
         if (file.kind === "corrupt") {
           this.reportDamage(
-            `${path} cannot be used: ${file.reason}; it was set aside as ${setAside(path)}`,
+            `${path} cannot be used: ${file.reason}; ${SET_ASIDE} ${setAside(path)}`,
           );
         }
         return file.kind === "ok" ? file.body : undefined;

@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import { BACKDATE_MS, laterTrust, type MemberTrust } from "../../core/identity/trust.ts";
+import { hasCondition } from "../../core/model/error-condition.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
@@ -18,9 +19,6 @@ const SPREAD = { share: 0.1, maxMs: 30_000 };
 
 /** A refusal needs an operator, so it is retried rarely. */
 const REFUSED_RETRY_MS = 60_000;
-
-/** Refusals that say what peers do too, unlike that of a replica of another cluster. */
-const SHUT_OUT = /was revoked|root was withdrawn/;
 
 export interface KeptIdentityOptions extends Enrolling {
   readonly folder: string;
@@ -182,7 +180,7 @@ export class KeptIdentity implements MeshIdentity {
         isForAnotherIdentity(error) ? Promise.reject(error) : renew(),
       );
     return renew().catch((error: MeshError) => {
-      if (!error.message.includes("expired more than")) throw error;
+      if (!hasCondition(error, "EXPIRED_BEYOND_RENEWAL")) throw error;
       return joined(token, enrolling, saved);
     });
   }
@@ -207,7 +205,9 @@ export class KeptIdentity implements MeshIdentity {
     const problem = `cannot renew the certificate, which is valid until ${until}: ${(error as Error).message}`;
     if (problem !== this.#problem) log.warn({}, problem);
     this.#problem = problem;
-    if (SHUT_OUT.test(problem) || isForAnotherIdentity(error as Error)) this.#whyShutOut = problem;
+    // Other rejections, such as one from a replica of another cluster, do not show that peers reject this identity.
+    if (hasCondition(error, "HOLDER_REVOKED", "ROOT_WITHDRAWN", "TOKEN_FOR_ANOTHER_IDENTITY"))
+      this.#whyShutOut = problem;
   }
 
   #replace(saved: SavedIdentity): void {

@@ -77,7 +77,11 @@ export const CONNECTION_FAULTS: readonly Fault[] = [
   {
     id: "client-certificate-refused",
     change: failed("UNREACHABLE", "tls", {
-      failure: { code: "UNREACHABLE", message: "it asks for a client certificate" },
+      failure: {
+        code: "UNREACHABLE",
+        message: "it asks for a client certificate",
+        isClientRejected: true,
+      },
     }),
     says: /asks for a client certificate/,
     mends: /--cert client\.pem/,

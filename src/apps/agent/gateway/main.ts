@@ -1,6 +1,8 @@
 /** The gateway: a proxy whose request ports are public, and expose the rules of a Route. */
+
 import type { Reloaded } from "../../../config/reload.ts";
 import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
+import { NO_ROUTE } from "../../../core/model/problem-phrases.ts";
 import { TrustedProxies } from "../../../data-plane/request/client-address.ts";
 import { edgeOf } from "../../../data-plane/request/edge-path.ts";
 import { startAdmin } from "../../../io/http/admin-listener.ts";
@@ -164,9 +166,7 @@ function whyNoRoute({ plane }: MeshProxy, settings: GatewaySettings): string[] {
   const entries = keys.map((key) => plane.table.entry(key));
   if (entries.some((one) => one?.origin === "waiting" || one?.upstream.rules !== undefined))
     return [];
-  return keys.map(
-    (key) => `there is no Route ${key}: check --route, or create it with \`weir apply\``,
-  );
+  return keys.map((key) => `${NO_ROUTE} ${key}: check --route, or create it with \`weir apply\``);
 }
 
 function routesOf({ ports }: GatewaySettings): ServiceKey[] {

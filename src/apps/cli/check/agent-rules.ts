@@ -1,5 +1,6 @@
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { portOf } from "../../../core/model/host-port.ts";
+import { NO_ROUTE } from "../../../core/model/problem-phrases.ts";
 import { endOf } from "../../../diagnosis/gateway-rules.ts";
 import { type Found, NEAR_LIMIT, onlyIf } from "../../../diagnosis/rule.ts";
 import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
@@ -17,7 +18,7 @@ function isShortOfFiles({ openFiles: { count, limit } }: AgentPages): boolean {
 }
 
 function fixOfWaiting(whyNotReady: string): string {
-  return whyNotReady.includes("there is no Route")
+  return whyNotReady.includes(NO_ROUTE)
     ? "weir apply -f ROUTE_FILE    # or correct the gateway's --route"
     : "weir register SERVICE HOST:PORT    # register the services that the agent is waiting for, or remove them from its subscribe setting";
 }

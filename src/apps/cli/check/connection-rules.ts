@@ -189,10 +189,14 @@ export const CONNECTION_RULES: readonly CheckRule[] = [
     title:
       "The control plane requires a client certificate, or rejects the certificate that was sent",
     why: "The control plane closes the connection after the TLS handshake. Agents without a valid certificate are also rejected.",
-    find: whenCode("UNREACHABLE", isAboutClientCertificate, ({ address, failure }) => ({
-      what: `${failure?.message}.`,
-      fix: `weir check --server ${address} --ca ca.pem --cert client.pem --key client.key    # signed by the server's --tls-client-ca`,
-    })),
+    find: whenCode(
+      "UNREACHABLE",
+      ({ failure }) => failure?.isClientRejected === true,
+      ({ address, failure }) => ({
+        what: `${failure?.message}.`,
+        fix: `weir check --server ${address} --ca ca.pem --cert client.pem --key client.key    # signed by the server's --tls-client-ca`,
+      }),
+    ),
   },
   {
     id: "credentials-unusable",
@@ -264,12 +268,7 @@ function isExplained(target: TargetFacts, wallMs: number): boolean {
   const byCertificate =
     target.certificate !== undefined && isDistrusted(target.certificate, wallMs);
   const isKnown = byCode || byPort || isTlsMismatch || byCertificate;
-  return isKnown || isAboutClientCertificate(target) || failure.code === "TIMEOUT";
-}
-
-/** The connection words it this way after the server refused the certificate. */
-function isAboutClientCertificate({ failure }: TargetFacts): boolean {
-  return /client('s)? certificate/.test(failure?.message ?? "");
+  return isKnown || failure.isClientRejected === true || failure.code === "TIMEOUT";
 }
 
 /** Whether the certificate rules report this failure. */

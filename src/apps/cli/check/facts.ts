@@ -47,7 +47,14 @@ export interface TargetFacts extends Target {
   readonly hasToken: boolean;
   /** The command's own identity could not be loaded, which is then the failure. */
   readonly isIdentityUnusable?: boolean;
-  readonly failure: { readonly code: MeshErrorCode; readonly message: string } | undefined;
+  readonly failure:
+    | {
+        readonly code: MeshErrorCode;
+        readonly message: string;
+        /** Whether the server rejected the client's certificate, or required one. */
+        readonly isClientRejected?: boolean;
+      }
+    | undefined;
   /** What answers on the port; checked only after a failure. */
   readonly port: PortAnswer | undefined;
   /** The body of `/version` at this address when it is an HTTP port, else empty. */

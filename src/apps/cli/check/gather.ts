@@ -1,4 +1,5 @@
 import type { ReportedAlarm } from "../../../api/alarms.ts";
+import { hasCondition } from "../../../core/model/error-condition.ts";
 import { isWildcard, portOf, withoutPort } from "../../../core/model/host-port.ts";
 import { NO_METADATA } from "../../../core/model/instance.ts";
 import { isThisMachine } from "../../../core/model/loopback.ts";
@@ -248,7 +249,11 @@ async function gatherTarget(
   const shown = isTls ? await probe.certificate(address, trust) : undefined;
   return {
     ...known,
-    failure: failure && { code: failure.code, message: failure.message },
+    failure: failure && {
+      code: failure.code,
+      message: failure.message,
+      isClientRejected: hasCondition(failure, "CLIENT_CERTIFICATE_REJECTED"),
+    },
     port: port && shown ? { ...port, kind: "tls" } : port,
     httpVersionPage: page?.status === 200 ? page.body : "",
     // Without TLS flags no CA was named either, so an unknown CA is no finding.

@@ -1,6 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { Command, CommanderError, Option } from "commander";
 import { textWithoutSecrets } from "../../../config/without-secrets.ts";
+import { hasCondition } from "../../../core/model/error-condition.ts";
 import { errorMessage, MeshError } from "../../../core/model/mesh-error.ts";
 import { DEFAULT_SERVER, GENERAL_OPTIONS } from "../connection.ts";
 import type { CliContext } from "../context.ts";
@@ -72,7 +73,7 @@ async function findServer(context: CliContext, command: Command): Promise<void> 
 /** A command that changes something goes only to a named or the default control plane, and says where another one is. */
 async function adviseServer(context: CliContext, command: Command, error: unknown): Promise<void> {
   const isUnreachable = error instanceof MeshError && error.code === "UNREACHABLE";
-  if (!isUnreachable || !error.message.includes(DEFAULT_SERVER)) return;
+  if (!isUnreachable || error.detail.info?.["address"] !== DEFAULT_SERVER) return;
   const found = await (await import("../local-agents.ts")).serverOfAgents(context, command.opts());
   if (found === undefined) return;
   context.terminal.say(
@@ -142,6 +143,6 @@ function inWords(error: unknown): string {
   const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
   // Each of its problems begins with two spaces.
-  const lines = text.startsWith("settings cannot be used:") ? text.split(/\n(?= {2})/) : [text];
+  const lines = hasCondition(error, "INVALID_SETTINGS") ? text.split(/\n(?= {2})/) : [text];
   return `${lines.map(printable).join("\n")}${code}`;
 }

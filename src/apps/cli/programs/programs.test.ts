@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 import { waitUntil } from "../../../../test/support/harness/wait-until.ts";
+import { conditionDetail } from "../../../core/model/error-condition.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 
 let cli: FakeCli;
@@ -70,7 +71,11 @@ describe("programs", () => {
   });
 
   test("invalid settings end with 64, and each problem gets a line", async () => {
-    cli.configured = new MeshError("INVALID_ARGUMENT", "settings cannot be used:\n  lisen: what?");
+    cli.configured = new MeshError(
+      "INVALID_ARGUMENT",
+      "settings cannot be used:\n  lisen: what?",
+      conditionDetail("INVALID_SETTINGS"),
+    );
     expect(await cli.run("agent")).toBe(64);
     expect(cli.said).toBe("weir: settings cannot be used:\n  lisen: what?\n");
   });

@@ -1,6 +1,8 @@
+import { conditionDetail } from "../../../core/model/error-condition.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { fromServiceError } from "../status.ts";
 import type { ChannelAccess } from "./channel-access.ts";
+import type { ConnectFailure } from "./connect-diagnosis.ts";
 
 /** Plain English for the system errors that grpc-js quotes in its messages. */
 const CAUSES: readonly (readonly [RegExp, string])[] = [
@@ -28,9 +30,11 @@ export async function apiError(
 }
 
 /** @param why the diagnosis of a failed connection, if there is one */
-export function withAdvice(error: MeshError, address: string, why?: string): MeshError {
-  const sentence = why ?? sentenceFor(error, address);
-  return sentence === undefined ? error : new MeshError(error.code, sentence, { cause: error });
+export function withAdvice(error: MeshError, address: string, why?: ConnectFailure): MeshError {
+  const sentence = why?.message ?? sentenceFor(error, address);
+  if (sentence === undefined) return error;
+  const info = { address, ...conditionDetail(why?.condition).info };
+  return new MeshError(error.code, sentence, { cause: error, info });
 }
 
 function sentenceFor({ code, message }: MeshError, address: string): string | undefined {

@@ -5,7 +5,7 @@ import type { TokenSource } from "../../../ports/bearer-tokens.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
 import type { AccessProgram } from "../../../ports/control-plane-access.ts";
 import { ACCESS_NAMES, type AccessNames } from "./access-names.ts";
-import { causeOfFailure } from "./connect-diagnosis.ts";
+import { type ConnectFailure, causeOfFailure } from "./connect-diagnosis.ts";
 import { TlsCredentials } from "./tls-credentials.ts";
 
 /** How a client reaches a control plane. Read anew for each stream, so that replaced files take effect. */
@@ -19,7 +19,7 @@ export interface ChannelAccess {
    */
   metadata(address: string): Metadata;
   /** Why a connection failed, or `undefined` when that cannot be found out. Takes two seconds at most. */
-  explain(address: string, grpcDetails: string): Promise<string | undefined>;
+  explain(address: string, grpcDetails: string): Promise<ConnectFailure | undefined>;
 }
 
 export interface ChannelAccessParts {

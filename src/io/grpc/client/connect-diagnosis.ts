@@ -1,5 +1,6 @@
 import { connect, type PeerCertificate, type TLSSocket } from "node:tls";
 import { CONTROL_PLANE_NAME } from "../../../core/identity/trust.ts";
+import type { ErrorCondition } from "../../../core/model/error-condition.ts";
 import { hostOf } from "../../../core/model/host-port.ts";
 import type { ClientCertificates } from "../../../ports/certificates.ts";
 import { dial } from "../../listener/dial.ts";
@@ -24,6 +25,12 @@ const CUT_OFF = /ECONNRESET/;
 
 const CERTIFICATE_ALERT = /alert (?:certificate \w+|bad certificate|unknown ca)/;
 
+/** The diagnosed cause of a failed connection. */
+export interface ConnectFailure {
+  readonly message: string;
+  readonly condition?: ErrorCondition;
+}
+
 export interface FailedConnect {
   readonly address: string;
   /** grpc-js's message, which often says only that the connection was lost. */
@@ -44,7 +51,7 @@ interface HandshakeResult {
 }
 
 /** Finds out with a TLS handshake why a gRPC connection failed; `undefined` when that explains nothing. */
-export async function causeOfFailure(failed: FailedConnect): Promise<string | undefined> {
+export async function causeOfFailure(failed: FailedConnect): Promise<ConnectFailure | undefined> {
   if (NOT_REACHED.test(failed.grpcDetails)) return undefined;
   if (failed.certificates === undefined && CUT_OFF.test(failed.grpcDetails)) return undefined;
   try {
@@ -64,16 +71,18 @@ export async function causeOfFailure(failed: FailedConnect): Promise<string | un
 function causeForPlaintext(
   { address, names }: FailedConnect,
   { isTls }: HandshakeResult,
-): string | undefined {
+): ConnectFailure | undefined {
   if (!isTls) return undefined;
-  return `${address} uses TLS, but this client uses plaintext; name the CA that signed its certificate with ${names.ca} (or ${names.systemCa})`;
+  return {
+    message: `${address} uses TLS, but this client uses plaintext; name the CA that signed its certificate with ${names.ca} (or ${names.systemCa})`,
+  };
 }
 
 function causeForTls(
   { address, serverName, names }: FailedConnect,
   { isTls, distrust, certificate, errorCode }: HandshakeResult,
   certificates: ClientCertificates,
-): string | undefined {
+): ConnectFailure | undefined {
   if (!isTls) {
     const isAnswer =
       errorCode === "ERR_SSL_WRONG_VERSION_NUMBER" || /PACKET_LENGTH/.test(errorCode);
@@ -81,12 +90,16 @@ function causeForTls(
       serverName === CONTROL_PLANE_NAME
         ? "restart the server with the --state-dir of `weir init`, or use no identity: --identity none"
         : `start the server with --tls-cert and --tls-key, or leave out ${names.ca}`;
-    return isAnswer ? `${address} uses plaintext, but this client uses TLS; ${remedy}` : undefined;
+    return isAnswer
+      ? { message: `${address} uses plaintext, but this client uses TLS; ${remedy}` }
+      : undefined;
   }
   if (distrust !== "" && serverName === CONTROL_PLANE_NAME && !distrust.startsWith("CERT_"))
-    return `the certificate of ${address} is not signed by the CA of this identity, or is no replica's (${distrust}); is it of another cluster?`;
+    return distrusted(
+      `the certificate of ${address} is not signed by the CA of this identity, or is no replica's (${distrust}); is it of another cluster?`,
+    );
   if (distrust !== "")
-    return distrustMessage(distrust, {
+    return distrustFailure(distrust, {
       address,
       serverName,
       caName: certificates.caName,
@@ -94,9 +107,15 @@ function causeForTls(
       names,
     });
   if (errorCode === "") return undefined;
-  return certificates.current().cert === undefined
-    ? `${address} asks for a client certificate; give one with ${names.pair}`
-    : `${address} does not accept this client's certificate (${errorCode}); is it signed by the server's --tls-client-ca, and not expired?`;
+  const message =
+    certificates.current().cert === undefined
+      ? `${address} asks for a client certificate; give one with ${names.pair}`
+      : `${address} does not accept this client's certificate (${errorCode}); is it signed by the server's --tls-client-ca, and not expired?`;
+  return { message, condition: "CLIENT_CERTIFICATE_REJECTED" };
+}
+
+function distrusted(message: string): ConnectFailure {
+  return { message, condition: "SERVER_DISTRUSTED" };
 }
 
 interface Distrusted {
@@ -107,22 +126,30 @@ interface Distrusted {
   readonly names: AccessNames;
 }
 
-function distrustMessage(
+function distrustFailure(
   code: string,
   { address, serverName, caName, certificate, names }: Distrusted,
-): string {
+): ConnectFailure {
   switch (code) {
     case "CERT_HAS_EXPIRED":
-      return `the certificate of ${address}, or one behind it, has expired (${certificate?.valid_to ?? "unknown"}); renew it on the server`;
+      return distrusted(
+        `the certificate of ${address}, or one behind it, has expired (${certificate?.valid_to ?? "unknown"}); renew it on the server`,
+      );
     case "CERT_NOT_YET_VALID":
-      return `the certificate of ${address} is valid from ${certificate?.valid_from ?? "later"} on; are both clocks right?`;
+      return {
+        message: `the certificate of ${address} is valid from ${certificate?.valid_from ?? "later"} on; are both clocks right?`,
+      };
     case "ERR_TLS_CERT_ALTNAME_INVALID": {
       const host = serverName ?? hostOf(address);
       const others = certificate?.subjectaltname ?? `CN:${certificate?.subject.CN ?? ""}`;
-      return `the certificate of ${address} is not for "${host}" but for ${others}; connect by one of its names, or say which one to expect with ${names.serverName}`;
+      return {
+        message: `the certificate of ${address} is not for "${host}" but for ${others}; connect by one of its names, or say which one to expect with ${names.serverName}`,
+      };
     }
     default:
-      return `the certificate of ${address} is not signed by ${caName} (${code}); give the CA that signed it with ${names.ca}`;
+      return distrusted(
+        `the certificate of ${address} is not signed by ${caName} (${code}); give the CA that signed it with ${names.ca}`,
+      );
   }
 }
 

@@ -6,6 +6,7 @@ import {
   type RootLink,
   type SecurityMode,
 } from "../../../core/identity/trust.ts";
+import { hasCondition } from "../../../core/model/error-condition.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { IdentityServiceService, type MeshTrust } from "../../../gen/weir/v1/identity.ts";
 import type { ClientCertificate } from "../../../ports/certificates.ts";
@@ -106,8 +107,8 @@ export function anchorsSince(roots: readonly RootLink[], pin: string, address: s
 }
 
 /** Whether a call failed because one side does not accept the other's certificate. */
-export function isDistrust({ code, message }: MeshError): boolean {
-  return code === "UNAUTHENTICATED" || /not signed by|has expired/.test(message);
+export function isDistrust(error: MeshError): boolean {
+  return error.code === "UNAUTHENTICATED" || hasCondition(error, "SERVER_DISTRUSTED");
 }
 
 const UNCHECKED: ClientCertificate = { ca: undefined, cert: undefined, key: undefined };

@@ -14,6 +14,7 @@ import { readError } from "../error-details.ts";
 import { DETAILS_KEY, fromServiceError, grpcCode } from "../status.ts";
 import { withAdvice } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
+import type { ConnectFailure } from "./connect-diagnosis.ts";
 import { OwnedSockets } from "./owned-sockets.ts";
 
 /** Messages that the peer has not read. An agent sends about 20 a second, so this is almost a minute's worth. */
@@ -110,13 +111,13 @@ export class StreamClient<Request> {
   end(end: StreamEnd): void {
     if (this.#isOver) return;
     this.#release();
-    const notify = (why?: string): void => {
+    const notify = (why?: ConnectFailure): void => {
       const error = withAdvice(
         end.error ?? new MeshError("UNREACHABLE", end.message || "it ended the stream"),
         this.#name,
         why,
       );
-      if (!this.#isClosed) this.#ended({ ...end, message: why ?? end.message, error });
+      if (!this.#isClosed) this.#ended({ ...end, message: why?.message ?? end.message, error });
     };
     if (end.code !== UNAVAILABLE || this.#hasAnswered) notify();
     else void this.#explain(end.message).then(notify);
@@ -171,7 +172,7 @@ export function prepareStream(
 }
 
 /** Finds out why a connection failed; never rejects. */
-type Explain = (details: string) => Promise<string | undefined>;
+type Explain = (details: string) => Promise<ConnectFailure | undefined>;
 
 function endOf(failure: ServiceError): StreamEnd {
   const { code, details, message, metadata } = failure;

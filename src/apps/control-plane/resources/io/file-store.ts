@@ -1,5 +1,6 @@
 import { dirname } from "node:path";
 import { errorMessage, MeshError } from "../../../../core/model/mesh-error.ts";
+import { SET_ASIDE } from "../../../../core/model/problem-phrases.ts";
 import { splitResourceKey } from "../../../../core/resources/resource.ts";
 import { hasGuardFields, hasGuards } from "../../../../core/routing/guarded-route.ts";
 import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
@@ -169,7 +170,7 @@ function formatFor({ revisions }: SavedResources): FileFormat {
 function load(path: string, problem: (reason: string) => void): SavedResources | undefined {
   const saved = read(path);
   if (typeof saved !== "string") return saved;
-  problem(`${path} cannot be used: ${saved}; it was set aside as ${setAside(path)}`);
+  problem(`${path} cannot be used: ${saved}; ${SET_ASIDE} ${setAside(path)}`);
   return undefined;
 }
 

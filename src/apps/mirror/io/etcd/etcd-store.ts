@@ -191,7 +191,8 @@ class EtcdSession implements StoreSession {
     const { details = "", message } = error as Partial<ServiceError> & Error;
     const known = details || message;
     void this.#options.access.explain(this.#address, known).then((why) => {
-      if (!this.#isClosed) this.#listener.ended(why ?? `${this.#address}: ${causeInWords(known)}`);
+      if (!this.#isClosed)
+        this.#listener.ended(why?.message ?? `${this.#address}: ${causeInWords(known)}`);
     });
   }
 }

@@ -1,4 +1,4 @@
-import { NEEDS_FILE } from "../../../../../core/model/gateway-report.ts";
+import { NEEDS_FILE } from "../../../../../core/model/problem-phrases.ts";
 import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
 
 /** Every second, each gateway tells the others of all its hosts. */

@@ -5,6 +5,7 @@ import {
   readJoinToken,
 } from "../../../../../core/identity/token-text.ts";
 import { isRevoked, type MemberTrust } from "../../../../../core/identity/trust.ts";
+import { conditionDetail, type ErrorCondition } from "../../../../../core/model/error-condition.ts";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import { isInstanceId } from "../../../../../core/model/names.ts";
 import { shortened } from "../../../../../core/model/text.ts";
@@ -125,7 +126,8 @@ export class Enrolment {
     const holder = holderOf(id, publicKey);
     const open = await shared.update(({ authority, secrets }) => {
       const now = this.#token(authority, shown, replicaId);
-      if (isRevoked(trustOf(authority), holder)) throw refused(`holder ${holder} was revoked`);
+      if (isRevoked(trustOf(authority), holder))
+        throw refused(`holder ${holder} was revoked`, "HOLDER_REVOKED");
       const { role, createdBy, makers } = now;
       const names = role === "replica" ? [replicaId] : now.names;
       const used = withHolder(withTokenUsed(authority, now, holder.slice(id.length + 1)), {
@@ -155,7 +157,11 @@ export class Enrolment {
     const grant = grantOf(account, accounts.roles, replicaId);
     const holder = holderOfPod(`${account.namespace}/${account.name}`, account.pod?.uid ?? "");
     if (isRevoked(members.trust, holder))
-      throw new MeshError("UNAUTHENTICATED", `holder ${holder} was revoked`);
+      throw new MeshError(
+        "UNAUTHENTICATED",
+        `holder ${holder} was revoked`,
+        conditionDetail("HOLDER_REVOKED"),
+      );
     this.#count(holder);
     if (grant.role === "replica") {
       await shared.update(({ authority, secrets }) => {
@@ -181,8 +187,7 @@ export class Enrolment {
     checkKey(publicKey);
     const former = this.#proven(chain, publicKey, signature);
     const { role = "replica", name = "" } = parseSpiffeId(former.id) ?? {};
-    const why = role === "replica" ? "a replica issues its own" : this.#whyNotRenewed(former);
-    if (why !== undefined) throw refused(`the certificate of ${former.id} is not renewed: ${why}`);
+    this.#checkRenewable(former, role);
     this.#count(former.holder);
     const names = role === "service" ? former.services : [name];
     const grant = { role, names, holder: former.holder, publicKey };
@@ -216,14 +221,18 @@ export class Enrolment {
     );
   }
 
-  #whyNotRenewed(former: Issued): string | undefined {
+  #checkRenewable(former: Issued, role: string): void {
     const { members } = this.#options;
-    if (isRevoked(members.trust, former.holder)) return `holder ${former.holder} was revoked`;
-    if (isAccountHolder(former.holder)) return "a pod renews with its --join-token-file";
-    if (former.expiresAtMs + GRACE_MS < members.nowMs) return "it expired more than 30 days ago";
-    return (members.rootOf(former)?.state ?? "dead") === "dead"
-      ? "its root was withdrawn"
-      : undefined;
+    const notRenewed = (why: string, condition?: ErrorCondition): MeshError =>
+      refused(`the certificate of ${former.id} is not renewed: ${why}`, condition);
+    if (role === "replica") throw notRenewed("a replica issues its own");
+    if (isRevoked(members.trust, former.holder))
+      throw notRenewed(`holder ${former.holder} was revoked`, "HOLDER_REVOKED");
+    if (isAccountHolder(former.holder)) throw notRenewed("a pod renews with its --join-token-file");
+    if (former.expiresAtMs + GRACE_MS < members.nowMs)
+      throw notRenewed("it expired more than 30 days ago", "EXPIRED_BEYOND_RENEWAL");
+    if ((members.rootOf(former)?.state ?? "dead") === "dead")
+      throw notRenewed("its root was withdrawn", "ROOT_WITHDRAWN");
   }
 
   #count(holder: string): void {
@@ -272,9 +281,10 @@ function checkKey(publicKey: string): void {
   ]);
 }
 
-function refused(why: string): MeshError {
+function refused(why: string, condition?: ErrorCondition): MeshError {
   return new MeshError(
     "UNAUTHENTICATED",
     `${why}; join again with a token of \`weir token create\``,
+    conditionDetail(condition),
   );
 }

@@ -24,7 +24,7 @@ export async function probePort(address: string, signal: AbortSignal): Promise<v
 export function grpcPeerTransport(signal: AbortSignal): PeerTransport {
   const access: ChannelAccess = {
     ...unverifiedAccess(),
-    explain: async (_, details) => causeInWords(details),
+    explain: async (_, details) => ({ message: causeInWords(details) }),
   };
   return async (address, request, timeoutMs) => {
     // grpc-js cannot cancel a TCP connection attempt, so attempts to a silent machine would accumulate.

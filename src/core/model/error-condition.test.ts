@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { conditionDetail, hasCondition } from "./error-condition.ts";
+import { MeshError } from "./mesh-error.ts";
+
+const NOT_RENEWED = "the certificate of spiffe://weir/ns/default/svc/orders is not renewed";
+const JOIN_AGAIN = "join again with a token of `weir token create`";
+
+test.each([
+  ["HOLDER_REVOKED", "UNAUTHENTICATED", `${NOT_RENEWED}: holder a1 was revoked; ${JOIN_AGAIN}`],
+  ["ROOT_WITHDRAWN", "UNAUTHENTICATED", `${NOT_RENEWED}: its root was withdrawn; ${JOIN_AGAIN}`],
+  [
+    "EXPIRED_BEYOND_RENEWAL",
+    "UNAUTHENTICATED",
+    `${NOT_RENEWED}: it expired more than 30 days ago; ${JOIN_AGAIN}`,
+  ],
+  [
+    "TOKEN_FOR_ANOTHER_IDENTITY",
+    "INVALID_ARGUMENT",
+    "the token is for another identity: a would replace b",
+  ],
+] as const)("%s is recognised by the message of an older replica", (condition, code, message) => {
+  expect(hasCondition(new MeshError(code, message), condition)).toBe(true);
+});
+
+test("an error's condition takes precedence over its message", () => {
+  const detail = conditionDetail("ROOT_WITHDRAWN");
+  const error = new MeshError("UNAUTHENTICATED", "holder a1 was revoked", detail);
+  expect(hasCondition(error, "ROOT_WITHDRAWN")).toBe(true);
+  expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
+});
+
+test("a revoked replica's error does not mean that the caller was revoked", () => {
+  const error = new MeshError("STORAGE_FAILED", "this replica was revoked");
+  expect(hasCondition(error, "HOLDER_REVOKED")).toBe(false);
+});
