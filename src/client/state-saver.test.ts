@@ -1,14 +1,15 @@
 import { expect, test } from "vitest";
 import { FakeLog } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
-import { SAVE_DELAY_MS, StateSaver } from "./state-saver.ts";
+import { SAVE_RETRY_MS } from "../timing/retried-save.ts";
+import { endpointSaver } from "./state-saver.ts";
 
 function saving() {
   const clock = new FakeClock();
   const log = new FakeLog();
   const writes: (() => void)[] = [];
   let isBroken = false;
-  const saver = new StateSaver({
+  const saver = endpointSaver({
     clock,
     log,
     content: () => ({ services: [], positions: [] }),
@@ -40,29 +41,34 @@ async function settled(): Promise<void> {
 
 test("many changes become one write after 2 s, and those during a write another one", async () => {
   const { clock, saver, writes } = saving();
-  for (let i = 0; i < 100; i++) saver.changed();
-  clock.advance(SAVE_DELAY_MS - 1);
+  for (let i = 0; i < 100; i++) saver.saveLater();
+  clock.advance(SAVE_RETRY_MS - 1);
+  await settled();
   expect(writes).toHaveLength(0);
   clock.advance(1);
+  await settled();
   expect(writes).toHaveLength(1);
-  saver.changed();
-  clock.advance(10 * SAVE_DELAY_MS);
+  saver.saveLater();
+  clock.advance(10 * SAVE_RETRY_MS);
+  await settled();
   expect(writes).toHaveLength(1);
   writes[0]?.();
   await settled();
-  clock.advance(SAVE_DELAY_MS);
+  clock.advance(SAVE_RETRY_MS);
+  await settled();
   expect(writes).toHaveLength(2);
 });
 
 test("a stop writes pending changes, once", async () => {
   const { clock, saver, writes } = saving();
-  saver.changed();
+  saver.saveLater();
   const stopped = saver.stop();
   await settled();
   expect(writes).toHaveLength(1);
   writes[0]?.();
   await stopped;
-  clock.advance(10 * SAVE_DELAY_MS);
+  clock.advance(10 * SAVE_RETRY_MS);
+  await settled();
   expect(writes).toHaveLength(1);
 });
 
@@ -76,8 +82,8 @@ test("a disk that stays full is logged once, and the agent continues", async () 
   const { clock, saver, log, breakDisk } = saving();
   breakDisk();
   for (let i = 0; i < 3; i++) {
-    saver.changed();
-    clock.advance(SAVE_DELAY_MS);
+    saver.saveLater();
+    clock.advance(SAVE_RETRY_MS);
     await settled();
   }
   expect(log.saying("warn:")).toHaveLength(1);
@@ -86,10 +92,11 @@ test("a disk that stays full is logged once, and the agent continues", async () 
 test("a failed write is repeated without a further change", async () => {
   const { clock, saver, writes, breakDisk } = saving();
   breakDisk();
-  saver.changed();
-  clock.advance(SAVE_DELAY_MS);
+  saver.saveLater();
+  clock.advance(SAVE_RETRY_MS);
   await settled();
   breakDisk(false);
-  clock.advance(SAVE_DELAY_MS);
+  clock.advance(SAVE_RETRY_MS);
+  await settled();
   expect(writes).toHaveLength(1);
 });

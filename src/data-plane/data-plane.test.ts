@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { endpoint, snapshot } from "../../test/support/client/endpoint-updates.ts";
 import {
@@ -7,9 +8,9 @@ import {
 } from "../../test/support/client/fake-streams.ts";
 import { FakeClock } from "../../test/support/determinism/fake-clock.ts";
 import { dataPlaneConfig } from "../../test/support/mesh/data-plane-config.ts";
-import { SAVE_DELAY_MS } from "../client/state-saver.ts";
 import { NO_LOCALITY } from "../core/model/instance.ts";
 import type { Knowledge, SavedKnowledge } from "../ports/last-known-good.ts";
+import { SAVE_RETRY_MS } from "../timing/retried-save.ts";
 import { DataPlane } from "./data-plane.ts";
 import { localInstances } from "./local-instances.ts";
 import { instanceSchema } from "./settings-schema.ts";
@@ -51,14 +52,15 @@ function started(disk: { saved: SavedKnowledge | undefined }) {
   return { clock, watchSource, plane, log };
 }
 
-test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", () => {
+test("the positions that an agent has seen are saved with its endpoints, and sent to the next server", async () => {
   const disk: { saved: SavedKnowledge | undefined } = { saved: undefined };
   const { clock, watchSource } = started(disk);
   expect(watchSource.hellos).toMatchObject([{ seen: [] }]);
   watchSource.last.welcome();
   const positions = [EARLIER, LATER];
   watchSource.last.listener.update({ ...snapshot([endpoint("a")], { version: 1 }), positions });
-  clock.advance(SAVE_DELAY_MS);
+  clock.advance(SAVE_RETRY_MS);
+  await nextTurn();
   expect(disk.saved).toMatchObject({ positions });
   expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
 });

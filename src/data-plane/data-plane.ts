@@ -8,7 +8,7 @@ import { type InstanceLabels, withLabelsOf } from "../client/local-instance.ts";
 import type { RegistrationView } from "../client/local-registration.ts";
 import { machineAddress } from "../client/own-address.ts";
 import type { RegistrationClient } from "../client/registration-client.ts";
-import { StateSaver } from "../client/state-saver.ts";
+import { endpointSaver } from "../client/state-saver.ts";
 import { PROVEN, type ProbeState, UNPROVEN } from "../core/health/probe-state.ts";
 import { parseSpiffeId } from "../core/identity/spiffe-id.ts";
 import type { Address, Health } from "../core/model/instance.ts";
@@ -24,6 +24,7 @@ import type { MeshIdentity } from "../ports/mesh-identity.ts";
 import type { Prober, TunnelProber } from "../ports/prober.ts";
 import type { AgentHello } from "../ports/watch-source.ts";
 import { repeat } from "../timing/repeat.ts";
+import type { RetriedSave } from "../timing/retried-save.ts";
 import type { DataPlaneOptions } from "./data-plane-options.ts";
 import { SharedLimits } from "./limits/shared-limits.ts";
 import { MeshSecurity } from "./mesh-security.ts";
@@ -91,7 +92,7 @@ export class DataPlane {
   readonly #located = new Map<string, LocalInstance>();
   #announced: { readonly hello: Hello; readonly watch: EndpointWatch } | undefined;
   readonly #deps: DataPlaneDependencies;
-  readonly #saver: StateSaver;
+  readonly #saver: RetriedSave;
   readonly #monitor: HealthMonitor;
   readonly #locator: InstanceLocator | undefined;
   readonly #ejections: Ejections;
@@ -132,7 +133,7 @@ export class DataPlane {
     const { identity, network } = deps;
     this.security = identity && new MeshSecurity(this.table, { clock, log, identity, network });
     const content = () => ({ services: this.table.saved(), positions: this.#seen.list() });
-    this.#saver = new StateSaver({ store: lastKnownGood, clock, log, content });
+    this.#saver = endpointSaver({ store: lastKnownGood, clock, log, content });
     this.#subscribe();
     this.#restore();
     this.#ejections = new Ejections(deps);
@@ -418,7 +419,7 @@ export class DataPlane {
         this.#watch?.becameIdle(key, endpoint);
         retirePool(poolKey(key, endpoint.id, endpoint.registrationId));
       },
-      onChange: () => this.#saver.changed(),
+      onChange: () => this.#saver.saveLater(),
     });
   }
 

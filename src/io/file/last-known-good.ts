@@ -14,6 +14,7 @@ import type {
 } from "../../ports/last-known-good.ts";
 import type { Log } from "../../ports/log.ts";
 import type { MeshIdentity } from "../../ports/mesh-identity.ts";
+import { SerialQueue } from "../../timing/serial-queue.ts";
 import { decodeService, encodeService } from "../wire/saved-service.ts";
 import {
   type ChecksummedContent,
@@ -75,15 +76,10 @@ export function lastKnownGoodFile(
   problem: (reason: string) => void,
   maxAgeMs = MAX_AGE_MS,
 ): LastKnownGood {
-  /** Orders the saves; never rejects. */
-  let writing: Promise<void> = Promise.resolve();
+  const writes = new SerialQueue();
   return {
     load: () => load(path, { wallMs: clock.wallMs(), maxAgeMs }, problem),
-    save(known) {
-      const written = writing.then(() => save(path, known, clock.wallMs()));
-      writing = written.catch(() => undefined);
-      return written;
-    },
+    save: (known) => writes.run(() => save(path, known, clock.wallMs())),
   };
 }
 

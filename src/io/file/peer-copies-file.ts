@@ -1,12 +1,12 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { PeerCopyStore, SavedPeerCopies } from "../../ports/registry-store.ts";
+import { SerialQueue } from "../../timing/serial-queue.ts";
 import { readChecksummed, writeChecksummed } from "./checksummed.ts";
 import { PEER_COPIES_FILE } from "./formats.ts";
 
 export class PeerCopiesFile implements PeerCopyStore {
   readonly path: string;
-  /** Orders the writes; never rejects. */
-  writing: Promise<void> = Promise.resolve();
+  readonly writes = new SerialQueue();
 
   constructor(path: string) {
     this.path = path;
@@ -32,8 +32,6 @@ export class PeerCopiesFile implements PeerCopyStore {
       yield new BinaryWriter().double(savedAtWallMs).finish();
       for (const message of messages) yield new BinaryWriter().bytes(message).finish();
     }
-    const written = this.writing.then(() => writeChecksummed(this.path, PEER_COPIES_FILE, body()));
-    this.writing = written.catch(() => undefined);
-    return written;
+    return this.writes.run(() => writeChecksummed(this.path, PEER_COPIES_FILE, body()));
   }
 }

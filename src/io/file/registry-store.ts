@@ -8,6 +8,7 @@ import type {
   SnapshotHeader,
   SnapshotRecord,
 } from "../../ports/registry-store.ts";
+import { SerialQueue } from "../../timing/serial-queue.ts";
 import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import { lockFolder } from "./folder-lock.ts";
 import { refuseLaterState, SNAPSHOT_FILE } from "./formats.ts";
@@ -45,8 +46,7 @@ class FileRegistryStore implements RegistryStore {
   readonly #path: string;
   readonly #journal: Journal;
   readonly #unlock: () => void;
-  /** Orders the snapshots; never rejects. */
-  #writing: Promise<void> = Promise.resolve();
+  readonly #snapshots = new SerialQueue();
 
   constructor(stateDir: string, unlock: () => void) {
     this.#path = join(stateDir, "snapshot");
@@ -89,9 +89,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   writeSnapshot(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
-    const written = this.#writing.then(() => this.#write(records, header));
-    this.#writing = written.catch(() => undefined);
-    return written;
+    return this.#snapshots.run(() => this.#write(records, header));
   }
 
   /** The old segments can go afterwards: `records` is read after they ended and includes their changes. */
@@ -102,7 +100,7 @@ class FileRegistryStore implements RegistryStore {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#writing, this.peerCopies.writing]);
+    await Promise.all([this.#snapshots.finished(), this.peerCopies.writes.finished()]);
     await this.#journal.close();
     this.#unlock();
   }

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { quietLog } from "../../../test/support/control-plane/control-plane.ts";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { waitUntil } from "../../../test/support/harness/wait-until.ts";
+import { systemClock } from "../system-clock.ts";
 import { ALARMS_FILE, CONSUL_FILE } from "./formats.ts";
 import { StateFiles } from "./state-files.ts";
 
@@ -36,7 +37,9 @@ test("a document that cannot be read stops the start; a failed write is reported
 
 test("a failed write is repeated, and its problem ends when the disk works again", async () => {
   const folder = join(scratchFolder(), "missing");
-  const files = new StateFiles(folder, quietLog, 10);
+  const files = new StateFiles(folder, quietLog, {
+    after: (_, task) => systemClock.after(10, task),
+  });
   const document = files.document("alarms", ALARMS_FILE);
   await expect(document.save(Buffer.from("told"))).rejects.toThrow(/cannot write/);
   await waitUntil(() => expect(files.problems).toHaveLength(1));

@@ -1,8 +1,11 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SET_ASIDE } from "../../core/model/problem-phrases.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { SavedBody } from "../../ports/saved-body.ts";
+import { RetriedSave } from "../../timing/retried-save.ts";
+import { backgroundTimers } from "../system-clock.ts";
 import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import type { FileFormat } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
@@ -11,19 +14,18 @@ import { errorCode, storageFailed } from "./storage-error.ts";
 export class StateFiles {
   readonly #stateDir: string;
   readonly #log: Log;
-  readonly #retryMs: number;
+  readonly #timers: Pick<Clock, "after">;
   readonly #damaged: string[] = [];
-  /** Why the last write of a file failed, by its name. */
-  readonly #unwritten = new Map<string, string>();
+  readonly #files: RetriedSave[] = [];
 
-  constructor(stateDir: string, log: Log, retryMs = 5_000) {
+  constructor(stateDir: string, log: Log, timers = backgroundTimers) {
     this.#stateDir = stateDir;
     this.#log = log;
-    this.#retryMs = retryMs;
+    this.#timers = timers;
   }
 
   get problems(): string[] {
-    return [...this.#damaged, ...this.#unwritten.values()];
+    return [...this.#damaged, ...this.#files.flatMap(({ failure }) => failure?.message ?? [])];
   }
 
   /** Reports a file that was set aside, until the process ends. */
@@ -35,24 +37,14 @@ export class StateFiles {
   /** A damaged file is set aside. `load` throws MeshError STORAGE_FAILED for one that cannot be read, which a save would replace. */
   document(name: string, format: FileFormat): SavedBody {
     const path = join(this.#stateDir, name);
-    let last: Promise<unknown> = Promise.resolve();
-    let latest: Uint8Array | undefined;
-    const save = (body: Uint8Array): Promise<void> => {
+    let latest: Uint8Array = new Uint8Array();
+    const write = (): Promise<void> => writeChecksummed(path, format, [latest]);
+    const file = new RetriedSave(this.#timers, write, () => undefined);
+    this.#files.push(file);
+    const save = async (body: Uint8Array): Promise<void> => {
       latest = body;
-      // Two writes of one file must not overlap.
-      const saved = last.then(() => writeChecksummed(path, format, [body]));
-      last = saved.then(
-        () => this.#unwritten.delete(name),
-        (error: Error) => {
-          this.#unwritten.set(name, error.message);
-          // Its owner saves only changes, so the problem would outlast its cause.
-          setTimeout(
-            () => latest === body && save(body).catch(() => undefined),
-            this.#retryMs,
-          ).unref();
-        },
-      );
-      return saved;
+      await file.save();
+      if (file.failure !== undefined) throw file.failure;
     };
     return {
       load: () => {

@@ -4,8 +4,10 @@ import { BACKDATE_MS, laterTrust, type MemberTrust } from "../../core/identity/t
 import { hasCondition } from "../../core/model/error-condition.ts";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { Backoff } from "../../core/resilience/backoff.ts";
+import type { Clock } from "../../ports/clock.ts";
 import type { MeshIdentity, Svid } from "../../ports/mesh-identity.ts";
 import { repeat } from "../../timing/repeat.ts";
+import { RetriedSave } from "../../timing/retried-save.ts";
 import { identityIn, whyDistrusted } from "../identity/peer-identity.ts";
 import { type Enrolling, joined, renewed } from "./enrol.ts";
 import { namesOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
@@ -31,24 +33,30 @@ export interface KeptIdentityOptions extends Enrolling {
 /** A member's certificates and trust: renewed at half of their life, and saved after each change. */
 export class KeptIdentity implements MeshIdentity {
   readonly #options: KeptIdentityOptions;
+  readonly #file: RetriedSave;
   readonly #listeners = new Set<() => void>();
   readonly #backoff = new Backoff(Math.random, { baseMs: 500, capMs: 15_000 });
   /** A little less than half, so that machines that started together drift apart. */
   readonly #dueShare = 0.5 - Math.random() * 0.05;
   #saved: SavedIdentity;
   #svids: readonly [Svid, ...Svid[]];
-  #saving: Promise<void> = Promise.resolve();
   #renewing: Promise<void> | undefined;
   #notBeforeMs = 0;
   #isRefused = false;
+  #isKeptFresh = false;
   #problem = "";
-  #unsaved = "";
   #whyShutOut = "";
 
   constructor(saved: SavedIdentity, options: KeptIdentityOptions) {
     this.#options = options;
     this.#saved = saved;
     this.#svids = svidsOf(saved);
+    const { folder, log, clock, save = saveIdentity } = options;
+    // Without `keepFresh`, nothing stops the retries, which would keep a command running.
+    const after: Clock["after"] = (delayMs, task) =>
+      this.#isKeptFresh ? clock.after(delayMs, task) : () => undefined;
+    const onFailure = (error: Error): void => log.warn({}, error.message);
+    this.#file = new RetriedSave({ after }, () => save(folder, this.#saved), onFailure);
   }
 
   svids(): readonly [Svid, ...Svid[]] {
@@ -66,7 +74,7 @@ export class KeptIdentity implements MeshIdentity {
 
   /** Why the last renewal or save failed; `""` when neither did. */
   get problem(): string {
-    return this.#problem || this.#unsaved;
+    return this.#problem || (this.#file.failure?.message ?? "");
   }
 
   /** Why its peers refuse it; `undefined` as far as it knows that they do not. */
@@ -98,14 +106,15 @@ export class KeptIdentity implements MeshIdentity {
   keepFresh(): () => Promise<void> {
     const { clock } = this.#options;
     const check = (): void => {
-      if (this.#unsaved !== "") this.#replace(this.#saved);
       if (this.isDue && clock.nowMs() >= this.#notBeforeMs) this.renew().catch(() => undefined);
     };
+    this.#isKeptFresh = true;
+    if (!this.#file.isSaved) void this.#file.save();
     check();
     const stop = repeat(clock, CHECK_MS, check);
     return () => {
       stop();
-      return this.#saving;
+      return this.#file.stop();
     };
   }
 
@@ -161,7 +170,7 @@ export class KeptIdentity implements MeshIdentity {
       this.#failed(error);
       throw error;
     }
-    await this.#saving;
+    await this.#file.finished();
   }
 
   async #next(): Promise<SavedIdentity> {
@@ -211,20 +220,9 @@ export class KeptIdentity implements MeshIdentity {
   }
 
   #replace(saved: SavedIdentity): void {
-    const { folder, log, save = saveIdentity } = this.#options;
     const isNews = saved.trust !== this.#saved.trust || saved.key !== this.#saved.key;
     this.#saved = saved;
-    this.#saving = this.#saving
-      .then(() => (saved === this.#saved ? save(folder, saved) : undefined))
-      .then(
-        () => {
-          this.#unsaved = "";
-        },
-        (error: Error) => {
-          if (this.#unsaved === "") log.warn({}, error.message);
-          this.#unsaved = error.message;
-        },
-      );
+    void this.#file.save();
     if (isNews) for (const listener of this.#listeners) listener();
   }
 }

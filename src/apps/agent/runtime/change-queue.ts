@@ -2,6 +2,7 @@ import { overlaps } from "../../../core/model/host-port.ts";
 import { MeshError } from "../../../core/model/mesh-error.ts";
 import { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { ListenerSpec } from "../../../ports/listener.ts";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { Change, PortOffer } from "./ports/change.ts";
 
 /** Options for a change that starts a proxy. */
@@ -14,7 +15,7 @@ export interface StartingChange {
 
 /** Applies the configuration changes of one process, one at a time. A change takes effect completely or not at all. */
 export class ChangeQueue {
-  #finished: Promise<unknown> = Promise.resolve();
+  readonly #changes = new SerialQueue();
   #decided: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -28,15 +29,13 @@ export class ChangeQueue {
     plan: (change: Change) => Result | Promise<Result>,
     start?: StartingChange,
   ): Promise<Result> {
-    const finished = this.#finished.then(async () => {
+    return this.#changes.run(async () => {
       const committed = this.#commit(plan, start);
       this.#decided = settled(committed);
       const { result, retirements } = await committed;
       await Promise.all(retirements.map(async (step) => step()));
       return result;
     });
-    this.#finished = settled(finished);
-    return finished;
   }
 
   /** Rejects all changes that have not been committed, and resolves when none is being prepared. */

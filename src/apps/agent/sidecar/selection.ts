@@ -1,6 +1,7 @@
 import { CONDITION_KEY, UNSELECTED } from "../../../core/model/kubernetes-metadata.ts";
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import type { Log } from "../../../ports/log.ts";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { RunningAgent } from "../application/running-agent.ts";
 import type { PodHealth } from "./pod-health.ts";
 
@@ -18,18 +19,15 @@ export function followSelection(
   log: Log,
 ): Reload {
   let config = first;
-  let last: Promise<unknown> = Promise.resolve();
+  const reloads = new SerialQueue();
   /** Without `wanted`, applies the last configuration that was accepted. */
-  const marking = (wanted?: AgentConfig): ReturnType<Reload> => {
-    const reloaded = last.then(async () => {
+  const marking = (wanted?: AgentConfig): ReturnType<Reload> =>
+    reloads.run(async () => {
       const next = wanted ?? config;
       const result = await reload(health.isMarked ? asUnselected(next) : next);
       config = next;
       return result;
     });
-    last = reloaded.catch(() => undefined);
-    return reloaded;
-  };
   const failed = (err: MeshError): void => {
     if (err.code !== "DRAINING") log.warn({ err }, "callers are not told what its Service selects");
   };

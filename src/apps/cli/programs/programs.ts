@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { Reloaded } from "../../../config/reload.ts";
 import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { StopSignal } from "../../../core/model/signals.ts";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { HaproxySettings } from "../../haproxy/main.ts";
 import type { MigrationConfig, MirrorConfig } from "../../mirror/config.ts";
 import type { MigrationPlan } from "../../mirror/main.ts";
@@ -142,9 +143,9 @@ export async function runProgram(
 ): Promise<void> {
   // A SIGHUP during the start is applied afterwards, because the file may have changed since it was read.
   const started = Promise.withResolvers<RunningProgram>();
-  let reloading = Promise.resolve();
+  const reloads = new SerialQueue();
   context.signals.onHangup(() => {
-    reloading = reloading.then(async () => reload(context, await started.promise));
+    void reloads.run(async () => reload(context, await started.promise));
   });
   const configured = await readSettings(context, verdict, configure);
   if (configured === undefined) return;

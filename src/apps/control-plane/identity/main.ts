@@ -12,6 +12,7 @@ import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { Authorizer } from "../../../ports/authorizer.ts";
 import type { Bus } from "../../../ports/bus.ts";
 import type { Log } from "../../../ports/log.ts";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { ServerConfig } from "../config.ts";
 import type { ValueSigner } from "../resources/ports/resource-store.ts";
 import { controllerNames } from "./core/accounts.ts";
@@ -114,19 +115,14 @@ function newCa(
   own: Pick<ClusterCaOptions, "files" | "log" | "accounts">,
 ): ClusterCa {
   const { replicaId, insecure, tls } = config;
-  let writing: Promise<unknown> = Promise.resolve();
-  const inTurn = <T>(write: () => Promise<T>): Promise<T> => {
-    const written = writing.then(write);
-    writing = written.catch(() => undefined);
-    return written;
-  };
+  const writes = new SerialQueue();
   return new ClusterCa({
     ...{ ...own, clock, replicaId, hosts: hostsOf(config) },
     signer: new ThreadSigner(),
     restoreMark: restoreMarkIn(stateDir),
     allowsStrangers: insecure || tls.cert !== undefined,
-    newKey: () => inTurn(() => nextReplicaKey(stateDir)),
-    save: (state) => inTurn(() => saveAuthority(stateDir, state)),
+    newKey: () => writes.run(() => nextReplicaKey(stateDir)),
+    save: (state) => writes.run(() => saveAuthority(stateDir, state)),
   });
 }
 

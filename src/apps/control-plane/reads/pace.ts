@@ -1,4 +1,5 @@
 import { setImmediate } from "node:timers/promises";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 
 /** The dearest item, an instance as XML for Eureka, takes 30 µs. */
 const ITEMS_A_TURN = 500;
@@ -43,7 +44,7 @@ export class Pace {
 /** Runs a task for many callers, one run at a time. Callers that come during a run share the next one. */
 export class SharedRuns<Input, Result> {
   readonly #task: (input: Input) => Promise<Result>;
-  #running: Promise<unknown> = Promise.resolve();
+  readonly #runs = new SerialQueue();
   #next: { input: Input; readonly result: Promise<Result> } | undefined;
 
   constructor(task: (input: Input) => Promise<Result>) {
@@ -53,12 +54,11 @@ export class SharedRuns<Input, Result> {
   /** @returns the result of a run with this input, or with that of a later call */
   run(input: Input): Promise<Result> {
     if (this.#next === undefined) {
-      const result = this.#running.then(() => {
+      const result = this.#runs.run(() => {
         this.#next = undefined;
         return this.#task(next.input);
       });
       const next: { input: Input; readonly result: Promise<Result> } = { input, result };
-      this.#running = result.catch(() => undefined);
       this.#next = next;
     }
     this.#next.input = input;

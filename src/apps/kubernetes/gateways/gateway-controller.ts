@@ -2,6 +2,7 @@ import { errorMessage } from "../../../core/model/mesh-error.ts";
 import type { MetricsText } from "../../../core/model/metrics-text.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { pause } from "../../../timing/pause.ts";
+import { SerialQueue } from "../../../timing/serial-queue.ts";
 import type { ControllerDependencies, ControllerPart } from "../controller-part.ts";
 import { ClusterView, type Snapshot } from "./cluster-view.ts";
 import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
@@ -34,7 +35,7 @@ export class GatewayController implements ControllerPart {
   #weir: ControlPlaneApi | undefined;
   #replica = 0;
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
-  #turn = Promise.resolve();
+  readonly #turns = new SerialQueue();
   #isQueued = false;
   #isStopped = false;
   #logged = new Set<string>();
@@ -80,7 +81,7 @@ export class GatewayController implements ControllerPart {
     this.#timer?.cancel();
     this.#view.stop();
     this.#weir?.close();
-    await this.#turn;
+    await this.#turns.finished();
   }
 
   /** Makes sure that a turn begins within this time, or right after the one that runs then. */
@@ -92,7 +93,7 @@ export class GatewayController implements ControllerPart {
     const cancel = clock.after(delayMs, () => {
       this.#timer = undefined;
       this.#isQueued = true;
-      this.#turn = this.#turn.then(() => this.#run());
+      void this.#turns.run(() => this.#run());
     });
     this.#timer = { atMs, cancel };
   }

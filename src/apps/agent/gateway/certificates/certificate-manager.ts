@@ -75,7 +75,7 @@ export class CertificateManager {
   /** Resolves when all is saved. The next run goes on with open orders. */
   async stop(): Promise<void> {
     this.#gateway = undefined;
-    await Promise.all(Array.from(this.#sites.values(), (site) => site.written()));
+    await Promise.all(Array.from(this.#sites.values(), (site) => site.file.stop()));
   }
 
   /** Tries again at once what has failed. */
@@ -129,7 +129,6 @@ export class CertificateManager {
     this.#peers.heard(answer, this.#sites);
     this.#time.keepTime();
     for (const site of this.#wanted) if (!site.isOrdering) this.#takeTurn(site);
-    for (const site of this.#sites.values()) site.saveAgain();
     this.#serve();
     this.#hasCaughtUp ||= this.#isCaughtUp();
   }
@@ -186,7 +185,7 @@ export class CertificateManager {
       const isKept = (site.life?.expiresAtMs ?? 0) > this.#time.wallMs() || site.failure?.waitMs;
       if (isKept || site.isOrdering || hosts.includes(site.host)) continue;
       this.#sites.delete(site.host);
-      void site.written().then(() => this.#deps.store.remove(site.host));
+      void site.file.stop().then(() => this.#deps.store.remove(site.host));
     }
   }
 

@@ -203,7 +203,7 @@ test("validations that fail during outages stay within five an hour", async () =
     if ("value" in outcome) throw new Error("the host should be unreachable");
     const site = new Site(HOST, deps);
     time.nowMs += site.failed(outcome, count);
-    await site.written();
+    await site.file.finished();
   }
   expect(mock.count("challenge")).toBe(4);
 });

@@ -1,6 +1,7 @@
 import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { RetriedSave } from "../../../../timing/retried-save.ts";
 import { type Failure, type HostNote, type Life, MAX_WAIT_MS, waitAfter } from "./core/turns.ts";
 import type {
   AuthorityFailure,
@@ -10,9 +11,6 @@ import type {
   SavedHost,
   SavedOrder,
 } from "./ports/acme.ts";
-
-/** A full disk is tried again after this time. */
-const SAVE_AGAIN_MS = 30_000;
 
 export interface SiteDependencies {
   readonly directory: string;
@@ -25,6 +23,7 @@ export interface SiteDependencies {
 /** One host: its certificate, its order and its failures, in memory and on disk. */
 export class Site {
   readonly host: string;
+  readonly file: RetriedSave;
   /** For how many rounds the others were told of a claim; `undefined` without one. */
   claimedRounds: number | undefined;
   isOrdering = false;
@@ -35,11 +34,15 @@ export class Site {
   #saved: SavedHost;
   /** Monotonic. */
   #waitsUntilMs = 0;
-  #saveAgainAtMs = Number.POSITIVE_INFINITY;
-  #writing = Promise.resolve();
 
   constructor(host: string, deps: SiteDependencies) {
     [this.host, this.#deps, this.#saved] = [host, deps, { host }];
+    const onFailure = (error: Error): void =>
+      deps.log.error(
+        { host, problem: errorMessage(error) },
+        "the state of a certificate cannot be saved; a restart would lose it",
+      );
+    this.file = new RetriedSave(deps.clock, () => deps.store.write(this.#saved), onFailure);
     this.load();
   }
 
@@ -73,7 +76,7 @@ export class Site {
     const life = saved?.certificate && keys.lifeOf(saved.certificate, this.host);
     if (typeof life === "string")
       log.error({ host: this.host, problem: life }, "a saved certificate cannot be used");
-    if (saved === undefined || typeof life === "string" || this.#isUnsaved) return;
+    if (saved === undefined || typeof life === "string" || !this.file.isSaved) return;
     if ((life?.validFromMs ?? 0) < (this.life?.validFromMs ?? 0)) return;
     const { atWallMs = 0, waitMs = 0 } = saved.failure ?? {};
     // After a jump of the clock, the wait is no longer than it was at first.
@@ -117,20 +120,6 @@ export class Site {
       this.#wait(failure, "the order failed at another gateway");
   }
 
-  /** Repeats a write that failed, if it is time to. */
-  saveAgain(): void {
-    if (this.#deps.clock.nowMs() >= this.#saveAgainAtMs) void this.#save(this.#saved);
-  }
-
-  /** Resolves when no write is under way. */
-  written(): Promise<void> {
-    return this.#writing;
-  }
-
-  get #isUnsaved(): boolean {
-    return this.#saveAgainAtMs !== Number.POSITIVE_INFINITY;
-  }
-
   #wait(given: Failure, problem: string): void {
     const { clock, directory } = this.#deps;
     this.#waitsUntilMs = clock.nowMs() + given.waitMs;
@@ -143,21 +132,7 @@ export class Site {
   }
 
   #save(saved: SavedHost): Promise<void> {
-    const { store, clock, log } = this.#deps;
     this.#saved = saved;
-    this.#saveAgainAtMs = clock.nowMs() + SAVE_AGAIN_MS;
-    this.#writing = this.#writing
-      .then(() => store.write(saved))
-      .then(
-        () => {
-          if (this.#saved === saved) this.#saveAgainAtMs = Number.POSITIVE_INFINITY;
-        },
-        (error: unknown) =>
-          log.error(
-            { host: this.host, problem: errorMessage(error) },
-            "the state of a certificate cannot be saved; a restart would lose it",
-          ),
-      );
-    return this.#writing;
+    return this.file.save();
   }
 }

@@ -6,6 +6,7 @@ import { CAPTURE_PORT } from "../../../../core/routing/upstream-places.ts";
 import { listen } from "../../../../io/listener/listen.ts";
 import { tcpProber } from "../../../../io/probe/tcp-prober.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { SerialQueue } from "../../../../timing/serial-queue.ts";
 import type { Change } from "../../runtime/ports/change.ts";
 import {
   type CaptureOptions,
@@ -36,7 +37,7 @@ export class KeptCapture {
   /** `undefined` while the rules are those of `weir capture`. */
   #remove: (() => void) | undefined;
   /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
-  #work: Promise<unknown> = Promise.resolve();
+  readonly #work = new SerialQueue();
   #timer: NodeJS.Timeout | undefined;
   #isChecking = true;
   #isGone = false;
@@ -62,23 +63,25 @@ export class KeptCapture {
       this.#options = wanted;
     });
     if (former === undefined || formerRules === undefined) {
-      await this.#inTurn(() => this.#set(rules));
+      await this.#work.run(() => this.#set(rules));
       return this.#checkLater();
     }
     if (this.#remove === undefined) throw new MeshError("INVALID_ARGUMENT", NO_PRIVILEGES);
-    change.onRollback(() => this.#inTurn(() => this.#set(formerRules)));
+    change.onRollback(() => this.#work.run(() => this.#set(formerRules)));
     const both = captureRules({
       ...wanted,
       upstreams: [...wanted.upstreams, ...former.upstreams],
       closedPorts: [...wanted.closedPorts, ...former.closedPorts],
     });
-    await this.#inTurn(() => this.#set(both));
+    await this.#work.run(() => this.#set(both));
     change.onRetire(async () => {
       await drained();
       if (this.#isChecking)
-        await this.#inTurn(() => this.#set(rules)).catch((err: unknown) =>
-          this.#log.error({ err }, "the previous rules of --capture could not be removed"),
-        );
+        await this.#work
+          .run(() => this.#set(rules))
+          .catch((err: unknown) =>
+            this.#log.error({ err }, "the previous rules of --capture could not be removed"),
+          );
     });
   }
 
@@ -101,12 +104,6 @@ export class KeptCapture {
     if (this.#isStopped) this.#remove?.();
   }
 
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#work.then(work);
-    this.#work = done.catch(() => undefined);
-    return done;
-  }
-
   #checkLater(): void {
     if (!this.#isChecking) return;
     const failed = (err: unknown): void => {
@@ -114,7 +111,8 @@ export class KeptCapture {
       this.#isGone = true;
     };
     this.#timer = setTimeout(() => {
-      void this.#inTurn(() => this.#check())
+      void this.#work
+        .run(() => this.#check())
         .catch(failed)
         .then(() => this.#checkLater());
     }, CHECK_MS);

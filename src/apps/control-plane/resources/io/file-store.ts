@@ -14,6 +14,7 @@ import { type FileFormat, POLICY_FILE } from "../../../../io/file/formats.ts";
 import { makeFolder } from "../../../../io/file/make-folder.ts";
 import { isOutOfRoom, storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Clock } from "../../../../ports/clock.ts";
+import { SerialQueue } from "../../../../timing/serial-queue.ts";
 import { isGuard } from "../core/guards.ts";
 import { ResourceHistory } from "../core/resource-history.ts";
 import { isPlainPolicy, type Revision } from "../core/revision.ts";
@@ -65,18 +66,16 @@ function guardWriter(
 ): (content: SavedResources) => Promise<void> {
   const etagsOf = (guards: readonly Revision[]): string => guards.map(({ etag }) => etag).join();
   let written = etagsOf(inFile);
-  let writing = Promise.resolve();
+  const writes = new SerialQueue();
   return ({ identity, revisions }) => {
     const all = revisions.filter(({ key }) => isGuard(key));
     const latest = new Map(all.map((revision) => [revision.key, revision]));
     const guards = all.filter((revision) => latest.get(revision.key) === revision);
-    const write = async (): Promise<void> => {
+    return writes.run(async () => {
       if (etagsOf(guards) === written) return;
       await save(path, { identity, revisions: guards });
       written = etagsOf(guards);
-    };
-    writing = writing.then(write, write);
-    return writing;
+    });
   };
 }
 
@@ -86,27 +85,7 @@ function guardWriter(
  * @param problem receives the reason why an existing file was not used.
  */
 export function lastGoodFile(path: string, problem: (reason: string) => void): LastGoodCopy {
-  let waiting: (() => SavedResources) | undefined;
-  let writing: Promise<void> | undefined;
-  const write = async (): Promise<void> => {
-    try {
-      while (waiting !== undefined) {
-        const content = waiting;
-        waiting = undefined;
-        await save(path, content());
-      }
-    } finally {
-      writing = undefined;
-    }
-  };
-  return {
-    load: () => load(path, problem),
-    save(content) {
-      waiting = content;
-      writing ??= write();
-      return writing;
-    },
-  };
+  return { load: () => load(path, problem), save: (content) => save(path, content()) };
 }
 
 /**

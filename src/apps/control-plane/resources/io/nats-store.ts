@@ -10,6 +10,7 @@ import {
 } from "../../../../io/nats/jetstream-trouble.ts";
 import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import { repeat } from "../../../../timing/repeat.ts";
+import { SerialQueue } from "../../../../timing/serial-queue.ts";
 import { repairs } from "../core/forks.ts";
 import { counted } from "../core/guards.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
@@ -64,8 +65,7 @@ export class NatsStore implements ResourceStore, SharedStore {
   readonly #options: NatsStoreOptions;
   readonly #link: ReturnType<StreamLink>;
   readonly #copy: NatsFollower;
-  /** The last write of each lane; none rejects. */
-  readonly #lanes: Promise<unknown>[] = [];
+  readonly #lanes: SerialQueue[] = [];
   #writeCount = 0;
   #opened: Opened | undefined;
   #isClosed = false;
@@ -144,11 +144,10 @@ export class NatsStore implements ResourceStore, SharedStore {
   write(change: ResourceChange): Promise<Revision> {
     const lane = this.#writeCount++ % MAX_WRITING;
     const failure = this.#failure;
-    const written = (this.#lanes[lane] ?? Promise.resolve()).then(() =>
+    this.#lanes[lane] ??= new SerialQueue();
+    return this.#lanes[lane].run(() =>
       this.#failure === failure ? this.#write(change) : Promise.reject(this.#failure),
     );
-    this.#lanes[lane] = written.catch(() => undefined);
-    return written;
   }
 
   async clear({ etag: _, revision, ...over }: Revision, term: number): Promise<boolean> {

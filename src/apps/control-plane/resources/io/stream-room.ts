@@ -1,6 +1,7 @@
 import { isStorageFull, policyTrouble } from "../../../../io/nats/jetstream-trouble.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
+import { SerialQueue } from "../../../../timing/serial-queue.ts";
 import { MAX_HISTORY_BYTES } from "../core/resource-history.ts";
 import { MAX_REVISIONS, type NewRevision, type Revision } from "../core/revision.ts";
 import { type NatsBucket, RESERVE_KEY } from "./nats-bucket.ts";
@@ -45,7 +46,7 @@ export class StreamRoom {
   /** The attempt to free storage that is under way, which all waiting writes share. Never rejects. */
   #freeing: Promise<boolean> | undefined;
   #reserving: Promise<void> | undefined;
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  readonly #turns = new SerialQueue();
   #freedCount = 0;
   /** After a failure, only a refusal or the next `tend` tries again. */
   #hasFailed = false;
@@ -65,10 +66,7 @@ export class StreamRoom {
 
   /** In a tight store, no write may be under way while the reserve that covers it is released. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    if (!this.#capacity.isTight) return work();
-    const result = this.#lastTurn.then(work);
-    this.#lastTurn = result.catch(() => undefined);
-    return result;
+    return this.#capacity.isTight ? this.#turns.run(work) : work();
   }
 
   async #put(change: NewRevision, previous: number): Promise<Revision | undefined> {

@@ -17,13 +17,8 @@ const FILE = "receipt";
 export function keepRecalled(shared: SharedAuthority, stateDir: string, log: Log): () => void {
   const path = join(stateDir, FILE);
   shared.recall(textOf(path));
-  let saving: Promise<void> = Promise.resolve();
   let receipt = "";
-  const replace = (): Promise<void> => replaceFile(path, (file) => file.writeFile(receipt));
-  const write = (): Promise<void> => {
-    saving = saving.then(replace, replace);
-    return saving;
-  };
+  const write = (): Promise<void> => replaceFile(path, (file) => file.writeFile(receipt));
   const saved = new RetriedSave(systemClock, write, (error) => log.warn({}, error.message));
   const stop = shared.onChange(() => {
     if (shared.current.authority === shared.signed.authority || shared.whyRevoked !== "") return;

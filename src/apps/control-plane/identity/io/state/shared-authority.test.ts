@@ -124,6 +124,7 @@ test("a revocation that arrives while the disk is full is saved afterwards", asy
   replica.follow(storeWith(JSON.stringify(signed({ ...LOST, version: 2 }, secrets).stored)));
   await nextTurn();
   clock.advance(SAVE_RETRY_MS);
+  await nextTurn();
   expect(save.mock.calls[1]?.[0].authority.revoked).toEqual(LOST.revoked);
 });
 
