@@ -1,12 +1,12 @@
-import type { ClientRequest, IncomingMessage } from "node:http";
-import { get as httpsGet } from "node:https";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ClientCertificate } from "../../ports/certificates.ts";
-import { clientContext } from "../listener/tls-options.ts";
-import { get as httpGet } from "../node-http.ts";
+import { sendRequest, trustContext } from "../http-request.ts";
 
 /** An agent that takes longer is not well. */
 const TIMEOUT_MS = 2_000;
+
+/** Far more than the listing of 100,000 endpoints. */
+const MAX_PAGE_BYTES = 256 * 1_024 ** 2;
 
 export interface AgentPageAccess {
   /** For TLS; `undefined` for plaintext. */
@@ -18,43 +18,23 @@ export interface AgentPageAccess {
 }
 
 /** Asks an agent's admin port for a page. @throws MeshError UNREACHABLE */
-export function agentPage(
+export async function agentPage(
   address: string,
   path: string,
   access: AgentPageAccess,
 ): Promise<{ readonly status: number; readonly body: string }> {
-  return new Promise((resolve, reject) => {
-    const fail = (error: Error): void => reject(unreachable(address, error, access));
-    const onResponse = (response: IncomingMessage): void => {
-      let body = "";
-      response.setEncoding("utf8");
-      response.on("data", (part: string) => {
-        body += part;
-      });
-      response.on("end", () => resolve({ status: response.statusCode ?? 0, body }));
-      response.on("error", fail);
-    };
-    request(`${address}${path}`, access, onResponse).on("error", fail);
-  });
-}
-
-function request(
-  where: string,
-  { certificate, serverName, authorization }: AgentPageAccess,
-  onResponse: (response: IncomingMessage) => void,
-): ClientRequest {
-  const options = {
-    signal: AbortSignal.timeout(TIMEOUT_MS),
-    // A kept connection would keep the process alive after this single request.
-    agent: false,
-    headers: authorization === undefined ? {} : { authorization },
-  };
-  if (certificate === undefined) return httpGet(`http://${where}`, options, onResponse);
-  const tls = {
-    ...clientContext(certificate),
+  const { certificate, serverName, authorization } = access;
+  const tls = certificate && {
+    secureContext: trustContext(certificate),
     ...(serverName && { servername: serverName }),
   };
-  return httpsGet(`https://${where}`, { ...options, ...tls }, onResponse);
+  const { status, body } = await sendRequest(`${tls ? "https" : "http"}://${address}${path}`, {
+    headers: authorization === undefined ? {} : { authorization },
+    timeoutMs: TIMEOUT_MS,
+    maxBodyBytes: MAX_PAGE_BYTES,
+    ...(tls && { tls }),
+  }).catch((error: Error) => Promise.reject(unreachable(address, error, access)));
+  return { status, body: body.toString() };
 }
 
 function unreachable(address: string, cause: Error, { certificate }: AgentPageAccess): MeshError {

@@ -1,4 +1,3 @@
-import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { checkServerIdentity, type PeerCertificate, connect as tlsConnect } from "node:tls";
 import { hostOf, splitHostPort } from "../../core/model/host-port.ts";
@@ -9,9 +8,9 @@ import type {
   ProbeTrust,
 } from "../../ports/check-probe.ts";
 import { announcedAgents } from "../announced-agents.ts";
+import { type HttpResponse, sendRequest } from "../http-request.ts";
 import { dial } from "../listener/dial.ts";
 import { systemNetwork } from "../local-network.ts";
-import { request as httpRequest } from "../node-http.ts";
 import { readTextFile } from "../text-file.ts";
 
 /** Short, because a user waits; a healthy server answers within milliseconds. */
@@ -21,6 +20,7 @@ const CONNECT_TIMEOUT_MS = 2_000;
 const FIRST_BYTE_TIMEOUT_MS = 1_000;
 
 const PAGE_TIMEOUT_MS = 2_000;
+const MAX_PAGE_BYTES = 16 * 1_024 ** 2;
 
 /** A request to which every kind of server reacts, with an answer, an error or by closing the connection. */
 const KNOCK = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -178,28 +178,14 @@ async function page(
   address: string,
   path: string,
 ): Promise<{ status: number; body: string } | undefined> {
-  return (await get(httpRequest, address, path)) ?? (await get(httpsRequest, address, path));
-}
-
-function get(
-  request: typeof httpRequest | typeof httpsRequest,
-  address: string,
-  path: string,
-): Promise<{ status: number; body: string } | undefined> {
-  const { host, port } = splitHostPort(address);
-  const signal = AbortSignal.timeout(PAGE_TIMEOUT_MS);
-  const options = { host, port, path, signal, rejectUnauthorized: false, agent: false };
-  return new Promise((resolve) => {
-    const fail = (): void => resolve(undefined);
-    const call = request(options, (answer) => {
-      let body = "";
-      answer.setEncoding("utf8");
-      answer.on("data", (text: string) => {
-        body += text;
-      });
-      answer.on("end", () => resolve({ status: answer.statusCode ?? 0, body }));
-      answer.on("error", fail);
+  const get = (scheme: string): Promise<HttpResponse> =>
+    sendRequest(`${scheme}://${address}${path}`, {
+      timeoutMs: PAGE_TIMEOUT_MS,
+      maxBodyBytes: MAX_PAGE_BYTES,
+      tls: { rejectUnauthorized: false },
     });
-    call.on("error", fail).end();
-  });
+  const response = await get("http")
+    .catch(() => get("https"))
+    .catch(() => undefined);
+  return response && { status: response.status, body: response.body.toString() };
 }

@@ -1,21 +1,16 @@
 import type { TokenTools } from "../../ports/filter-dependencies.ts";
 import { errorText } from "../error-text.ts";
+import { sendRequest } from "../http-request.ts";
 
 /** See `TokenTools.download`. */
 export const download: TokenTools["download"] = async (uri, { timeoutMs, maxBodyBytes }) => {
-  const signal = AbortSignal.timeout(timeoutMs);
   try {
-    const response = await fetch(uri, { redirect: "manual", signal });
-    const parts: Uint8Array[] = [];
-    let length = 0;
-    for await (const part of response.body ?? []) {
-      length += part.length;
-      if (length > maxBodyBytes) return `the response has more than ${maxBodyBytes} bytes`;
-      parts.push(part);
-    }
-    return { status: response.status, headers: [...response.headers], body: Buffer.concat(parts) };
+    const response = await sendRequest(uri, { timeoutMs, maxBodyBytes, agent: "environment" });
+    const headers = Object.entries(response.headers).map(
+      ([name, value]) => [name, String(value)] as const,
+    );
+    return { ...response, headers };
   } catch (error) {
-    if (signal.aborted) return `no response within ${timeoutMs} ms`;
-    return errorText((error as Error).cause ?? error);
+    return errorText(error);
   }
 };

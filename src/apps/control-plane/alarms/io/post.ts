@@ -1,5 +1,6 @@
 import { loginOf } from "../../../../config/url-login.ts";
 import { errorText } from "../../../../io/error-text.ts";
+import { type HttpResponse, sendRequest } from "../../../../io/http-request.ts";
 import { oneLine } from "../core/notice-text.ts";
 import type { SendResult } from "../ports/alarm-channel.ts";
 
@@ -33,25 +34,27 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
   });
   try {
     // A redirected POST becomes a GET without a body, and the alarm would count as delivered.
-    const response = await fetch(`${url.origin}${url.pathname}${url.search}`, {
+    const response = await sendRequest(`${url.origin}${url.pathname}${url.search}`, {
       method: "POST",
       body,
       headers: { "content-type": contentType, ...(authorization && { authorization }) },
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-      redirect: "manual",
+      timeoutMs: TIMEOUT_MS,
+      maxBodyBytes: MAX_ANSWER,
+      truncatesBody: true,
+      agent: "environment",
     });
-    const answer = await textOf(response);
+    const answer = response.body.toString();
     const { status } = response;
     if (status >= 300 && status < 400) {
       return failed(`redirects (${status}); use the address that it redirects to`);
     }
-    if (!response.ok) return failed(`responded with ${status}`, retryAfterMs(response));
+    if (status >= 400) return failed(`responded with ${status}`, retryAfterMs(response));
     const problem = problemIn(answer);
     return problem === ""
       ? { isSent: true, response: shown(answer) }
       : failed(`rejected the message: ${problem}`);
   } catch (error) {
-    return failed(`did not respond: ${causeOf(error)}`);
+    return failed(`did not respond: ${errorText(error)}`);
   }
 }
 
@@ -103,25 +106,8 @@ export function robotProblem(answer: string): string {
   }
 }
 
-async function textOf({ body }: Response): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of body ?? []) {
-    chunks.push(chunk);
-    length += chunk.length;
-    if (length > MAX_ANSWER) break;
-  }
-  return Buffer.concat(chunks).toString("utf8");
-}
-
 /** Seconds, or nothing; 429 and 503 have it. */
-function retryAfterMs({ headers }: Response): number {
-  const seconds = Number(headers.get("retry-after"));
+function retryAfterMs({ headers }: HttpResponse): number {
+  const seconds = Number(headers["retry-after"]);
   return Number.isFinite(seconds) ? seconds * 1_000 : 0;
-}
-
-/** `fetch failed` has its reason inside. */
-function causeOf(error: unknown): string {
-  const cause = error instanceof Error ? error.cause : undefined;
-  return errorText(cause ?? error);
 }

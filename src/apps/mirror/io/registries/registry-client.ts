@@ -1,7 +1,8 @@
-import { Agent, request } from "undici";
+import { Agent as TlsAgent } from "node:https";
 import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { errorParts } from "../../../../io/error-text.ts";
-import { clientContext } from "../../../../io/listener/tls-options.ts";
+import { type HttpRequest, sendRequest, trustContext } from "../../../../io/http-request.ts";
+import { Agent } from "../../../../io/node-http.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 
 /** The API of another registry. */
@@ -28,6 +29,9 @@ export const MAX_CONNECTIONS = 80;
 /** Longer than any query waits for news. */
 const ANSWER_MS = 90_000;
 
+/** Shorter than the idle timeouts of common servers, so that no request meets a closing connection. */
+const IDLE_MS = 4_000;
+
 /** A list of 100,000 instances. */
 const MAX_ANSWER_BYTES = 256 * 1_024 ** 2;
 
@@ -39,17 +43,16 @@ type Method = "GET" | "PUT" | "POST" | "DELETE";
 /** Asks one registry, until it is closed. */
 export class RegistryClient {
   readonly #access: RegistryAccess;
-  readonly #connections: Agent;
+  readonly #connections: InstanceType<typeof Agent>;
+  readonly #tls: NonNullable<HttpRequest["tls"]>;
+  readonly #closed = new AbortController();
 
   constructor(access: RegistryAccess) {
     this.#access = access;
-    this.#connections = new Agent({
-      connections: MAX_CONNECTIONS,
-      headersTimeout: ANSWER_MS,
-      bodyTimeout: ANSWER_MS,
-      maxResponseSize: MAX_ANSWER_BYTES,
-      connect: clientContext(access.certificates?.current()),
-    });
+    const pool = { keepAlive: true, maxSockets: MAX_CONNECTIONS, timeout: IDLE_MS };
+    const isTls = new URL(access.url).protocol === "https:";
+    this.#connections = isTls ? new TlsAgent(pool) : new Agent(pool);
+    this.#tls = isTls ? { secureContext: trustContext(access.certificates?.current()) } : {};
   }
 
   get(path: string): Promise<RegistryAnswer> {
@@ -75,18 +78,21 @@ export class RegistryClient {
   /** @throws MeshError when there is no answer, or one above 299 */
   async send(method: Method, path: string, content?: unknown): Promise<RegistryAnswer> {
     const { url, headers } = this.#access;
-    const body = content === undefined ? null : JSON.stringify(content);
-    const answer = await request(`${url}${path}`, {
-      ...{ method, body, dispatcher: this.#connections },
+    const answer = await sendRequest(`${url}${path}`, {
+      method,
+      body: content === undefined ? undefined : JSON.stringify(content),
       headers: { accept: "application/json", "content-type": "application/json", ...headers() },
-    })
-      .then(async (given) => ({ ...given, text: await given.body.text() }))
-      .catch((error: unknown) => {
-        const { code, message } = errorParts(error);
-        const fix = /CERT|SIGNATURE/.test(code) ? "; name its CA with --from-ca" : "";
-        throw this.#error("UNREACHABLE", `does not answer: ${message}${fix}`);
-      });
-    const { statusCode, text } = answer;
+      timeoutMs: ANSWER_MS,
+      maxBodyBytes: MAX_ANSWER_BYTES,
+      tls: this.#tls,
+      agent: this.#connections,
+      signal: this.#closed.signal,
+    }).catch((error: unknown) => {
+      const { code, message } = errorParts(error);
+      const fix = /CERT|SIGNATURE/.test(code) ? "; name its CA with --from-ca" : "";
+      throw this.#error("UNREACHABLE", `does not answer: ${message}${fix}`);
+    });
+    const [statusCode, text] = [answer.status, answer.body.toString()];
     if (statusCode >= 200 && statusCode < 300)
       return { headers: answer.headers, json: parsed(text) };
     const why = `answers ${statusCode}: ${text.trim().slice(0, QUOTED_CHARACTERS)}`;
@@ -96,7 +102,8 @@ export class RegistryClient {
 
   /** Ends what is under way. */
   close(): void {
-    void this.#connections.destroy();
+    this.#closed.abort();
+    this.#connections.destroy();
   }
 
   #error(code: "UNREACHABLE" | "PERMISSION_DENIED" | "INSTANCE_NOT_FOUND", why: string): MeshError {

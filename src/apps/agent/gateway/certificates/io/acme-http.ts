@@ -1,10 +1,7 @@
-import { once } from "node:events";
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
-import { Agent, request as requestWithTls } from "node:https";
-import { createSecureContext, getCACertificates } from "node:tls";
+import type { IncomingHttpHeaders } from "node:http";
 import { z } from "zod";
 import { printableAscii } from "../../../../../core/model/text.ts";
-import { request as requestInPlaintext } from "../../../../../io/node-http.ts";
+import { sendRequest, trustContext } from "../../../../../io/http-request.ts";
 import type { AuthorityFailure } from "../ports/acme.ts";
 
 /** The limit for one request. An authority may issue the certificate before it responds. */
@@ -95,44 +92,23 @@ export function acmeHttp(
   ca: string | undefined,
   softwareVersion: string,
 ): AcmeHttp {
-  const isSecure = new URL(directory).protocol === "https:";
-  const trusted = (): string | string[] =>
-    ca ?? [...getCACertificates(), ...getCACertificates("system")];
-  const agent = isSecure && new Agent({ secureContext: createSecureContext({ ca: trusted() }) });
-  // Each function rejects URLs of the other scheme, so a response cannot downgrade the connection.
-  const request = isSecure ? requestWithTls : requestInPlaintext;
+  const { protocol } = new URL(directory);
+  const tls = protocol === "https:" ? { secureContext: trustContext({ ca }) } : {};
+  const limits = { timeoutMs: TIMEOUT_MS, maxBodyBytes: MAX_RESPONSE_BYTES };
   return async (method, url, body) => {
+    // A URL from a response must not downgrade the connection.
+    const given = new URL(url).protocol;
+    if (given !== protocol)
+      throw new Error(`Protocol "${given}" not supported. Expected "${protocol}"`);
     const headers = {
       "user-agent": `weir/${softwareVersion} node/${process.versions.node}`,
       "accept-language": "en",
       ...(body !== undefined && { "content-type": "application/jose+json" }),
     };
-    // The timer of `AbortSignal.timeout` would outlive the request, and with it a stopped gateway.
-    const deadline = new AbortController();
-    const { signal } = deadline;
-    const timer = setTimeout(() => deadline.abort(), TIMEOUT_MS).unref();
-    try {
-      // An error after the response headers also fails the response, which reports it.
-      const sent = request(url, { method, headers, agent, signal }).on("error", () => undefined);
-      const [response] = await once(sent.end(body), "response");
-      return await readResponse(response);
-    } catch (error) {
-      throw signal.aborted ? new Error(`no response within ${TIMEOUT_MS / 1_000} s`) : error;
-    } finally {
-      clearTimeout(timer);
-    }
+    const response = await sendRequest(url, { method, headers, body, tls, ...limits });
+    const text = response.body.toString();
+    return { ...response, text, json: jsonOf(text), retryAfterMs: retryAfterOf(response.headers) };
   };
-}
-
-async function readResponse(response: IncomingMessage): Promise<AcmeResponse> {
-  const { statusCode: status = 0, headers } = response;
-  let text = "";
-  for await (const part of response.setEncoding("utf8")) {
-    text += part;
-    if (text.length > MAX_RESPONSE_BYTES)
-      throw new Error(`its response has more than ${MAX_RESPONSE_BYTES} bytes`);
-  }
-  return { status, headers, text, json: jsonOf(text), retryAfterMs: retryAfterOf(headers) };
 }
 
 function jsonOf(text: string): unknown {
