@@ -190,7 +190,7 @@ export interface Exchange {
   /** Whether a retry can still send the same body. */
   readonly canReplay: boolean;
   /** Whether the client has sent its complete request. Default: it is not known. */
-  readonly isUploaded?: boolean;
+  readonly isUploaded: boolean | undefined;
   /** Body bytes relayed to the client so far. */
   readonly bytesRelayed: number;
   /** As the client sent it, `""` if it sent none. Missing where a request cannot be part of a trace. */
@@ -198,7 +198,7 @@ export interface Exchange {
   /** The header `grpc-status` of a response to a request that is no call, as gRPC-Web sends it with the status 200. */
   readonly webStatus?: number | undefined;
   /** Whether the response declares its length, and so is no stream. Default: `false`. */
-  readonly hasLength?: boolean;
+  readonly hasLength: boolean;
   /** Since a client of HTTP/1.1 closed its side before the response: it has left, or only has nothing more to send. */
   readonly halfClosedForMs?: number | undefined;
   /** The code that ended a gRPC call. */
@@ -226,7 +226,7 @@ export interface Exchange {
    * see it.
    * @param name in lower case.
    */
-  addHeader?(name: string, values: readonly string[]): void;
+  addHeader(name: string, values: readonly string[]): void;
 
   /**
    * Sends the request once and relays the response to the client. When the attempt ends in a way that
@@ -254,18 +254,18 @@ export interface Exchange {
    * An attempt ends as `body-too-large` when the body exceeds this, and its endpoint never gets the end of the body.
    * @returns `false` if the body is known to be longer already
    */
-  limitBody?(maxBytes: number): boolean;
+  limitBody(maxBytes: number): boolean;
 
   /** Breaks off a request that is no longer allowed; its attempt ends as `client-gone`. Missing where no inbound port takes it. */
   revoke?(message: string): void;
   /** Ends the exchange with a response that the client takes as a service's own. Missing for connections. */
-  respond?(response: OwnResponse): void;
+  respond(response: OwnResponse): void;
 
   /**
    * Calls `use` once the body is complete; never for a body that is too long to keep, or for an upgrade. Call it before the
    * first attempt.
    */
-  copy?(use: (copy: RequestCopy) => void): void;
+  copy(use: (copy: RequestCopy) => void): void;
 }
 
 /** A request that a listener refused before it knew its service. */

@@ -12,5 +12,5 @@ export const open: OpenFilter<"maxBody"> = ({ spec: maxBytes, rule }) => {
     by: `rule:${rule}`,
     grpcCode: GRPC_RESOURCE_EXHAUSTED,
   };
-  return ({ exchange }) => (exchange.limitBody?.(maxBytes) === true ? undefined : refusal);
+  return ({ exchange }) => (exchange.limitBody(maxBytes) ? undefined : refusal);
 };

@@ -32,6 +32,12 @@ function anInboundPath() {
       canReplay: true,
       bytesRelayed: 7,
       header: () => "",
+      isUploaded: undefined,
+      hasLength: false,
+      addHeader() {},
+      copy() {},
+      limitBody: () => true,
+      respond: ({ status, reason, message }) => exchange.reject(status, reason, message),
       attempt: (_target, _limits, _route, timeoutMs, listener) =>
         void Object.assign(asked, { timeoutMs, listener }),
       reject: (status, reason, _message, seenAs) => void rejections.push([status, reason, seenAs]),

@@ -200,9 +200,7 @@ export class InboundPath implements ExchangeHandler {
   }
 
   #respond(exchange: Exchange, response: OwnResponse): void {
-    const { status, reason, message } = response;
-    if (exchange.respond === undefined) exchange.reject(status, reason, message);
-    else exchange.respond(response);
+    exchange.respond(response);
     this.record(exchange, response);
   }
 

@@ -258,8 +258,7 @@ export class ProxiedRequest implements AttemptListener {
     // It names a rule or a limit of the mesh.
     const message = this.isPublic && by ? publicMessage(status, reason) : response.message;
     this.#chooseErrorPage(status, reason);
-    if (this.#exchange.respond === undefined) this.#exchange.reject(status, reason, message);
-    else this.#exchange.respond({ ...response, message });
+    this.#exchange.respond({ ...response, message });
     const nowMs = this.#context.clock.nowMs();
     if (status < 400) this.#finish(status, undefined, nowMs, SUCCESS);
     else this.#finish(status, reason, nowMs, by ? { outcome: "refused", cause: by } : undefined);

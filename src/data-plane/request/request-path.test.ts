@@ -11,6 +11,7 @@ import type {
   AttemptListener,
   AttemptTarget,
   Exchange,
+  OwnResponse,
   RoutedPath,
 } from "../../ports/exchange.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
@@ -42,6 +43,8 @@ class ScriptedExchange implements Exchange {
   headers: Readonly<Record<string, string>> = {};
   canReplay = true;
   readonly bytesRelayed = 0;
+  readonly isUploaded = undefined;
+  readonly hasLength = false;
   readonly method: string;
   readonly targets: string[] = [];
   readonly timeouts: number[] = [];
@@ -53,6 +56,11 @@ class ScriptedExchange implements Exchange {
     this.#ends = ends;
     this.method = method;
   }
+
+  addHeader(): void {}
+  copy(): void {}
+  limitBody = () => true;
+  respond = ({ status, reason, message }: OwnResponse) => this.reject(status, reason, message);
 
   attempt(
     target: AttemptTarget,

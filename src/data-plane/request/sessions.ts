@@ -62,14 +62,14 @@ export class Sessions {
     const token = this.#tokenOf(service, load.endpoint.id);
     const [kind, name = ""] = field.split(":", 2);
     if (kind === "header") {
-      exchange.addHeader?.(name.toLowerCase(), [token]);
+      exchange.addHeader(name.toLowerCase(), [token]);
       return;
     }
     const cookies = [`${name}=${token}`, `${serviceCookie(name, service.key)}=${token}`];
     const former = fieldOf(exchange, field);
     if (this.#mayBeOnlyCopy(exchange, service, former))
       cookies.push(`${displaced(name)}=${former}`);
-    exchange.addHeader?.(
+    exchange.addHeader(
       "set-cookie",
       cookies.map((cookie) => `${cookie}; Path=/; HttpOnly`),
     );

@@ -35,7 +35,7 @@ export class ShadowCopies {
   offer(exchange: Exchange, decision: Decision): void {
     const { mirror } = decision.handling;
     if (mirror === undefined || this.#router.random() >= mirror.share) return;
-    exchange.copy?.((copy) => this.#send(copy, exchange, decision, mirror.backend));
+    exchange.copy((copy) => this.#send(copy, exchange, decision, mirror.backend));
   }
 
   #send(copy: RequestCopy, exchange: Exchange, decision: Decision, backend: Backend): void {

@@ -27,6 +27,12 @@ const EXCHANGE: Exchange = {
   header: () => "",
   attempt() {},
   reject() {},
+  respond() {},
+  isUploaded: undefined,
+  hasLength: false,
+  addHeader() {},
+  copy() {},
+  limitBody: () => true,
 };
 
 /** Ids count up: the first span has the id `1`. */

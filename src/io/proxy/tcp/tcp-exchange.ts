@@ -7,6 +7,7 @@ import type {
   AttemptTarget,
   Caller,
   Exchange,
+  OwnResponse,
   ReasonFlag,
   RoutedPath,
 } from "../../../ports/exchange.ts";
@@ -47,6 +48,8 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
   readonly isForAnyHost = true;
   /** Always true, because the client's bytes are read only after an endpoint has accepted. */
   readonly canReplay = true;
+  readonly isUploaded = undefined;
+  readonly hasLength = false;
   readonly host: string;
   readonly #client: TcpClient;
   readonly #open: OpenConnections;
@@ -136,6 +139,17 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
 
   reject(status: number, reason: ReasonFlag, message: string): void {
     if (!this.#client.socket.destroyed) this.#client.refuse({ status, reason, message });
+  }
+
+  respond({ status, reason, message }: OwnResponse): void {
+    this.reject(status, reason, message);
+  }
+
+  // A connection has no headers, and no body that could be limited or copied.
+  addHeader(): void {}
+  copy(): void {}
+  limitBody(): boolean {
+    return false;
   }
 
   revoke(): void {

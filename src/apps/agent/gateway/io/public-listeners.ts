@@ -122,7 +122,7 @@ function withChallenges(handler: ExchangeHandler, known: GatewayCertificates): E
       const { path } = exchange;
       const message =
         path.startsWith(ACME_PREFIX) && known.answerTo(path.slice(ACME_PREFIX.length));
-      if (!message || exchange.respond === undefined) return handler.handle(exchange);
+      if (!message) return handler.handle(exchange);
       exchange.respond({ status: 200, reason: "RD", message, headers: [] });
     },
   };

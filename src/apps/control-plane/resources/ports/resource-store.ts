@@ -85,7 +85,7 @@ export interface LastGoodCopy {
   /** `undefined` without a usable copy. */
   load(): SavedResources | undefined;
   /**
-   * Calls may overlap. @param content is asked when the write begins.
+   * Calls must not overlap.
    * @throws MeshError STORAGE_FAILED
    */
   save(content: () => SavedResources): Promise<void>;

@@ -129,6 +129,11 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     return headerValue(this.#options.headers, name);
   }
 
+  /** Never called, because the library ignores the `maxBody` filter. */
+  limitBody(): boolean {
+    return false;
+  }
+
   addHeader(name: string, values: readonly string[]): void {
     this.#added = { name, values };
   }
