@@ -6,7 +6,7 @@ import type { ServiceKey } from "../../src/core/model/names.ts";
 import { ClusterSubjects } from "../../src/core/replication/subjects.ts";
 import { ReplicationWire } from "../../src/io/wire/replication.ts";
 import { updateEncoder } from "../../src/io/wire/update.ts";
-import { quietHost, quietLog, testXds } from "../support/control-plane/control-plane.ts";
+import { quietHost, quietLog, testResolver } from "../support/control-plane/control-plane.ts";
 import { AttachServerEnd } from "./attach-link.ts";
 import { ReplicaDisk, storeOn } from "./disks.ts";
 import { RegistryCheck } from "./registry-check.ts";
@@ -70,7 +70,7 @@ export class SimReplica {
       store: storeOn(this.disk, process, world),
       resourceStore: followerOf(world.resources, process),
       encoder: { encode: (update) => updateEncoder.encode(update), sizeOf: () => ENDPOINT_BYTES },
-      xds: testXds,
+      resolver: testResolver,
       host: quietHost,
       settleAfterMs: world.plan.settleAfterMs,
       ...this.#cluster(process),

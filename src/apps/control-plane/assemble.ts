@@ -22,7 +22,7 @@ import { partitionVersions } from "./discovery/partition-versions.ts";
 import { DrainWaits } from "./drains/drain-waits.ts";
 import { OperatorDrains } from "./drains/operator-drains.ts";
 import { MeshEvents } from "./events/mesh-events.ts";
-import { RESOURCE_KINDS } from "./features.ts";
+import { assembleFeatures, RESOURCE_KINDS } from "./features.ts";
 import { LimitDivider } from "./limits/limit-divider.ts";
 import { NO_PEERS } from "./peers.ts";
 import { POLICY } from "./policies/policy-kind.ts";
@@ -44,10 +44,6 @@ import { StreamTurnover } from "./stream-turnover.ts";
 import { Traffic, type TrafficPeers } from "./traffic/traffic.ts";
 import type { WhenCaughtUp } from "./watch/deferred-subscriptions.ts";
 import { WatchSessions } from "./watch/watch-sessions.ts";
-import { followResources } from "./weights/follow-resources.ts";
-import { Weights } from "./weights/weights.ts";
-import type { XdsEncoder } from "./xds/ports/xds-service.ts";
-import { XdsSessions } from "./xds/xds-sessions.ts";
 
 export interface ControlPlaneOptions {
   readonly replicaId: string;
@@ -63,8 +59,8 @@ export interface ControlPlaneOptions {
   /** Reads the state files for a backup. Default: there are none. */
   readonly copyState?: () => Promise<StateCopy>;
   readonly encoder: UpdateEncoder;
-  /** For clients that speak xDS. */
-  readonly xds: { readonly encoder: XdsEncoder; readonly resolver: NameResolver };
+  /** Resolves the host names of instances for xDS clients. */
+  readonly resolver: NameResolver;
   readonly host: ServerHost;
   readonly settleAfterMs?: number;
   /** How long tombstones and services without instances are kept. */
@@ -129,9 +125,6 @@ export function assemble(
   const sessions = new AttachSessions(registry, turnover, clock, contact);
   const encoder = encoderOf(options.encoder, others.positions);
   const traffic = new Traffic(clock, replicaId, registry.records, trafficPeers(options.cluster));
-  const weighing = { replicaId, clock: sharedClock, discovery, traffic, peers: options.cluster };
-  const weights = new Weights({ ...weighing, registry: registry.records });
-  registry.observe(weights);
   const told = (one: ServiceTraffic) => traffic.reported(one);
   const streams = { replicaId, clock, discovery, encoder, turnover, traffic: told };
   const limits = limitsOf(options, discovery, () => others.hearsAll() && contact.hearsAll);
@@ -142,9 +135,9 @@ export function assemble(
   const silentMsOf = (id: string): number =>
     cluster?.list().find(({ origin }) => origin.replicaId === id)?.silentMs ?? 0;
   const watches = new WatchSessions({ ...streams, ...others, limits, hasKnownAll, silentMsOf });
-  const xds = new XdsSessions({ ...options.xds, clock, discovery, turnover, trust: options.trust });
   const { resources, delivery, storeHealth } = resourcesOf(options, discovery, cluster);
-  followResources(delivery, weights);
+  const shared = { registry, discovery, traffic, turnover, delivery, sharedClock };
+  const features = assembleFeatures({ ...options, ...shared, cluster: options.cluster });
   limits.follow(delivery);
   const peers = cluster?.calls ?? NO_PEERS;
   const renewals = new Renewals(registry, clock, peers);
@@ -156,16 +149,15 @@ export function assemble(
   const replica = new RegistryReplica({ clock: sharedClock, peers, contact, ...operations });
   return {
     ...operations,
+    ...features,
     sharedClock,
     cluster,
     contact,
     turnover,
     events,
     traffic,
-    weights,
     limits,
     watches,
-    xds,
     resources,
     delivery,
     storeHealth,

@@ -2,7 +2,9 @@ import type { GrpcService } from "../../io/grpc/server/server.ts";
 import type { CleanupStack } from "../../lifecycle/cleanup-stack.ts";
 import type { AdminRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
+import { alarms } from "./alarms/feature.ts";
 import { backups } from "./backup/feature.ts";
+import { compat } from "./compat/feature.ts";
 import type { ServerConfig } from "./config.ts";
 import { gateways } from "./gateways/feature.ts";
 import { identity } from "./identity/feature.ts";
@@ -18,14 +20,25 @@ import { taps } from "./taps/feature.ts";
 import { weights } from "./weights/feature.ts";
 import { xds } from "./xds/feature.ts";
 
-/** The `feature.ts` of a folder. It imports nothing from here, and names the parts of a replica that it needs. */
+/**
+ * The `feature.ts` of a folder. It does not import this file, and declares the parts of a replica that it needs.
+ * The steps run in this order, and later steps receive the results of earlier steps. Simulations run only
+ * `assemble` and `open`, because the other steps use the real file system and network.
+ */
 interface Feature {
   readonly kinds?: readonly ResourceKind[];
-  /** Validates and completes the settings, before any feature changes anything. The result is added to the context. */
-  configure?(context: StartContext): Promise<object>;
-  /** Starts what must run before the replica, and registers its stop with `cleanup`. The result is added to the context and the parts. */
-  start?(context: StartContext): Promise<object>;
+  /** Validates and completes the settings, before any feature changes anything. */
+  configure?(context: never): Promise<object>;
+  /** Starts what must run before the replica, and registers its stop with `cleanup`. */
+  start?(context: never): Promise<object>;
+  /** Creates parts that must observe the registry before the saved state is restored. */
+  assemble?(parts: never): object;
+  /** Provides the feature's API when the replica has its saved state. */
   open?(parts: never): OpenFeature;
+  /** Starts background work, before the ports open. */
+  run?(context: never): Promise<object>;
+  /** Opens further ports, after the gRPC and admin ports. */
+  listen?(context: never): Promise<object>;
 }
 
 /** What every start-up step receives, in addition to the results of the earlier steps. */
@@ -42,6 +55,8 @@ interface OpenFeature {
   grpc?(): readonly GrpcService[];
   readonly pages?: AdminRoutes;
   stop?(): void;
+  /** Ends the streams of clients, after their notice to reconnect elsewhere. */
+  endStreams?(): void;
 }
 
 /** The one list of features. Features start, and agents receive resources, in this order. */
@@ -59,6 +74,8 @@ const FEATURES = {
   backups,
   gateways,
   taps,
+  alarms,
+  compat,
 } satisfies Record<string, Feature>;
 
 export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FEATURES).flatMap(
@@ -66,6 +83,30 @@ export const RESOURCE_KINDS: readonly ResourceKind[] = Object.values<Feature>(FE
 );
 
 type Listed = typeof FEATURES;
+type Step = Exclude<keyof Feature, "kinds">;
+
+/** The union of the features' functions for one step. */
+type StepFunction<Name extends Step> =
+  Extract<Listed[keyof Listed], Record<Name, unknown>> extends Record<Name, infer Run>
+    ? Run
+    : never;
+
+/** Everything that any feature needs for a step. */
+type StepInput<Name extends Step> = [StepFunction<Name>] extends [(input: infer All) => unknown]
+  ? All
+  : never;
+
+type ResultConsumer<Run> = Run extends (input: never) => infer Result
+  ? (result: Awaited<Result>) => void
+  : never;
+
+/** The merged results of all features for a step. */
+export type StepResults<Name extends Step> = [ResultConsumer<StepFunction<Name>>] extends [
+  (result: infer All) => void,
+]
+  ? All
+  : never;
+
 type Opener = {
   [Name in keyof Listed as Listed[Name] extends { open: unknown }
     ? Name
@@ -74,38 +115,36 @@ type Opener = {
     : never;
 };
 
-/** All that any feature needs. */
-type Parts = Opener[keyof Opener] extends (parts: infer Needed) => unknown ? Needed : never;
-
 export interface Features {
   readonly open: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]> };
   readonly apis: { readonly [Name in keyof Opener]: ReturnType<Opener[Name]>["api"] };
   readonly pages: AdminRoutes;
   grpc(): GrpcService[];
   stop(): void;
+  endStreams(): void;
 }
 
-type StartResults = {
-  [Name in keyof Listed]: Listed[Name] extends { start(context: never): Promise<infer Result> }
-    ? (result: Result) => void
-    : never;
-}[keyof Listed];
+export type StartedFeatures = StartContext & StepResults<"configure"> & StepResults<"start">;
 
-/** The context with the results of all `start` functions. */
-export type StartedFeatures = StartContext &
-  ([StartResults] extends [(result: infer All) => void] ? All : never);
-
-/** Runs the start-up steps of all features. Simulations skip these steps, which use the real file system and network. @throws MeshError */
-export async function startFeatures(given: StartContext): Promise<StartedFeatures> {
-  const context = { ...given };
-  for (const step of ["configure", "start"] as const) {
-    for (const feature of Object.values<Feature>(FEATURES))
-      Object.assign(context, await feature[step]?.(context));
-  }
-  return context as StartedFeatures;
+/** Runs one step of all features. @returns `given` with their results. @throws MeshError */
+export async function runStep<
+  Name extends Exclude<Step, "assemble" | "open">,
+  Given extends StepInput<Name>,
+>(step: Name, given: Given): Promise<Given & StepResults<Name>> {
+  const context = { ...(given as object) };
+  for (const feature of Object.values<Feature>(FEATURES))
+    Object.assign(context, await feature[step]?.(context as never));
+  return context as Given & StepResults<Name>;
 }
 
-export function openFeatures(parts: Parts): Features {
+export function assembleFeatures(parts: StepInput<"assemble">): StepResults<"assemble"> {
+  const results = Object.values<Feature>(FEATURES).map(({ assemble }) =>
+    assemble?.(parts as never),
+  );
+  return Object.assign({}, ...results);
+}
+
+export function openFeatures(parts: StepInput<"open">): Features {
   const opened = Object.entries<Feature>(FEATURES).flatMap(([name, { open }]) =>
     open === undefined ? [] : [[name, open(parts as never)] as const],
   );
@@ -117,6 +156,9 @@ export function openFeatures(parts: Parts): Features {
     grpc: () => all.flatMap((feature) => feature.grpc?.() ?? []),
     stop() {
       for (const feature of all) feature.stop?.();
+    },
+    endStreams() {
+      for (const feature of all) feature.endStreams?.();
     },
   };
 }

@@ -4,12 +4,11 @@ import type { CompatListenerAddresses } from "../../core/model/compat-listeners.
 import { RepeatedMessages } from "../../core/model/repeated-messages.ts";
 import { Tally } from "../../core/model/tally.ts";
 import { type ClusterBus, openClusterBus } from "../../io/cluster-bus.ts";
-import { ALARMS_FILE } from "../../io/file/formats.ts";
 import { openRegistryStore } from "../../io/file/registry-store.ts";
 import { StateFiles } from "../../io/file/state-files.ts";
 import { FinishedCalls } from "../../io/grpc/server/finished-calls.ts";
 import { HealthRegistry } from "../../io/grpc/server/health.ts";
-import { type GrpcService, startGrpcServer } from "../../io/grpc/server/server.ts";
+import { startGrpcServer } from "../../io/grpc/server/server.ts";
 import { weirServices } from "../../io/grpc/services/weir-services.ts";
 import { systemNameResolver } from "../../io/host-lookup.ts";
 import { startAdmin } from "../../io/http/admin-listener.ts";
@@ -22,31 +21,23 @@ import { tcpProber } from "../../io/probe/tcp-prober.ts";
 import { programLog } from "../../io/program-log.ts";
 import { NodeServerHost } from "../../io/server-host.ts";
 import { systemClock } from "../../io/system-clock.ts";
-import { readSecretFile } from "../../io/tls/file-error.ts";
 import { ReplicationWire } from "../../io/wire/replication.ts";
 import { trafficCodec } from "../../io/wire/traffic.ts";
 import { updateEncoder } from "../../io/wire/update.ts";
 import { CleanupStack, startWithCleanup } from "../../lifecycle/cleanup-stack.ts";
-import type { PlainRoutes } from "../../ports/admin-http.ts";
 import type { Log } from "../../ports/log.ts";
 import { repeat } from "../../timing/repeat.ts";
 import { adminChanges } from "./admin/admin-changes.ts";
-import { adminPages, probePages } from "./admin/admin-pages.ts";
-import { alarmPages, alarmReport } from "./alarms/alarm-views.ts";
-import { Alarms, type AlarmsOptions, type AlarmWatch } from "./alarms/alarms.ts";
-import { alarmChannels } from "./alarms/io/alarm-channels.ts";
-import { parseAlarmSettings } from "./alarms/settings.ts";
+import { adminPages, serverProbes } from "./admin/admin-pages.ts";
 import type { ControlPlaneOptions } from "./assemble.ts";
 import type { DnsCode } from "./compat/dns/core/dns-answer.ts";
-import { openCompatListeners } from "./compat/main.ts";
 import { type ServerConfig, schema } from "./config.ts";
-import { type StartedFeatures, startFeatures } from "./features.ts";
+import { runStep, type StartContext, type StartedFeatures } from "./features.ts";
 import { LeaderLease } from "./leader/leader-lease.ts";
 import { openResourceStore, resourceFileOf } from "./resources/io/open-store.ts";
 import { resourceService } from "./resources/io/resource-server.ts";
-import { type ControlPlane, startControlPlane } from "./start.ts";
+import { startControlPlane } from "./start.ts";
 import type { TopicPeers } from "./topic.ts";
-import { xdsEncoder } from "./xds/io/encoder.ts";
 
 /** How late gRPC's health may be; probes ask once a second at most. */
 const READINESS_CHECK_MS = 500;
@@ -85,7 +76,8 @@ export function runServer(
       () => openListenerSecurity({ ...given, token: process.env["WEIR_TOKEN"] }, systemClock, log),
       (open) => open.stop(),
     );
-    const started = await startFeatures({ config: given, env: process.env, log, cleanup });
+    const context: StartContext = { config: given, env: process.env, log, cleanup };
+    const started = await runStep("start", await runStep("configure", context));
     const server = await startServer(started, softwareVersion, {
       ...security,
       mesh: started.ca?.callers,
@@ -176,7 +168,7 @@ function startPlane(
     ...{ ...baseDeps, softwareVersion, store, host },
     ...storageOf(config, cluster, stateFiles, log),
     encoder: updateEncoder,
-    xds: { encoder: xdsEncoder, resolver: systemNameResolver },
+    resolver: systemNameResolver,
     settleAfterMs: settleAfter,
     retentionMs: config.retention,
     fenced,
@@ -201,66 +193,15 @@ function startPlane(
   return { plane, host, admission, calls, dnsAnswers, peers };
 }
 
-/**
- * Watches the mesh as the alarms file says; without one, only pages and metrics tell of alarms.
- * @throws MeshError when the file cannot be used
- */
-function alarmsOf(config: ServerConfig, stateFiles: StateFiles | undefined, log: Log) {
-  let file = readAlarms(config);
-  const memory = stateFiles?.document("alarms", ALARMS_FILE);
-  const baseDeps = { memory, log, clock: systemClock, name: config.cluster };
-  return (plane: ControlPlane, peers: AlarmsOptions["peers"], security: OpenListenerSecurity) => {
-    const alarms = new Alarms({ ...file.watch, ...baseDeps, plane, peers });
-    const reload = (wanted = config): Reloaded => {
-      const next = readAlarms(wanted);
-      security.reload();
-      const applied = next.text === file.text ? [] : ["alarms"];
-      file = next;
-      alarms.reconfigure(next.watch);
-      return {
-        applied,
-        needRestart: planReload(config, wanted, liveKeysOf(schema.shape)).needRestart,
-      };
-    };
-    return { alarms, reload };
-  };
-}
-
-/** @throws MeshError when the file cannot be used */
-function readAlarms({ alarms: path }: ServerConfig): {
-  readonly text: string;
-  readonly watch: AlarmWatch;
-} {
-  const text = path === undefined ? "" : readSecretFile(path);
-  const settings = parseAlarmSettings({ path: path ?? "", text });
-  const { rules, groupWait: groupWaitMs, resolveAfter: resolveAfterMs } = settings;
-  return { text, watch: { rules, groupWaitMs, resolveAfterMs, channels: alarmChannels(settings) } };
-}
-
-function whyNotReady(pages: PlainRoutes): string[] {
-  const readiness = pages["/readyz"]?.({ path: "/readyz", query: new Map() });
-  return readiness?.status === 200 ? [] : [String(readiness?.body).trim()];
-}
-
-/** gRPC's health follows `/readyz`. @returns stops that */
-function sayHealth(pages: PlainRoutes, health: HealthRegistry): () => void {
-  const recheck = (): void => health.set(whyNotReady(pages).length === 0);
+/** Keeps the gRPC health status equal to the replica's readiness. @returns a function that stops the updates */
+function publishHealth(whyNotReady: () => string[], health: HealthRegistry): () => void {
+  const recheck = (): void => health.set(whyNotReady().length === 0);
   recheck();
   return repeat(systemClock, READINESS_CHECK_MS, recheck);
 }
 
-function grpcServices(
-  { access, features }: ControlPlane,
-  health: HealthRegistry,
-  alarms: Alarms,
-): GrpcService[] {
-  const others = [...features.grpc(), resourceService(access.resources)];
-  return weirServices({ ...access, health, others, alarms: () => alarmReport(alarms) });
-}
-
-function registryOf({ access, registry, watches, contact }: ControlPlane) {
-  return { registry: access.registry, records: registry, replicas: watches.peers, contact };
-}
+/** Validates new settings for one feature. @returns a function that applies them and lists the changed settings */
+type PrepareReload = (wanted: ServerConfig) => () => string[];
 
 async function startServer(
   started: StartedFeatures,
@@ -271,7 +212,6 @@ async function startServer(
   const fence = Promise.withResolvers<string>();
   const stateFiles =
     config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
-  const openAlarms = alarmsOf(config, stateFiles, log);
   // The replica sends its clients away while the gRPC and admin ports are still open, so it stops before them.
   const replica = new CleanupStack();
   cleanup.defer(replica.close);
@@ -285,14 +225,17 @@ async function startServer(
   );
   const health = new HealthRegistry();
   let isDraining = false;
-  const probes = probePages(plane, () => isDraining);
-  const { alarms, reload } = openAlarms(plane, peers, security);
-  const pages = { ...probes, ...adminPages(plane, alarmPages(alarms)) };
+  const probes = serverProbes(plane, () => isDraining);
   const background = new CleanupStack();
   replica.defer(background.close);
-  background.defer(alarms.start());
-  background.defer(sayHealth(probes, health));
-  const services = grpcServices(plane, health, alarms);
+  const reloads: PrepareReload[] = [];
+  const onReload = (prepare: PrepareReload): void => void reloads.push(prepare);
+  const context = { ...started, plane, peers, stateFiles, background, onReload };
+  const { alarms } = await runStep("run", context);
+  const pages = { ...probes.pages, ...adminPages(plane, alarms) };
+  background.defer(publishHealth(probes.whyNotReady, health));
+  const others = [...plane.features.grpc(), resourceService(plane.access.resources)];
+  const services = weirServices({ ...plane.access, health, others, alarms: alarms.report });
   const [changes, files] = [adminChanges(plane.access), dashboardFiles()];
   const admin = await cleanup.open(
     () => startAdmin(config.admin, pages, { security, changes, files }),
@@ -303,18 +246,15 @@ async function startServer(
     (port) => port.stop(),
   );
   cleanup.defer(() => replica.close().finally(() => health.end()));
-  const deps = { admission, security, log, softwareVersion, dnsAnswers, stateFiles, peers };
-  const compatListeners = await cleanup.open(
-    () => openCompatListeners(config, { ...deps, ...registryOf(plane) }),
-    (ports) => ports.stop(),
-  );
+  const deps = { admission, security, softwareVersion, dnsAnswers };
+  const { compatListeners } = await runStep("listen", { ...context, ...deps });
   cleanup.defer(async () => {
     isDraining = true;
     await background.close();
     health.set(false);
   });
   const isTls = (security.certificates ?? ca) !== undefined;
-  const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners.addresses };
+  const addresses = { grpc: grpc.address, admin: admin.address, ...compatListeners };
   for (const [name, address] of Object.entries(addresses)) {
     host.listens({ name, address, isTls: isTls && name !== "dns" });
   }
@@ -322,12 +262,17 @@ async function startServer(
   return {
     grpcAddress: grpc.address,
     adminAddress: admin.address,
-    compatListeners: compatListeners.addresses,
+    compatListeners,
     isTls,
     isInitialised: ca !== undefined,
     ended: fence.promise.then(() => 1),
-    whyNotReady: () => whyNotReady(probes),
-    reload,
+    whyNotReady: probes.whyNotReady,
+    reload(wanted = config) {
+      const commits = reloads.map((prepare) => prepare(wanted));
+      security.reload();
+      const { needRestart } = planReload(config, wanted, liveKeysOf(schema.shape));
+      return { applied: commits.flatMap((commit) => commit()), needRestart };
+    },
     stop: cleanup.close,
   };
 }

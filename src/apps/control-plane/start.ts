@@ -12,7 +12,7 @@ import { AdminViews } from "./admin/admin-views.ts";
 import { assemble, type ControlPlaneOptions, type ReplicaParts } from "./assemble.ts";
 import type { Contact } from "./contact.ts";
 import type { Discovery } from "./discovery/discovery.ts";
-import { type Features, openFeatures } from "./features.ts";
+import { type Features, openFeatures, type StepResults } from "./features.ts";
 import { startLeaderWork } from "./leader/leader-work.ts";
 import { Rebalancer } from "./rebalancer.ts";
 import type { JournaledRegistry } from "./registry/journaled-registry.ts";
@@ -27,8 +27,6 @@ import type { Rights } from "./rights/rights.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 import type { WatchSessions } from "./watch/watch-sessions.ts";
-import type { Weights } from "./weights/weights.ts";
-import type { XdsSessions } from "./xds/xds-sessions.ts";
 
 /** Agents are asked to leave this long before streams end, so that they do not all reconnect at once. */
 const DRAIN_NOTICE_MS = 500;
@@ -40,7 +38,7 @@ const RETRY_AFTER_MS = 1_000;
 const SYNC_CHECK_MS = 250;
 
 /** One running replica without its listeners; simulations run the same code. */
-export interface ControlPlane {
+export interface ControlPlane extends StepResults<"assemble"> {
   /** For protocols. Each call first checks its caller's rights. */
   readonly access: GuardedPorts & Features["apis"];
   readonly replica: RegistryReplica;
@@ -48,11 +46,9 @@ export interface ControlPlane {
   readonly discovery: Discovery;
   readonly contact: Contact;
   readonly watches: WatchSessions;
-  readonly xds: XdsSessions;
   readonly admin: AdminViews;
   readonly resources: Resources;
   readonly traffic: Traffic;
-  readonly weights: Weights;
   readonly rights: Rights;
   readonly features: Features;
   /** Moves streams to a replica that joins. */
@@ -70,7 +66,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const epoch = nextEpoch(loaded, clock.wallMs());
   const settlesAtMs = settleTimeOf({ startedAtMs, settleAfterMs }, longestLeaseMs(loaded));
   const parts = assemble(options, epoch, settlesAtMs, loaded);
-  const { cluster, resources, traffic, weights, rights, limits, storeHealth } = parts;
+  const { cluster, resources, traffic, rights, limits, storeHealth } = parts;
   restoreLastRun(parts, loaded, options, { epoch, settlesAtMs });
 
   const snapshots = keepSnapshots(options, parts, loaded);
@@ -82,7 +78,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
   const ends = [
     storeHealth.start(),
     parts.delivery.stop,
-    ...[traffic, weights, rights, limits].map((part) => part.start()),
+    ...[traffic, rights, limits].map((part) => part.start()),
   ];
   const cancelSettle = settleWhen(parts, clock, log, settlesAtMs - startedAtMs);
   let isDraining = false;
@@ -110,7 +106,7 @@ export function startControlPlane(options: ControlPlaneOptions): ControlPlane {
     const termEnded = endLeaderWork();
     cluster?.leave();
     rebalancer.planFarewell();
-    await sendAway(clock, parts);
+    await sendAway(clock, parts, features);
     await snapshots.stop();
     await Promise.all([termEnded, resources.store.close()]);
     await store.close();
@@ -189,14 +185,15 @@ function joinCluster(
 /** Streams end after a notice; peers receive every change until then. */
 async function sendAway(
   clock: Clock,
-  { replica, watches, xds, cluster }: ReplicaParts,
+  { replica, watches, cluster }: ReplicaParts,
+  features: Features,
 ): Promise<void> {
   replica.startDraining(RETRY_AFTER_MS);
   watches.drain(RETRY_AFTER_MS);
   await pause(clock, DRAIN_NOTICE_MS);
   cluster?.stop(true);
   watches.end();
-  xds.end();
+  features.endStreams();
   replica.sessions.end();
 }
 

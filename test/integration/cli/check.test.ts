@@ -12,7 +12,7 @@ import { noRegistryStore } from "../../../src/io/no-registry-store.ts";
 import { systemClock } from "../../../src/io/system-clock.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
 import type { ServerHost } from "../../../src/ports/server-host.ts";
-import { quietLog, testXds } from "../../support/control-plane/control-plane.ts";
+import { quietLog, testResolver } from "../../support/control-plane/control-plane.ts";
 import { serveForTest } from "../../support/control-plane/grpc-test-server.ts";
 import { freePort } from "../../support/harness/free-port.ts";
 import { scratchFolder } from "../../support/harness/scratch-folder.ts";
@@ -167,7 +167,7 @@ test("a machine that runs out of everything, with a wrong clock [full]", async (
     },
     resourceStore: memoryStore(systemClock),
     encoder: updateEncoder,
-    xds: testXds,
+    resolver: testResolver,
     host,
     settleAfterMs: 0,
   });

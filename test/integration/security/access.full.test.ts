@@ -10,7 +10,7 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { adminChanges } from "../../../src/apps/control-plane/admin/admin-changes.ts";
-import { adminPages, probePages } from "../../../src/apps/control-plane/admin/admin-pages.ts";
+import { adminPages, serverProbes } from "../../../src/apps/control-plane/admin/admin-pages.ts";
 import { eurekaApi } from "../../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { nacosApi } from "../../../src/apps/control-plane/compat/nacos/nacos-api.ts";
 import { resourceService } from "../../../src/apps/control-plane/resources/io/resource-server.ts";
@@ -138,7 +138,7 @@ test.each(XDS)("%s needs the right to watch, and tells nothing without", async (
 });
 
 test.each(Object.entries(PAGES))("%s of the admin port needs: %s", async (path, verb) => {
-  const pages = { ...probePages(plane, () => false), ...adminPages(plane, NO_ALARMS) };
+  const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
   const admin = await startAdmin("127.0.0.1:0", pages);
   onTestFinished(() => admin.stop());
   const port = Number(admin.address.split(":")[1]);
@@ -200,7 +200,7 @@ test("no way into a control plane is missing here", () => {
     (path) => !OPEN.test(path) && (path in CALLS || !(path in IDENTITY_CALLS)),
   );
   expect(new Set(known)).toEqual(new Set(guarded));
-  const pages = { ...probePages(plane, () => false), ...adminPages(plane, NO_ALARMS) };
+  const pages = { ...serverProbes(plane, () => false).pages, ...adminPages(plane, NO_ALARMS) };
   const paths = Object.keys(PAGES).map((path) => path.split("?")[0]);
   expect(new Set(paths)).toEqual(new Set(Object.keys(pages)));
   expect(Object.keys(CHANGES)).toEqual(Object.keys(adminChanges(plane.access)));

@@ -2,7 +2,6 @@ import { alarmPages } from "../../../src/apps/control-plane/alarms/alarm-views.t
 import type { ControlPlaneOptions } from "../../../src/apps/control-plane/assemble.ts";
 import { memoryStore } from "../../../src/apps/control-plane/resources/io/local-store.ts";
 import { type ControlPlane, startControlPlane } from "../../../src/apps/control-plane/start.ts";
-import { xdsEncoder } from "../../../src/apps/control-plane/xds/io/encoder.ts";
 import type { EndpointsUpdate, Update } from "../../../src/core/discovery/update.ts";
 import { NO_LOCALITY, type ServiceDefaults } from "../../../src/core/model/instance.ts";
 import type { MeshError } from "../../../src/core/model/mesh-error.ts";
@@ -35,13 +34,10 @@ export const quietHost: ServerHost = {
 };
 
 /** Every host name has the same address, but for `none.local`. */
-export const testXds = {
-  encoder: xdsEncoder,
-  resolver: {
-    addresses: async (host: string) => {
-      if (host === "none.local") throw new Error("no such host");
-      return ["192.0.2.1"];
-    },
+export const testResolver = {
+  addresses: async (host: string) => {
+    if (host === "none.local") throw new Error("no such host");
+    return ["192.0.2.1"];
   },
 };
 
@@ -71,7 +67,7 @@ export function aControlPlane(
       sizeOf: () => 100_000,
     },
     host: quietHost,
-    xds: testXds,
+    resolver: testResolver,
     settleAfterMs: 0,
     ...more,
   });

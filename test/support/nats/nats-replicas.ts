@@ -10,7 +10,7 @@ import { systemClock } from "../../../src/io/system-clock.ts";
 import { ReplicationWire } from "../../../src/io/wire/replication.ts";
 import { updateEncoder } from "../../../src/io/wire/update.ts";
 import type { Clock } from "../../../src/ports/clock.ts";
-import { anInput, quietHost, quietLog, testXds } from "../control-plane/control-plane.ts";
+import { anInput, quietHost, quietLog, testResolver } from "../control-plane/control-plane.ts";
 import { waitUntil } from "../harness/wait-until.ts";
 
 /** Only ends a wait that would never succeed. */
@@ -57,7 +57,7 @@ export function natsReplica(
     store: noRegistryStore,
     resourceStore: memoryStore(clock),
     encoder: updateEncoder,
-    xds: testXds,
+    resolver: testResolver,
     host: quietHost,
     settleAfterMs: 1_000,
     cluster: {

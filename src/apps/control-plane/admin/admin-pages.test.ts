@@ -8,12 +8,12 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { ControlPlane } from "../start.ts";
-import { probePages } from "./admin-pages.ts";
+import { serverProbes } from "./admin-pages.ts";
 import { serverMetrics } from "./metrics.ts";
 
 /** Asks a replica's pages, always the same ones: readiness remembers. */
 function pagesOf(plane: ControlPlane, isDraining = () => false) {
-  const pages = probePages(plane, isDraining);
+  const pages = serverProbes(plane, isDraining).pages;
   return (path: string, query = ""): HttpAnswer =>
     pages[path]?.({ path, query: new Map([[query, ""]]) }) ?? { status: 404, body: "" };
 }

@@ -17,7 +17,7 @@ import type { JudgedPlane } from "./mesh-facts.ts";
 import { type MeasuredReplica, serverMetrics } from "./metrics.ts";
 import { policyPage } from "./policy-page.ts";
 import { prometheusTargets, SCRAPED, scrapedIndex } from "./prometheus-targets.ts";
-import { Readiness } from "./readiness.ts";
+import { Readiness, type ReadinessFacts } from "./readiness.ts";
 import { serviceTrafficPage, trafficPage, trendsPage } from "./traffic-pages.ts";
 
 const NOT_YET = {
@@ -32,33 +32,34 @@ const MAX_WAITING = 1_024;
 const EVENTS = 200;
 
 /** Pages for probes of orchestrators, which need no rights. */
-export function probePages(
+export function serverProbes(
   { admin }: { readonly admin: AdminViews },
   isDraining: () => boolean,
-): PlainRoutes {
+): { readonly pages: PlainRoutes; whyNotReady(): string[] } {
   const readiness = new Readiness();
-  return {
+  const facts = (): ReadinessFacts => ({
+    isDraining: isDraining() || admin.isDraining,
+    whyUnsure: admin.whyUnsure,
+    whyLacking: admin.whyLacking,
+    awaitsPeers: admin.awaitsPeers,
+    status: admin.status(),
+    cluster: admin.cluster(),
+  });
+  const whyNotReady = (): string[] => {
+    const failing = readiness.gates(facts()).find(({ state }) => state === "failing");
+    return failing === undefined ? [] : [failing.why];
+  };
+  const pages: PlainRoutes = {
     "/healthz": () => ({ status: 200, body: "ok\n" }),
     "/readyz": ({ query }) => {
-      const isGoing = isDraining() || admin.isDraining;
-      const [own, cluster] = [admin.status(), admin.cluster()];
-      const { whyUnsure, whyLacking, awaitsPeers } = admin;
-      const facts = {
-        isDraining: isGoing,
-        whyUnsure,
-        whyLacking,
-        awaitsPeers,
-        status: own,
-        cluster,
-      };
-      const gates = readiness.gates(facts);
-      const failing = gates.find(({ state }) => state === "failing");
-      const status = failing === undefined ? 200 : 503;
-      if (!query.has("verbose")) return { status, body: `${failing?.why ?? "ready"}\n` };
-      return { status, body: readinessText(readiness.checks(facts, admin.resources())) };
+      const [why] = whyNotReady();
+      const status = why === undefined ? 200 : 503;
+      if (!query.has("verbose")) return { status, body: `${why ?? "ready"}\n` };
+      return { status, body: readinessText(readiness.checks(facts(), admin.resources())) };
     },
     "/version": () => ({ status: 200, body: { version: admin.status().softwareVersion } }),
   };
+  return { pages, whyNotReady };
 }
 
 interface PageParts extends JudgedPlane {

@@ -4,7 +4,7 @@ import { policyChange } from "../../../../test/support/control-plane/policy-chan
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { NO_LOCALITY } from "../../../core/model/instance.ts";
 import { serviceKey } from "../../../core/model/names.ts";
-import { probePages } from "../admin/admin-pages.ts";
+import { serverProbes } from "../admin/admin-pages.ts";
 import { memoryStore } from "../resources/io/local-store.ts";
 
 const orders = serviceKey("default", "orders");
@@ -18,7 +18,7 @@ function replica(pair: ReplicaPair, replicaId: string, leadership?: object) {
   const cluster = { ...pair.join(replicaId), leadership };
   const options = { replicaId, cluster, resourceStore: store, settleAfterMs: 30_000 };
   const plane = aControlPlane(pair.clock, options as never);
-  const pages = probePages(plane, () => false);
+  const pages = serverProbes(plane, () => false).pages;
   const ready = () => pages["/readyz"]?.({ path: "/readyz", query: new Map() });
   const hello = { agentId: "a", isDataPlane: true, locality: NO_LOCALITY, softwareVersion: "1" };
   const watch = () =>

@@ -1,14 +1,34 @@
+import type { Clock } from "../../../ports/clock.ts";
 import type { Discovery } from "../discovery/discovery.ts";
+import type { JournaledRegistry } from "../registry/journaled-registry.ts";
+import type { Delivery } from "../resources/delivery.ts";
 import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
+import { followResources } from "./follow-resources.ts";
 import { weightService } from "./io/weight-server.ts";
 import { weightAccess } from "./weight-access.ts";
+import { Weights, type WeightsOptions } from "./weights.ts";
 import { WEIGHTS } from "./weights-kind.ts";
+
+interface WeightsParts extends Pick<WeightsOptions, "replicaId" | "discovery" | "traffic"> {
+  readonly sharedClock: Clock;
+  readonly registry: JournaledRegistry;
+  readonly delivery: Delivery;
+  readonly cluster: WeightsOptions["peers"];
+}
 
 export const weights = {
   kinds: [WEIGHTS],
-  open(parts: { guard: Guard; resources: Resources; discovery: Discovery }) {
+  assemble(parts: WeightsParts) {
+    const { replicaId, sharedClock: clock, discovery, traffic, registry, cluster: peers } = parts;
+    const options = { replicaId, clock, discovery, traffic, peers, registry: registry.records };
+    const running = new Weights(options);
+    registry.observe(running);
+    followResources(parts.delivery, running);
+    return { weights: running };
+  },
+  open(parts: { guard: Guard; resources: Resources; discovery: Discovery; weights: Weights }) {
     const api = weightAccess(parts.guard, parts.resources, parts.discovery);
-    return { api, grpc: () => [weightService(api)] };
+    return { api, grpc: () => [weightService(api)], stop: parts.weights.start() };
   },
 };

@@ -16,6 +16,7 @@ import type { Admission } from "../../../io/listener/admission.ts";
 import { httpProber } from "../../../io/probe/http-prober.ts";
 import { tcpProber } from "../../../io/probe/tcp-prober.ts";
 import { systemClock } from "../../../io/system-clock.ts";
+import type { CleanupStack } from "../../../lifecycle/cleanup-stack.ts";
 import type { ListenerSecurity } from "../../../ports/listener-security.ts";
 import type { Log } from "../../../ports/log.ts";
 import type { RegistryService } from "../../../ports/registry-service.ts";
@@ -94,29 +95,31 @@ const COMPAT_LISTENERS: Readonly<Record<CompatListenerName, OpenOne>> = {
   },
 };
 
-export interface CompatListeners {
-  readonly addresses: CompatListenerAddresses;
-  stop(): Promise<void>;
+export interface CompatContext
+  extends Omit<CompatDependencies, "registry" | "records" | "replicas" | "contact"> {
+  readonly config: ServerConfig;
+  readonly cleanup: CleanupStack;
+  readonly plane: {
+    readonly access: Pick<CompatDependencies, "registry">;
+    readonly registry: CompatDependencies["records"];
+    readonly watches: { readonly peers: CompatDependencies["replicas"] };
+    readonly contact: CompatDependencies["contact"];
+  };
 }
 
 /** Opens the listeners that the settings name. @throws MeshError LISTEN_FAILED */
 export async function openCompatListeners(
-  config: ServerConfig,
-  deps: CompatDependencies,
-): Promise<CompatListeners> {
-  const open = new Map<string, CompatListener>();
-  const stop = async (): Promise<void> => {
-    for (const listener of open.values()) await listener.stop();
-  };
-  try {
-    for (const name of COMPAT_LISTENER_NAMES) {
-      const listen = config[name];
-      if (listen !== undefined) open.set(name, await COMPAT_LISTENERS[name](listen, deps, config));
-    }
-  } catch (error) {
-    await stop();
-    throw error;
+  context: CompatContext,
+): Promise<{ compatListeners: CompatListenerAddresses }> {
+  const { config, cleanup, plane, ...given } = context;
+  const { access, registry: records, watches, contact } = plane;
+  const deps = { ...given, registry: access.registry, records, replicas: watches.peers, contact };
+  const compatListeners: Partial<Record<CompatListenerName, string>> = {};
+  for (const name of COMPAT_LISTENER_NAMES) {
+    const listen = config[name];
+    if (listen === undefined) continue;
+    const open = () => COMPAT_LISTENERS[name](listen, deps, config);
+    compatListeners[name] = (await cleanup.open(open, (port) => port.stop())).address;
   }
-  const addresses = Object.fromEntries(Array.from(open, ([name, { address }]) => [name, address]));
-  return { addresses, stop };
+  return { compatListeners };
 }
