@@ -15,13 +15,27 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { rolldown } from "rolldown";
+import { transformSync } from "rolldown/utils";
 import { PROGRAM, root } from "./program.mjs";
 
 /** What the program reads at run time, from the same relative paths as its sources do. */
 const ASSETS = ["gen/weir.binpb", "dashboard"];
 
-/** Tests of the dashboard need not be shipped. */
-const isShipped = (path) => !path.endsWith(".test.ts");
+/** `compileDashboard` writes the dashboard's modules, and its tests are not shipped. */
+const isCopied = (path) => !path.endsWith(".ts");
+
+/** Writes each module as JavaScript, under the name that browsers request. */
+function compileDashboard(target) {
+  const sources = join(root, "src/dashboard");
+  const typescript = { onlyRemoveTypeImports: true, rewriteImportExtensions: "rewrite" };
+  for (const name of readdirSync(sources, { recursive: true })) {
+    if (!name.endsWith(".ts") || name.endsWith(".test.ts")) continue;
+    const source = readFileSync(join(sources, name), "utf8");
+    const { code, errors } = transformSync(name, source, { typescript, tsconfig: false });
+    if (errors.length > 0) throw new AggregateError(errors, `cannot compile src/dashboard/${name}`);
+    writeFileSync(join(target, "dashboard", name.replace(/\.ts$/, ".js")), code);
+  }
+}
 
 const LICENCE = /^(licen[cs]e|notice)/i;
 
@@ -81,8 +95,9 @@ async function build(target) {
     utimesSync(join(fresh, "main.js"), startedAt, startedAt);
     for (const asset of ASSETS) {
       mkdirSync(dirname(join(target, asset)), { recursive: true });
-      cpSync(join(root, "src", asset), join(target, asset), { recursive: true, filter: isShipped });
+      cpSync(join(root, "src", asset), join(target, asset), { recursive: true, filter: isCopied });
     }
+    compileDashboard(target);
     rmSync(program, { recursive: true, force: true });
     renameSync(fresh, program);
   } finally {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { addressOf, readAddress, serviceAddress } from "./address.js";
+import { addressOf, readAddress, serviceAddress } from "./address.ts";
 
 test("an address that was made is read back, whatever its parts hold", () => {
   const address = addressOf(["services", "a/b", "50 %?"], { q: "x&y=ü", empty: "" });

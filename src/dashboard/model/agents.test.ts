@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { agentState, sortedAgents } from "./agents.js";
+import { agentState, sortedAgents } from "./agents.ts";
 
 function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "disconnected") {
   const text = { id, peer: "", softwareVersion: "", lastRejection: "unknown policy" };

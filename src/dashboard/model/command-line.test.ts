@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { commandFor } from "./command-line.js";
+import { commandFor } from "./command-line.ts";
 
 const orders = { namespace: "default", service: "orders", instance: "a-1", registration: "r" };
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { activity, droppedShare } from "./connections.js";
+import { activity, droppedShare } from "./connections.ts";
 
 const connections = { open: 2, sentBytesPerSecond: 20_000, receivedBytesPerSecond: 1_500 };
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { counted, failures, latency, NONE, rate, success } from "./format-stats.js";
+import { counted, failures, latency, NONE, rate, success } from "./format-stats.ts";
 
 test("rates keep their digits, and say when there is none", () => {
   expect([undefined, 0, 0.2, 9.876, 12.34, 1234.5].map(rate)).toEqual([

@@ -8,7 +8,7 @@ import {
   needsGroups,
   OTHERS,
   placed,
-} from "./graph.js";
+} from "./graph.ts";
 
 const stats = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
 const gauges = { inFlight: 0, ejectedBy: 0, retriesPerSecond: 0 };

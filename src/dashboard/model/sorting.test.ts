@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { sortedBy } from "./sorting.js";
+import { sortedBy } from "./sorting.ts";
 
 test("rows without a value come last, and numbers in names count as numbers", () => {
   const same = <T>(value: T) => value;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { aTappedRequest } from "../../../test/support/telemetry/tapped.ts";
-import { NO_REQUESTS, withBatch } from "./tapped.js";
+import { NO_REQUESTS, withBatch } from "./tapped.ts";
 
 const poll = (...paths: string[]) => ({
   requests: paths.map((path) => aTappedRequest({ path })),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { withAlarms } from "./mesh.js";
-import { byTrouble, instanceState, troubleOf } from "./trouble.js";
+import { withAlarms } from "./mesh.ts";
+import { byTrouble, instanceState, troubleOf } from "./trouble.ts";
 
 function aService(of: object = {}) {
   const states = { healthy: 3, unhealthy: 0, suspect: 0, draining: 0 };

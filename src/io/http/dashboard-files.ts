@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { createRequire } from "node:module";
+import nodeModule, { createRequire } from "node:module";
 import { dirname, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -26,6 +26,7 @@ const PACKAGES: Readonly<Record<string, readonly [name: string, file: string]>> 
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",
   ".js": "text/javascript; charset=utf-8",
+  ".ts": "text/javascript; charset=utf-8",
   ".mjs": "text/javascript; charset=utf-8",
   ".css": "text/css; charset=utf-8",
   ".svg": "image/svg+xml",
@@ -47,7 +48,9 @@ export function dashboardFiles(): AdminFiles {
 /** Only these are served, so no path leads out of the folder. */
 function filesByPath(): ReadonlyMap<string, string> {
   const names = readdirSync(FOLDER, { recursive: true, encoding: "utf8" });
-  const own = names.filter((name) => extname(name) in TYPES && name !== INDEX);
+  const own = names.filter(
+    (name) => extname(name) in TYPES && name !== INDEX && !name.endsWith(".test.ts"),
+  );
   const { resolve } = createRequire(import.meta.url);
   const packaged = Object.entries(PACKAGES).map(([shown, [name, file]]) => {
     const folder = dirname(resolve(`${name}/package.json`));
@@ -55,13 +58,16 @@ function filesByPath(): ReadonlyMap<string, string> {
   });
   return new Map([
     ["/", join(FOLDER, INDEX)],
-    ...own.map((name) => [`/dashboard/${name}`, join(FOLDER, name)] as const),
+    ...own.map(
+      (name) => [`/dashboard/${name.replace(/\.ts$/, ".js")}`, join(FOLDER, name)] as const,
+    ),
     ...packaged,
   ]);
 }
 
 async function answerWith(file: string, acceptsGzip: boolean): Promise<HttpAnswer> {
-  const bytes = await readFile(file);
+  const stored = await readFile(file);
+  const bytes = file.endsWith(".ts") ? Buffer.from(toJavaScript(stored.toString())) : stored;
   const headers = {
     // Another release of the server may answer the next time.
     "cache-control": "no-cache",
@@ -71,6 +77,24 @@ async function answerWith(file: string, acceptsGzip: boolean): Promise<HttpAnswe
   };
   const body = acceptsGzip ? await compress(bytes) : bytes;
   return { status: 200, body, contentType: TYPES[extname(file)] ?? "", headers };
+}
+
+const TYPESCRIPT_IMPORT = /(from "\.[^"]+)\.ts"/g;
+
+/**
+ * Converts a module of the dashboard when Weir runs from its sources. A build contains JavaScript already.
+ * Node replaces types with blanks, so the positions in a browser's stack trace match the source.
+ */
+function toJavaScript(source: string): string {
+  // Node warns that the function is experimental. It is synchronous, so no other warning is lost.
+  const { emitWarning } = process;
+  process.emitWarning = () => undefined;
+  try {
+    // A named import would prevent the bundle from loading in Node 23.0 and 23.1, which lack the function.
+    return nodeModule.stripTypeScriptTypes(source).replace(TYPESCRIPT_IMPORT, '$1.js"');
+  } finally {
+    process.emitWarning = emitWarning;
+  }
 }
 
 const IMPORT_MAP = /<script type="importmap">([\s\S]*?)<\/script>/;

@@ -98,6 +98,7 @@ test("it holds what it runs, declarations and maps, and nothing of tests", () =>
       "dist/apps/library/main.d.ts",
       "dist/apps/library/main.js.map",
       "dist/dashboard/index.html",
+      "dist/dashboard/main.js",
       "dist/gen/weir.binpb",
       "proto/weir/v1/registry.proto",
       "scripts/weir.mjs",

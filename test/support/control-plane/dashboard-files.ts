@@ -1,12 +1,16 @@
-/** Loads the dashboard and all that its page names. @returns the status of each */
+/** Loads the dashboard and all that its page names, and the modules that they import. @returns the status of each */
 export async function loadedFiles(origin: string): Promise<Readonly<Record<string, number>>> {
   const page = await fetch(`${origin}/`);
   const html = await page.text();
   const named = html.matchAll(/(?:src|href)="\.(\/[^"]+)"|": "\.(\/[^"]+)"/g);
   const statuses: Record<string, number> = { "/": page.status };
-  for (const [, linked = "", imported = ""] of named) {
-    const path = linked || imported;
-    statuses[path] = (await fetch(`${origin}${path}`)).status;
+  const paths = new Set(Array.from(named, ([, linked = "", imported = ""]) => linked || imported));
+  for (const path of paths) {
+    const response = await fetch(`${origin}${path}`);
+    statuses[path] = response.status;
+    for (const [, relative = ""] of (await response.text()).matchAll(/from "(\.[^"]+)"/g)) {
+      paths.add(new URL(relative, response.url).pathname);
+    }
   }
   return statuses;
 }

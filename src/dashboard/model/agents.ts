@@ -1,0 +1,42 @@
+import { seconds } from "./format-stats.ts";
+import type { Pages } from "./mesh.ts";
+import type { StateText, Urgency } from "./trouble.ts";
+
+export type Agent = Pages["agents"][number];
+export type Member = Pages["members"]["members"][number];
+
+/** An update takes some milliseconds to arrive; what takes longer than this is late. */
+const LATE_MS = 2_000;
+
+/** How up to date an agent is, and why it is not. */
+export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agent): StateText {
+  const isOnItsWay = state === "stale" && lagMs < LATE_MS;
+  if (state === "synced" || isOnItsWay) return { urgency: "fine", word: "Up to date", why: "" };
+  if (state === "nacked") {
+    return {
+      urgency: "error",
+      word: "Update rejected",
+      why: lastRejection || "the agent rejected an update",
+    };
+  }
+  if (state === "disconnected") {
+    return { urgency: "warning", word: "Disconnected", why: "using its last known endpoints" };
+  }
+  if (state === "held") {
+    const why = "keeping old endpoints until the control plane has a complete list";
+    return { urgency: "notice", word: "Holding", why };
+  }
+  const why = `${versionsBehind} versions behind, for ${seconds(lagMs)}`;
+  return { urgency: "warning", word: "Behind", why };
+}
+
+const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
+
+/** Those with trouble first. */
+export function sortedAgents(agents: readonly Agent[]): Agent[] {
+  return [...agents].sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
+}
+
+function rank(agent: Agent): number {
+  return ORDER.indexOf(agentState(agent).urgency);
+}

@@ -1,0 +1,52 @@
+import { counted, rate } from "./format-stats.ts";
+import type { Connections } from "./mesh.ts";
+
+export type Load = Pick<Connections, "open" | "sentBytesPerSecond" | "receivedBytesPerSecond">;
+export type Activity = { readonly perSecond?: number; readonly connections?: Load | undefined };
+
+const BYTE_UNITS = ["B", "kB", "MB", "GB"];
+
+/** The mean length of the period that the rates cover. */
+const WINDOW_SECONDS = 15;
+
+export function byteRate(perSecond: number): string {
+  const power = BYTE_UNITS.filter((_, i) => i > 0 && perSecond >= 1_000 ** i).length;
+  return `${rate(perSecond / 1_000 ** power)} ${BYTE_UNITS[power]}/s`;
+}
+
+function throughput({ sentBytesPerSecond, receivedBytesPerSecond }: Load): string {
+  return byteRate(sentBytesPerSecond + receivedBytesPerSecond);
+}
+
+/** Whether the traffic flows over long-lived connections, so that the request rate would make it look idle. */
+export function isConnectionTraffic({ perSecond = 0, connections }: Activity): boolean {
+  return perSecond < 1 && (connections?.open ?? 0) > 0;
+}
+
+/** The most informative rate, with its unit. */
+export function activity(row: Activity): string {
+  return row.connections && isConnectionTraffic(row)
+    ? throughput(row.connections)
+    : `${rate(row.perSecond)}/s`;
+}
+
+export function connectionSummary(load: Load): string {
+  return `${counted(load.open, "open connection")}, ${throughput(load)}`;
+}
+
+export function sumOfLoads(a: Load | undefined, b: Load | undefined): Load | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return {
+    open: a.open + b.open,
+    sentBytesPerSecond: a.sentBytesPerSecond + b.sentBytesPerSecond,
+    receivedBytesPerSecond: a.receivedBytesPerSecond + b.receivedBytesPerSecond,
+  };
+}
+
+/** The share of the recent connections, open or closed, that instances dropped. */
+export function droppedShare(connections: Connections | undefined): number {
+  const { closes = [], open = 0 } = connections ?? {};
+  const dropped = closes.find(({ reason }) => reason === "dropped");
+  const all = closes.reduce((sum, one) => sum + one.perSecond, open / WINDOW_SECONDS);
+  return dropped ? dropped.perSecond / all : 0;
+}

@@ -1,0 +1,51 @@
+import { seconds } from "./format-stats.ts";
+import type { MeshEvent } from "./mesh.ts";
+import type { Urgency } from "./trouble.ts";
+
+interface EventText {
+  readonly urgency: Urgency;
+  readonly word: string;
+  readonly cause: string;
+}
+
+const TEXTS: Readonly<Record<string, EventText>> = {
+  healthy: { urgency: "fine", word: "Healthy", cause: "the health check passes again" },
+  unhealthy: { urgency: "error", word: "Unhealthy", cause: "the health check failed" },
+  draining: {
+    urgency: "notice",
+    word: "Draining",
+    cause: "the instance is shutting down, or an operator drained it",
+  },
+  undrained: { urgency: "fine", word: "Undrained", cause: "the drain was cancelled" },
+  deregistered: { urgency: "notice", word: "Deregistered", cause: "the instance deregistered" },
+  superseded: {
+    urgency: "notice",
+    word: "Replaced",
+    cause: "a newer process registered with the same instance id",
+  },
+  evicted: { urgency: "warning", word: "Evicted", cause: "an operator removed the instance" },
+  thawed: { urgency: "fine", word: "Expiry resumed", cause: "lease expiry has resumed" },
+};
+
+/** What an event was, and why it happened. */
+export function eventText({ kind, address, leaseMs, reason }: MeshEvent): EventText {
+  if (kind === "joined") {
+    return { urgency: "fine", word: "Registered", cause: `the instance registered at ${address}` };
+  }
+  if (kind === "expired") {
+    const cause = `the lease was not renewed within ${seconds(leaseMs)}, or the instance's port is closed`;
+    return { urgency: "error", word: "Expired", cause };
+  }
+  if (kind === "silent") {
+    const cause = `no heartbeat for ${seconds(leaseMs)}, but the instance stays listed because lease expiry is frozen`;
+    return { urgency: "warning", word: "Suspect", cause };
+  }
+  if (kind === "frozen") return { urgency: "warning", word: "Expiry frozen", cause: reason };
+  // A newer server may know more than this page.
+  return TEXTS[kind] ?? { urgency: "notice", word: kind, cause: reason };
+}
+
+/** Whether an event is more than the coming and going of deploys. */
+export function isTrouble(event: MeshEvent): boolean {
+  return ["error", "warning"].includes(eventText(event).urgency);
+}

@@ -1,0 +1,58 @@
+import type * as admin from "../../ports/admin-pages.ts";
+
+/** The server's own types, so that a renamed field fails the type check. */
+export type Pages = admin.Received<admin.AdminPages>;
+export type Stats = admin.Stats;
+export type Connections = NonNullable<admin.FiguresRow["connections"]>;
+type Alarm = Pages["alarms"]["alarms"][number];
+export type Service = Pages["traffic"]["services"][number] & { readonly alarms?: readonly Alarm[] };
+export type ServiceName = Pick<Service, "namespace" | "name">;
+export type ServiceTraffic = Pages["traffic?"];
+export type Instance = Pages["instances?"][number];
+export type MeshEvent = Pages["events"][number];
+export type Status = Pages["status"];
+export type Trends = Pages["trends"];
+
+export function keyOf({ namespace, name }: ServiceName): string {
+  return `${namespace}/${name}`;
+}
+
+/** A service's name as people write it: the namespace only when it is not `default`. */
+export function shortName(key: string): string {
+  return key.replace(/^default\//, "");
+}
+
+/** A row with what its callers saw in place of its attempts. */
+export function asSeen<Row extends { readonly requests?: admin.RequestsRow | undefined }>(
+  row: Row,
+): Row & Partial<Stats> {
+  if (row.requests === undefined) return row;
+  const { perSecond, p50Ms, p95Ms, p99Ms, clientErrorShare, ...shares } = row.requests;
+  const { serverErrorShare, refusedShare, abandonedShare, noResponseShare } = shares;
+  const failedShare = Math.min(
+    1,
+    serverErrorShare + refusedShare + abandonedShare + noResponseShare,
+  );
+  return { ...row, perSecond, p50Ms, p95Ms, p99Ms, failedShare, refusedShare: clientErrorShare };
+}
+
+/** Attempts show the failures that retries hid, and requests what callers gave up on. */
+export function instanceAsSeen(attempts: ServiceTraffic["endpoints"][number]) {
+  const { failedShare, p99Ms } = asSeen(attempts);
+  return { ...attempts, p99Ms, failedShare: Math.max(failedShare, attempts.failedShare) };
+}
+
+export function allAsSeen(services: readonly Service[]): Service[] {
+  return services.map((service) => ({ ...asSeen(service), callers: service.callers.map(asSeen) }));
+}
+
+export function withAlarms(services: readonly Service[], alarms: readonly Alarm[]): Service[] {
+  const bySubject = new Map<string, Alarm[]>();
+  for (const alarm of alarms.filter(({ rule }) => rule.startsWith("service-"))) {
+    bySubject.set(alarm.subject, [...(bySubject.get(alarm.subject) ?? []), alarm]);
+  }
+  return services.map((service) => ({
+    ...service,
+    alarms: bySubject.get(shortName(keyOf(service))) ?? [],
+  }));
+}

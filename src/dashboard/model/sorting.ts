@@ -1,0 +1,26 @@
+import type { Stats } from "./mesh.ts";
+
+export type SortValue = string | number | null | undefined;
+
+const names = new Intl.Collator("en", { numeric: true });
+
+/** Rows without a value come last, in either direction; equal ones keep their order. */
+export function sortedBy<Row>(
+  rows: readonly Row[],
+  value: (row: Row) => SortValue,
+  isDescending: boolean,
+): Row[] {
+  return rows.toSorted((first, second) => {
+    const [a, b] = [value(first) ?? undefined, value(second) ?? undefined];
+    if (a === undefined || b === undefined)
+      return Number(a === undefined) - Number(b === undefined);
+    const order =
+      typeof a === "number" && typeof b === "number" ? a - b : names.compare(`${a}`, `${b}`);
+    return isDescending ? -order : order;
+  });
+}
+
+/** The value of a column of success rates: none without requests. */
+export function successOf({ perSecond = 0, failedShare = 0 }: Partial<Stats>): number | undefined {
+  return perSecond === 0 ? undefined : 1 - failedShare;
+}

@@ -1,0 +1,126 @@
+import { droppedShare } from "./connections.ts";
+import { counted, failures } from "./format-stats.ts";
+import { type Instance, keyOf, type Service, type Stats } from "./mesh.ts";
+
+/** How urgent the state of a service is. */
+export type Urgency = "error" | "warning" | "notice" | "fine";
+export type Trouble = { readonly urgency: Urgency; readonly text: string };
+export type StateText = { readonly urgency: Urgency; readonly word: string; readonly why: string };
+
+const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
+
+/** From here on, failures are more than the odd bad request. */
+const MANY_FAIL = 0.05;
+const SOME_FAIL = 0.01;
+
+/** Browsers drop a few requests whenever a page is left. */
+const SOME_LEAVE = 0.1;
+
+/** The default threshold of the alarm for dropped connections. */
+const SOME_DROPPED = 0.1;
+
+/** What is wrong with a service, the worst first. */
+export function troubleOf(service: Service): Trouble {
+  const seen = [
+    ...instanceTroubles(service),
+    ...failureTroubles(service),
+    ...connectionTroubles(service),
+  ];
+  const found = [...seen, ...alarmTroubles(service)].sort(byUrgency);
+  if (found.length === 0) return { urgency: "fine", text: "" };
+  const urgency = found[0]?.urgency ?? "fine";
+  return { urgency, text: found.map(({ text }) => text).join(", ") };
+}
+
+/** Of the services of a namespace. */
+export function groupTrouble(services: readonly Service[]): Trouble {
+  const troubles = services
+    .map(troubleOf)
+    .filter(({ urgency }) => urgency === "error" || urgency === "warning");
+  const [worst] = troubles.sort(byUrgency);
+  const all = counted(services.length, "service");
+  return worst === undefined
+    ? { urgency: "fine", text: all }
+    : { urgency: worst.urgency, text: `${troubles.length} of ${all} degraded` };
+}
+
+function alarmTroubles({ alarms = [] }: Service): Trouble[] {
+  return alarms.map(({ severity, rule }) => ({ urgency: severity, text: `alarm ${rule}` }));
+}
+
+/** Troubled ones first, then by name, so that rows stay where they are while figures change. */
+export function byTrouble(services: readonly Service[]) {
+  return services
+    .map((service) => ({ service, trouble: troubleOf(service) }))
+    .sort(
+      (a, b) => byUrgency(a.trouble, b.trouble) || (keyOf(a.service) < keyOf(b.service) ? -1 : 1),
+    );
+}
+
+function instanceTroubles({
+  instances,
+  healthy,
+  unhealthy,
+  suspect,
+  draining,
+  perSecond = 0,
+}: Service): Trouble[] {
+  if (instances === 0) {
+    return [{ urgency: perSecond > 0 ? "error" : "notice", text: "no instances" }];
+  }
+  if (healthy + suspect === 0) return [{ urgency: "error", text: "no usable instance" }];
+  const found: Trouble[] = [];
+  if (unhealthy > 0) found.push({ urgency: "warning", text: `${unhealthy} unhealthy` });
+  if (suspect > 0) found.push({ urgency: "warning", text: `${suspect} without heartbeat` });
+  if (draining > 0) found.push({ urgency: "notice", text: `${draining} draining` });
+  return found;
+}
+
+function failureTroubles({ failedShare: all = 0, requests }: Service): Trouble[] {
+  const { refusedShare = 0, abandonedShare = 0 } = requests ?? {};
+  const kinds: [share: number, some: number, verb: string][] = [
+    [all - refusedShare - abandonedShare, SOME_FAIL, "fail"],
+    [refusedShare, SOME_FAIL, "refused by the mesh"],
+    [abandonedShare, SOME_LEAVE, "abandoned"],
+  ];
+  return kinds
+    .filter(([share, some]) => share >= some)
+    .map(([failedShare, , verb]) => ({
+      urgency: failedShare >= MANY_FAIL ? "error" : "warning",
+      text: failures({ failedShare }, verb),
+    }));
+}
+
+function connectionTroubles({ connections }: Service): Trouble[] {
+  const failedShare = droppedShare(connections);
+  if (failedShare < SOME_DROPPED) return [];
+  return [{ urgency: "warning", text: failures({ failedShare }, "of connections dropped") }];
+}
+
+function byUrgency(a: Trouble, b: Trouble): number {
+  return ORDER.indexOf(a.urgency) - ORDER.indexOf(b.urgency);
+}
+
+/** The state of an instance in words, and why it is so. */
+export function instanceState(
+  { state, weight, leaseMs }: Pick<Instance, "state" | "weight" | "leaseMs">,
+  { ejectedBy = 0 }: Partial<Stats>,
+): StateText {
+  const leftOut = Math.round(ejectedBy);
+  if (state === "draining") {
+    return { urgency: "notice", word: "Draining", why: "no new requests" };
+  }
+  if (state === "unhealthy") {
+    return { urgency: "error", word: "Unhealthy", why: "the health check is failing" };
+  }
+  if (state === "suspect") {
+    const why = `no heartbeat for ${leaseMs / 1_000} s, kept while lease expiry is frozen`;
+    return { urgency: "warning", word: "Suspect", why };
+  }
+  if (leftOut > 0) {
+    const why = `ejected by ${counted(leftOut, "agent")} after failures`;
+    return { urgency: "warning", word: "Failing", why };
+  }
+  const why = weight === 0 ? "weight 0: no new requests" : "";
+  return { urgency: weight === 0 ? "notice" : "fine", word: "Healthy", why };
+}

@@ -1,0 +1,70 @@
+import { useEffect, useState } from "preact/hooks";
+import type { Pages } from "./model/mesh.ts";
+import { Refusal, read } from "./server.ts";
+
+/** The newest answer of a page, and why there is no newer one. */
+type Polled<T> = { readonly answer: T | undefined; readonly problem: Refusal | undefined };
+
+/** Asks for a page again and again, while the tab is visible. */
+export function usePolled<Page extends keyof Pages>(
+  page: Page,
+  everyMs: number,
+  query = "",
+): Polled<Pages[Page]> {
+  const path = query === "" ? page : `${page.replace("?", "")}?${query}`;
+  const [latest, setLatest] = useState<Polled<Pages[Page]> & { path: string }>({
+    path,
+    answer: undefined,
+    problem: undefined,
+  });
+  useEffect(() => {
+    const gone = new AbortController();
+    void poll(path, everyMs, gone.signal, (answer, problem) => {
+      setLatest((former) => {
+        const known = former.path === path ? former.answer : undefined;
+        return { path, answer: (answer as Pages[Page] | undefined) ?? known, problem };
+      });
+    });
+    return () => gone.abort();
+  }, [path, everyMs]);
+  return latest.path === path ? latest : { answer: undefined, problem: undefined };
+}
+
+/** Tells every answer, until the signal. */
+export async function poll(
+  path: string,
+  everyMs: number,
+  signal: AbortSignal,
+  tell: (answer: unknown, problem: Refusal | undefined) => void,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      const answer = await read(path, signal);
+      if (!signal.aborted) tell(answer, undefined);
+    } catch (error) {
+      if (signal.aborted) return;
+      tell(undefined, error instanceof Refusal ? error : new Refusal(0, String(error)));
+    }
+    await pause(everyMs, signal);
+  }
+}
+
+/** Ends early when the tab is shown again, and lasts while it is hidden. */
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => {
+      if (!document.hidden) finish();
+    }, ms);
+    const shown = () => {
+      if (!document.hidden) finish();
+    };
+    const finish = () => {
+      clearTimeout(timer);
+      document.removeEventListener("visibilitychange", shown);
+      signal.removeEventListener("abort", finish);
+      resolve();
+    };
+    document.addEventListener("visibilitychange", shown);
+    signal.addEventListener("abort", finish);
+  });
+}

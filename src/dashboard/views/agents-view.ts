@@ -1,0 +1,117 @@
+import { h } from "preact";
+import { type Agent, agentState, type Member, sortedAgents } from "../model/agents.ts";
+import { counted, NONE, seconds } from "../model/format-stats.ts";
+import { usePolled } from "../polled.ts";
+import { Mark, NumericCell, Table } from "./parts.ts";
+import { type Column, sortableTable } from "./sortable-table.ts";
+
+const REFRESH_MS = 3_000;
+
+const AGENT_COLUMNS: readonly Column<Agent>[] = [
+  ["Agent", false, ({ id }) => id],
+  ["State", false, (agent) => agentState(agent).word],
+  ["Services", true, ({ subscriptionCount }) => subscriptionCount],
+  ["Zone", false, ({ locality }) => `${locality.region}/${locality.zone}`],
+  ["Connected from", false, ({ peer }) => peer],
+  ["Version", false, ({ softwareVersion }) => softwareVersion],
+];
+
+const REPLICA_TITLES = [
+  ["Replica"],
+  ["State"],
+  ["Instances", true],
+  ["Changes behind", true],
+  ["Clock offset", true],
+  ["Last heartbeat", true],
+  ["Address"],
+  ["Version"],
+] as const;
+
+/** Whether all agents know what this server knows, and how the replicas of the control plane agree. */
+export function AgentsView() {
+  const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
+  const members = usePolled("members", REFRESH_MS).answer?.members;
+  const late = agents?.filter((agent) => agentState(agent).urgency !== "fine").length ?? 0;
+  return [
+    h("div", { class: "bar" }, [
+      h("h1", {}, "Agents"),
+      agents &&
+        h("p", { class: "summary" }, [
+          h("span", {}, `${counted(agents.length, "agent")} on this replica`),
+          h("span", {}, late === 0 ? "all up to date" : `${late} not up to date`),
+        ]),
+    ]),
+    problem?.status === 403 &&
+      h("p", { class: "quiet" }, `You do not have permission to list agents: ${problem.message}`),
+    members !== undefined && members.length > 0 && h(Replicas, { members }),
+    agents?.length === 0 && h(NoAgents, {}),
+    agents !== undefined &&
+      agents.length > 0 &&
+      sortableTable({
+        label: "Agents",
+        columns: AGENT_COLUMNS,
+        kind: "agents",
+        rows: sortedAgents(agents),
+        row: (agent) => h(AgentRow, { key: `${agent.id} ${agent.peer}`, agent }),
+      }),
+  ];
+}
+
+function AgentRow({ agent }: { agent: Agent }) {
+  const { id, isDataPlane, subscriptionCount, locality, peer, softwareVersion } = agent;
+  const { urgency, word, why } = agentState(agent);
+  const place = [locality.region, locality.zone].filter(Boolean).join("/");
+  return h("tr", {}, [
+    h("th", { scope: "row" }, [
+      id,
+      !isDataPlane && [" ", h("span", { class: "address" }, "observer only")],
+    ]),
+    h("td", { class: "state" }, [
+      h(Mark, { urgency }),
+      word,
+      why !== "" && [" ", h("span", { class: "why" }, why)],
+    ]),
+    h(NumericCell, { label: "Services" }, String(subscriptionCount)),
+    h("td", {}, place || NONE),
+    h("td", {}, peer),
+    h("td", {}, softwareVersion),
+  ]);
+}
+
+function Replicas({ members }: { members: readonly Member[] }) {
+  return h("section", { class: "replicas" }, [
+    h("h2", {}, "Control plane replicas"),
+    h(
+      Table,
+      { label: "Replicas", titles: REPLICA_TITLES, kind: "members" },
+      members.map((member) => h(ReplicaRow, { key: member.id, member })),
+    ),
+  ]);
+}
+
+function ReplicaRow({ member }: { member: Member }) {
+  const { id, isSelf, state, instanceCount, lag, clockOffsetMs, silentMs } = member;
+  const isWell = state === "alive";
+  const ofOthers = (text: string) => (isSelf ? NONE : text);
+  return h("tr", {}, [
+    h("th", { scope: "row" }, [
+      id,
+      isSelf && [" ", h("span", { class: "address" }, "this replica")],
+    ]),
+    h("td", { class: "state" }, [h(Mark, { urgency: isWell ? "fine" : "warning" }), state]),
+    h(NumericCell, { label: "Instances" }, String(instanceCount)),
+    h(NumericCell, { label: "Behind" }, ofOthers(String(lag))),
+    h(NumericCell, { label: "Clock offset" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
+    h(NumericCell, { label: "Last heartbeat" }, ofOthers(`${seconds(silentMs)} ago`)),
+    h("td", {}, member.address || NONE),
+    h("td", {}, member.softwareVersion),
+  ]);
+}
+
+function NoAgents() {
+  return h("section", { class: "empty" }, [
+    h("h2", {}, "No agent is connected"),
+    h("p", {}, "Run an agent next to each application to load-balance its requests:"),
+    h("pre", {}, "weir agent --service orders --port 8080 -- COMMAND"),
+  ]);
+}

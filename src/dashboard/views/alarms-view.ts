@@ -1,0 +1,61 @@
+import { h } from "preact";
+import { addressOf } from "../model/address.ts";
+import { counted } from "../model/format-stats.ts";
+import type { Pages } from "../model/mesh.ts";
+import { FindingItem } from "./check-view.ts";
+
+export type Report = Pages["alarms"];
+
+/** The firing alarms, errors first, and the channels that deliver them. */
+export function AlarmsView({ report }: { report: Report | undefined }) {
+  const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
+  if (report === undefined)
+    return [title, h("p", { class: "quiet" }, "The list of alarms is not available.")];
+  const alarms = report.alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
+  const items = alarms.map(({ rule: id, startedAtMs, what, ...alarm }) => {
+    const finding = {
+      ...alarm,
+      id,
+      what: `${what} The problem began on ${new Date(startedAtMs).toLocaleString()}.`,
+    };
+    return h(FindingItem, { key: `${id} ${alarm.subject}`, finding });
+  });
+  return [
+    title,
+    alarms.length === 0 ? h("p", {}, "No alarm is firing.") : h("ul", { class: "findings" }, items),
+    h("section", { class: "channels" }, [
+      h("h2", {}, "Notifications"),
+      h(
+        "ul",
+        {},
+        channelLines(report).map((line) => h("li", {}, line)),
+      ),
+    ]),
+  ];
+}
+
+function channelLines({ channels, isSending }: Report): string[] {
+  if (channels.length === 0)
+    return [
+      "No notification channel is configured. Add a channel to the file that you pass to weir server --alarms.",
+    ];
+  if (!isSending) return ["Another replica sends the notifications."];
+  return channels.map(({ name, sentCount, failedCount, problem }) => {
+    const last = problem === "" ? "" : `; the last attempt failed: ${problem}`;
+    return `${name}: ${sentCount} sent, ${failedCount} failed${last}`;
+  });
+}
+
+/** Above every other view, so that none looks well while an alarm fires. */
+export function AlarmsBanner({ alarms }: { alarms: Report["alarms"] }) {
+  const [first] = alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
+  if (first === undefined) return null;
+  return h("section", { class: `banner ${first.severity}` }, [
+    h(
+      "h2",
+      {},
+      h("a", { href: addressOf(["alarms"]) }, `${counted(alarms.length, "alarm")} firing`),
+    ),
+    h("p", {}, `${first.subject}: ${first.what}`),
+  ]);
+}

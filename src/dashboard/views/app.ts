@@ -1,0 +1,134 @@
+import { Fragment, h } from "preact";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { type Address, addressOf, readAddress } from "../model/address.ts";
+import { allAsSeen, type Service, type Status, withAlarms } from "../model/mesh.ts";
+import { usePolled } from "../polled.ts";
+import { keepToken } from "../server.ts";
+import { AgentsView } from "./agents-view.ts";
+import { AlarmsBanner, AlarmsView, type Report } from "./alarms-view.ts";
+import { CheckView } from "./check-view.ts";
+import { EventsView } from "./events-view.ts";
+import { Notices } from "./notices.ts";
+import { Problem } from "./problem.ts";
+import { ServiceView } from "./service-view.ts";
+import { ServicesView } from "./services-view.ts";
+import { TapView } from "./tap-view.ts";
+import { TopologyView } from "./topology-view.ts";
+
+/** Figures are means of the last ten seconds. */
+const STATS_MS = 2_000;
+const STATUS_MS = 5_000;
+
+const VIEWS = [
+  ["services", "Services"],
+  ["topology", "Topology"],
+  ["events", "Events"],
+  ["agents", "Agents"],
+  ["alarms", "Alarms"],
+  ["check", "Check"],
+] as const;
+
+/** The whole page. Another token starts it anew. */
+export function App() {
+  const [tokens, setTokens] = useState(0);
+  const tokenGiven = (token: string) => {
+    keepToken(token);
+    setTokens(tokens + 1);
+  };
+  return h(Page, { key: tokens, tokenGiven });
+}
+
+function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
+  const address = useAddress();
+  const traffic = usePolled("traffic", STATS_MS);
+  const status = usePolled("status", STATUS_MS).answer;
+  const [view = "services"] = address.path;
+  const report = usePolled("alarms", STATUS_MS).answer;
+  const listed = traffic.answer?.services;
+  const services = useMemo(
+    () => listed && withAlarms(allAsSeen(listed), report?.alarms ?? []),
+    [listed, report],
+  );
+  return h(Fragment, {}, [
+    h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to content"),
+    h(Header, { view, status }),
+    h("main", { id: "content", tabIndex: -1 }, [
+      h(Problem, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
+      status && h(Notices, { status }),
+      report && view !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
+      services && h(View, { address, services, report, server: grpcAddress(status) }),
+      !services && !traffic.problem && h("p", { class: "quiet" }, "Loading…"),
+    ]),
+  ]);
+}
+
+interface ViewProps {
+  readonly address: Address;
+  readonly services: readonly Service[];
+  readonly report: Report | undefined;
+  readonly server: string;
+}
+
+function View({ address, services, report, server }: ViewProps) {
+  const { path, query } = address;
+  const [view, namespace = "", name = "", part] = path;
+  if (view === "topology") {
+    const { service: focus = "", namespace = "", group = "" } = query;
+    return h(TopologyView, { services, focus, namespace, group });
+  }
+  if (view === "alarms") return h(AlarmsView, { report });
+  if (view === "check") return h(CheckView, {});
+  if (view === "agents") return h(AgentsView, {});
+  if (view === "events") return h(EventsView, { query });
+  if (name === "") return h(ServicesView, { services, search: query["q"] ?? "" });
+  if (part === "requests")
+    return h(TapView, { key: `${namespace}/${name}`, namespace, name, query });
+  const period = query["period"] === "hour" ? "hour" : "minutes";
+  return h(ServiceView, { key: `${namespace}/${name}`, namespace, name, period, services, server });
+}
+
+function Header({ view, status }: { view: string; status: Status | undefined }) {
+  const links = VIEWS.map(([name, title]) =>
+    h("a", { href: addressOf([name]), "aria-current": name === view ? "page" : undefined }, title),
+  );
+  return h("header", { class: "top" }, [
+    h("a", { class: "brand", href: "#/", "aria-label": "Weir: all services" }, "Weir"),
+    h("nav", { "aria-label": "Views" }, links),
+    h("p", { class: "replica" }, status && `${status.replicaId} · ${status.softwareVersion}`),
+  ]);
+}
+
+function useAddress(): Address {
+  const [address, setAddress] = useState(() => readAddress(location.hash));
+  useEffect(() => {
+    const changed = () => setAddress(readAddress(location.hash));
+    addEventListener("hashchange", changed);
+    return () => removeEventListener("hashchange", changed);
+  }, []);
+  const place = address.path.join("/");
+  const former = useRef(place);
+  useEffect(() => {
+    const [view = "services", , name] = address.path;
+    document.title = `${name ?? view} – Weir`;
+    if (former.current === place) return;
+    former.current = place;
+    // As when a browser loads another page.
+    scrollTo(0, 0);
+    focusContent();
+  }, [place]);
+  return address;
+}
+
+function focusContent(): void {
+  document.getElementById("content")?.focus({ preventScroll: true });
+}
+
+/** Without changing the address, which names the view. */
+function skipToContent(event: Event): void {
+  event.preventDefault();
+  focusContent();
+}
+
+function grpcAddress(status: Status | undefined): string {
+  return status?.listeners.find(({ name }) => name === "grpc")?.address ?? "";
+}

@@ -1,0 +1,243 @@
+import { h } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { addressOf } from "../model/address.ts";
+import { activity, connectionSummary } from "../model/connections.ts";
+import { failures, rate, success } from "../model/format-stats.ts";
+import {
+  type CallGraph,
+  type Edge,
+  edgeKey,
+  isGroup,
+  LABEL,
+  NODE,
+  nameOf,
+  namespaceOf,
+  OTHERS,
+  type Placed,
+  type Point,
+} from "../model/graph.ts";
+import { keyOf, type Service } from "../model/mesh.ts";
+import { groupTrouble, type Trouble, troubleOf } from "../model/trouble.ts";
+import { fitted, widthOf } from "./text-width.ts";
+
+/** More labels than these cannot be taken in; then only calls that fail have one. */
+const MAX_LABELS = 30;
+
+/** Between a box and its text. */
+const PADDING = 12;
+
+/** A lock and the gap after it. */
+const LOCK_WIDTH = 13;
+
+/** As in topology.css. */
+const FONTS = { name: "600 14px", detail: "12px", label: "600 11px" };
+
+interface CallMapProps {
+  readonly services: readonly Service[];
+  readonly graph: CallGraph;
+  readonly places: Placed;
+  readonly gateways: readonly string[];
+  readonly focus: string;
+}
+
+/** Services as boxes, calls as lines from left to right: wider when there are more, dashed when some fail. */
+export function CallMap({ services, graph, places, gateways, focus }: CallMapProps) {
+  const [isWhole, setIsWhole] = useState(false);
+  const { width, height } = places;
+  const window = useRef<HTMLDivElement>(null);
+  useEffect(() => showFirst(window.current, places), [places]);
+  const known = new Map(services.map((service) => [keyOf(service), service]));
+  const isLabelled = graph.edges.length <= MAX_LABELS;
+  const size = isWhole ? { width: "100%" } : { width, height };
+  return h("div", { class: "map" }, [
+    h(
+      "div",
+      { class: "scroll", ref: window, tabIndex: 0, role: "region", "aria-label": "Service map" },
+      h("svg", { viewBox: `0 0 ${width} ${height}`, ...size }, [
+        ...graph.edges.map((edge) =>
+          h(Line, { key: edgeKey(edge), edge, points: places.lines.get(edgeKey(edge)) }),
+        ),
+        // After all lines, so that none is drawn across a label.
+        ...graph.edges.map((edge) =>
+          h(Label, {
+            key: `label ${edgeKey(edge)}`,
+            edge,
+            place: places.labels.get(edgeKey(edge)),
+            isLabelled,
+          }),
+        ),
+        ...graph.keys.map((key) =>
+          h(Node, {
+            key,
+            name: key,
+            service: known.get(key),
+            members: isGroup(key)
+              ? services.filter((one) => one.namespace === namespaceOf(key))
+              : [],
+            place: places.nodes.get(key) ?? { x: 0, y: 0 },
+            isGateway: gateways.includes(key) && !known.get(key)?.instances,
+            isFocus: focus !== "" && key === focus,
+          }),
+        ),
+      ]),
+    ),
+    h("div", { class: "legend" }, [
+      h(
+        "span",
+        {},
+        "Lines run from callers to the services they call. Wider lines carry more requests.",
+      ),
+      h("span", { class: "key" }, [
+        h(
+          "svg",
+          { viewBox: "0 0 24 6", class: "failing", "aria-hidden": "true" },
+          h("path", { d: "M0 3h24" }),
+        ),
+        "1 % or more of requests fail",
+      ]),
+      graph.edges.some(({ isEncrypted }) => isEncrypted) &&
+        h("span", { class: "key" }, [
+          h(
+            "svg",
+            { viewBox: "0 0 10 12", class: "square", "aria-hidden": "true" },
+            h(Lock, { x: 0, y: 0 }),
+          ),
+          "encrypted",
+        ]),
+      h(
+        "button",
+        { type: "button", "aria-pressed": isWhole, onClick: () => setIsWhole(!isWhole) },
+        "Fit to width",
+      ),
+    ]),
+  ]);
+}
+
+/** Begins where calls do: at the leftmost service. */
+function showFirst(window: HTMLElement | null, { nodes }: Placed): void {
+  const [first] = [...nodes.values()].sort((a, b) => a.x - b.x || a.y - b.y);
+  if (window !== null && first !== undefined) window.scrollTop = first.y - window.clientHeight / 2;
+}
+
+function Line({ edge, points = [] }: { edge: Edge; points: readonly Point[] | undefined }) {
+  const [first, ...rest] = points;
+  // A service that calls itself has no line; the table below lists it.
+  if (first === undefined) return null;
+  const width = 1 + Math.min(4, Math.log10(1 + edge.perSecond) * 1.5);
+  return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
+    h("title", {}, titleOf(edge)),
+    h("path", { d: curve(first, rest), style: { strokeWidth: `${width.toFixed(1)}px` } }),
+  ]);
+}
+
+interface LabelProps {
+  readonly edge: Edge;
+  readonly place: Point | undefined;
+  readonly isLabelled: boolean;
+}
+
+function Label({ edge, place, isLabelled }: LabelProps) {
+  const figure = isFailing(edge) ? failures(edge) : activity(edge);
+  const hasText = isLabelled || isFailing(edge);
+  if (place === undefined || !(hasText || edge.isEncrypted)) return null;
+  const lockWidth = edge.isEncrypted ? LOCK_WIDTH : 0;
+  const text = hasText ? fitted(figure, LABEL.width - lockWidth, FONTS.label) : "";
+  const width = lockWidth + widthOf(text, FONTS.label);
+  const x = place.x - width / 2;
+  return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
+    h("title", {}, titleOf(edge)),
+    h("rect", {
+      class: "plate",
+      x: x - 2,
+      y: place.y - LABEL.height / 2,
+      width: width + 4,
+      height: LABEL.height,
+    }),
+    edge.isEncrypted && h(Lock, { x, y: place.y - 7 }),
+    hasText && h("text", { x: x + lockWidth, y: place.y + 4 }, text),
+  ]);
+}
+
+function isFailing({ failedShare }: Edge): boolean {
+  return failedShare >= 0.01;
+}
+
+function titleOf(edge: Edge): string {
+  const connections = edge.connections ? `, ${connectionSummary(edge.connections)}` : "";
+  return `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${connections}${edge.isEncrypted ? ", encrypted" : ""}`;
+}
+
+/** 10 wide and 12 high. */
+function Lock({ x, y }: Point) {
+  return h("g", { class: "lock", transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` }, [
+    h("rect", { x: 2.5, y: 0.75, width: 5, height: 8, rx: 2.5, class: "shackle" }),
+    h("rect", { y: 5, width: 10, height: 7, rx: 1.5 }),
+  ]);
+}
+
+/** Horizontal at each of the points. */
+function curve(first: Point, rest: readonly Point[]): string {
+  let from = first;
+  const pieces = rest.map((to) => {
+    const x = (from.x + to.x) / 2;
+    const numbers = [x, from.y, x, to.y, to.x, to.y].map((value) => value.toFixed(1));
+    from = to;
+    return `C${numbers.join(" ")}`;
+  });
+  return `M${first.x.toFixed(1)} ${first.y.toFixed(1)}${pieces.join("")}`;
+}
+
+interface NodeProps {
+  readonly name: string;
+  readonly service: Service | undefined;
+  readonly members: readonly Service[];
+  readonly place: Point;
+  readonly isGateway: boolean;
+  readonly isFocus: boolean;
+}
+
+function Node({ name, service, members, place, isGateway, isFocus }: NodeProps) {
+  const { width, height } = NODE;
+  const transform = `translate(${place.x - width / 2} ${place.y - height / 2})`;
+  const trouble = isGroup(name) ? groupTrouble(members) : service && troubleOf(service);
+  const title = nameOf(name);
+  const about = isGroup(name) ? (trouble?.text ?? "") : detailOf(name, service, trouble);
+  const detail = isGateway ? "gateway" : about;
+  const room = width - 2 * PADDING;
+  const [shownName, shownDetail] = [
+    fitted(title, room, FONTS.name),
+    fitted(detail, room, FONTS.detail),
+  ];
+  const box = [
+    (shownName !== title || shownDetail !== detail) && h("title", {}, `${title}: ${detail}`),
+    h("rect", { width, height, rx: isGateway ? 16 : 6 }),
+    h("text", { x: PADDING, y: 17, class: "name" }, shownName),
+    // Keeps the two apart for screen readers.
+    " ",
+    h("text", { x: PADDING, y: 33, class: "detail" }, shownDetail),
+  ];
+  const kind = `node ${trouble?.urgency ?? "fine"}${isFocus ? " focus" : ""}`;
+  if (isGroup(name))
+    return h(
+      "a",
+      { class: kind, transform, href: addressOf(["topology"], { namespace: namespaceOf(name) }) },
+      box,
+    );
+  if (isGateway) return h("g", { class: "node gateway", transform }, box);
+  if (service === undefined) return h("g", { class: `${kind} outside`, transform }, box);
+  const href = isFocus
+    ? addressOf(["services", ...name.split("/")])
+    : addressOf(["topology"], { service: name });
+  return h("a", { class: kind, transform, href }, box);
+}
+
+function detailOf(
+  name: string,
+  service: Service | undefined,
+  trouble: Trouble | undefined,
+): string {
+  if (name === OTHERS) return "unidentified callers";
+  if (service === undefined) return "outbound calls only";
+  if (trouble?.urgency === "error" || trouble?.urgency === "warning") return trouble.text;
+  return service.perSecond === undefined ? "no inbound requests" : activity(service);
+}

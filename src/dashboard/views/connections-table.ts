@@ -1,0 +1,57 @@
+import { h } from "preact";
+import {
+  type Activity,
+  activity,
+  byteRate,
+  connectionSummary,
+  droppedShare,
+  isConnectionTraffic,
+} from "../model/connections.ts";
+import { rate } from "../model/format-stats.ts";
+import type { ServiceTraffic } from "../model/mesh.ts";
+import { Mark, NumericCell, Table } from "./parts.ts";
+
+const TITLES = [
+  ["Instance"],
+  ["Open", true],
+  ["New/s", true],
+  ["Sent", true],
+  ["Received", true],
+  ["Closed/s"],
+] as const;
+
+/** The TCP connections and WebSockets to each instance of a service. */
+export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["endpoints"] }) {
+  const rows = endpoints
+    .flatMap(({ id, connections }) => (connections ? [{ id, ...connections }] : []))
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  if (rows.length === 0) return null;
+  return h("section", { class: "operations" }, [
+    h("h2", {}, "Connections"),
+    h(
+      Table,
+      { label: "Connections", titles: TITLES, kind: "neighbours" },
+      rows.map((row) =>
+        h("tr", { key: row.id }, [
+          h("th", { scope: "row" }, row.id),
+          h(NumericCell, { label: "Open" }, String(row.open)),
+          h(NumericCell, { label: "New", unit: "/s" }, rate(row.openedPerSecond)),
+          h(NumericCell, { label: "Sent" }, byteRate(row.sentBytesPerSecond)),
+          h(NumericCell, { label: "Received" }, byteRate(row.receivedBytesPerSecond)),
+          h("td", { class: "trouble" }, [
+            droppedShare(row) > 0 && h(Mark, { urgency: "warning" }),
+            row.closes.map(({ reason, perSecond }) => `${rate(perSecond)} ${reason}`).join(", "),
+          ]),
+        ]),
+      ),
+    ),
+  ]);
+}
+
+/** A table cell with the request rate, or with the byte rate if the traffic flows over long-lived connections. */
+export function RateCell({ row }: { row: Activity }) {
+  if (row.connections === undefined || !isConnectionTraffic(row))
+    return h(NumericCell, { label: "Requests", unit: "/s" }, rate(row.perSecond));
+  const title = connectionSummary(row.connections);
+  return h(NumericCell, { label: "Traffic" }, h("span", { title }, activity(row)));
+}

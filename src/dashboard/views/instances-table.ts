@@ -1,0 +1,137 @@
+import { h } from "preact";
+import { latency, NONE, refused, seconds, success } from "../model/format-stats.ts";
+import { type Instance, instanceAsSeen, type ServiceTraffic, type Stats } from "../model/mesh.ts";
+import { successOf } from "../model/sorting.ts";
+import { instanceState } from "../model/trouble.ts";
+import { RateCell } from "./connections-table.ts";
+import { Mark, NumericCell } from "./parts.ts";
+import { type Column, sortableTable } from "./sortable-table.ts";
+
+const COLUMNS: readonly Column<{ instance: Instance; stats: Partial<Stats> }>[] = [
+  ["Instance", false, ({ instance }) => instance.id],
+  ["State", false, ({ instance, stats }) => instanceState(instance, stats).word],
+  ["Requests/s", true, ({ stats }) => stats.perSecond],
+  ["Success %", true, ({ stats }) => successOf(stats)],
+  ["4xx %", true, ({ stats }) => stats.refusedShare],
+  ["p99 ms", true, ({ stats }) => stats.p99Ms],
+  ["In flight", true, ({ stats }) => stats.inFlight],
+  ["Weight", true, ({ instance }) => instance.effective.weight],
+  ["Lease", true, ({ instance }) => instance.leaseRemainingMs],
+  ["Metadata", false, ({ instance }) => labelsOf(instance).join() || undefined],
+  ["Actions"],
+];
+
+export type Ask = (verb: keyof typeof VERBS | "weight", instance: Instance) => void;
+
+interface InstancesTableProps {
+  readonly instances: readonly Instance[];
+  readonly endpoints: ServiceTraffic["endpoints"];
+  readonly isLoading: boolean;
+  readonly ask: Ask;
+}
+
+/** The instances of a service, and what its clients see of each. */
+export function InstancesTable({ instances, endpoints, isLoading, ask }: InstancesTableProps) {
+  if (isLoading) return h("p", { class: "quiet" }, "Loading…");
+  if (instances.length === 0) {
+    return h(
+      "p",
+      { class: "quiet" },
+      "The service has no instances. Requests fail with 503 until an instance registers.",
+    );
+  }
+  const stats = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));
+  return sortableTable({
+    ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
+    rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
+    row: (row) => h(InstanceRow, { key: row.instance.id, ...row, ask }),
+  });
+}
+
+interface InstanceRowProps {
+  readonly instance: Instance;
+  readonly stats: Partial<Stats> | undefined;
+  readonly ask: Ask;
+}
+
+function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
+  const { id, state, effective, priority, leaseRemainingMs } = instance;
+  const { urgency, word, why } = instanceState({ ...instance, weight: effective.weight }, stats);
+  const toggle = state === "draining" ? "undrain" : "drain";
+  return h("tr", {}, [
+    h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
+    h("td", { class: "state" }, [
+      h(Mark, { urgency }),
+      word,
+      why !== "" && [" ", h("span", { class: "why" }, why)],
+    ]),
+    h(RateCell, { row: stats }),
+    h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+    h(NumericCell, { label: "4xx", unit: " %" }, refused(stats)),
+    h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
+    h(
+      NumericCell,
+      { label: "In flight" },
+      stats.inFlight === undefined ? NONE : stats.inFlight.toFixed(1),
+    ),
+    h(NumericCell, { label: "Weight" }, [
+      h(
+        "button",
+        {
+          type: "button",
+          class: "weight",
+          title: effective.why,
+          "aria-label": `Weight ${effective.weight} of ${id}: change`,
+          onClick: () => ask("weight", instance),
+        },
+        `${effective.weight}`,
+      ),
+      priority !== 0 && `, backup ${priority}`,
+    ]),
+    h(NumericCell, { label: "Lease" }, seconds(leaseRemainingMs)),
+    h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
+    h("td", { class: "actions" }, [
+      h(Action, { verb: toggle, instance, ask }),
+      h(Action, { verb: "evict", instance, ask }),
+    ]),
+  ]);
+}
+
+/** More would make the row too high. */
+const MAX_OPEN_LABELS = 3;
+
+function Labels({ labels }: { labels: readonly string[] }) {
+  const items = labels.map((label) => h("code", { key: label }, label));
+  if (labels.length <= MAX_OPEN_LABELS) return items;
+  return h("details", {}, [h("summary", {}, `${labels.length} labels`), items]);
+}
+
+function labelsOf({ metadata, locality }: Instance): string[] {
+  const place = Object.entries(locality).filter(([, value]) => value !== "");
+  return [
+    ...new Set([...Object.entries(metadata), ...place].map(([key, value]) => `${key}=${value}`)),
+  ];
+}
+
+const VERBS = { drain: "Drain", undrain: "Undrain", evict: "Evict" };
+
+interface ActionProps {
+  readonly verb: keyof typeof VERBS;
+  readonly instance: Instance;
+  readonly ask: Ask;
+}
+
+function Action({ verb, instance, ask }: ActionProps) {
+  const label = `${VERBS[verb]} ${instance.id}`;
+  return h(
+    "button",
+    { type: "button", "aria-label": label, onClick: () => ask(verb, instance) },
+    VERBS[verb],
+  );
+}
+
+function addressText({ address, ports }: Instance): string {
+  if (address.kind === "unix") return `unix:${address.value}`;
+  const host = address.value.includes(":") ? `[${address.value}]` : address.value;
+  return `${host}:${ports[0]?.port ?? 0}`;
+}

@@ -1,0 +1,26 @@
+import { h } from "preact";
+import { type Status, shortName } from "../model/mesh.ts";
+
+/** What concerns the whole mesh. */
+export function Notices({ status }: { status: Status }) {
+  const { isSettled, frozen, degraded } = status;
+  return h("div", { class: "notices" }, [
+    !isSettled &&
+      h(Notice, {
+        title: "The server is still synchronizing after its start",
+        text: "The lists may be incomplete until all instances have reconnected.",
+      }),
+    ...frozen.map(({ scope, reason }) =>
+      h(Notice, {
+        key: scope,
+        title: `Lease expiry is frozen for ${scope === "fleet" ? "all services" : shortName(scope)}`,
+        text: `Instances without heartbeats stay registered: ${reason}. Evict the instances that have really stopped.`,
+      }),
+    ),
+    ...degraded.map((text) => h(Notice, { key: text, title: "The server is degraded", text })),
+  ]);
+}
+
+function Notice({ title, text }: { title: string; text: string }) {
+  return h("section", { class: "banner" }, [h("h2", {}, title), h("p", {}, text)]);
+}

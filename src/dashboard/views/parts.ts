@@ -1,0 +1,95 @@
+import { type ComponentChildren, h } from "preact";
+import { NONE } from "../model/format-stats.ts";
+import type { Urgency } from "../model/trouble.ts";
+
+/** Shapes differ, so that colours say nothing alone. */
+const MARKS = {
+  error: "M8 1.5l7 13H1z",
+  warning: "M8 1l7 7-7 7-7-7z",
+  notice: "M3 3h10v10H3z",
+  fine: "M8 3a5 5 0 110 10A5 5 0 018 3z",
+};
+
+/** How urgent something is; the words beside it say the same. */
+export function Mark({ urgency }: { urgency: Urgency }) {
+  return h(
+    "svg",
+    { class: `mark ${urgency}`, viewBox: "0 0 16 16", "aria-hidden": "true" },
+    h("path", { d: MARKS[urgency] }),
+  );
+}
+
+interface NumericCellProps {
+  readonly children?: ComponentChildren;
+  readonly label: string;
+  readonly unit?: string;
+}
+
+/** A figure, with its unit for narrow screens, where column titles are hidden. */
+export function NumericCell({ children, label, unit = "" }: NumericCellProps) {
+  const shownUnit = children === NONE ? "" : unit;
+  return h("td", { class: "figure", "data-label": label, "data-unit": shownUnit }, children);
+}
+
+interface TableProps {
+  readonly label: string;
+  readonly titles?: readonly (readonly [title: string, isNumeric?: boolean])[];
+  readonly heads?: ComponentChildren;
+  readonly children?: ComponentChildren;
+  readonly kind: string;
+}
+
+/** A table that scrolls by itself when the screen is too narrow. */
+export function Table({ label, titles = [], heads, children, kind }: TableProps) {
+  const plain = titles.map(([title, isNumeric = false]) =>
+    h("th", { key: title, scope: "col", class: isNumeric ? "figure" : "" }, title),
+  );
+  return h(
+    "div",
+    { class: "scroll", tabIndex: 0, role: "region", "aria-label": label },
+    h("table", { class: kind }, [
+      h("thead", {}, h("tr", {}, heads ?? plain)),
+      h("tbody", {}, children),
+    ]),
+  );
+}
+
+interface SearchProps {
+  readonly id: string;
+  readonly label: string;
+  readonly value: string;
+  readonly onChange: (text: string) => void;
+  readonly onEnter?: () => void;
+  readonly options?: readonly string[];
+}
+
+export function Search({ id, label, value, onChange, onEnter, options }: SearchProps) {
+  return h("div", { class: "search" }, [
+    h("label", { for: id }, label),
+    h("input", {
+      id,
+      type: "search",
+      value,
+      spellcheck: false,
+      autocomplete: "off",
+      list: options && `${id}-options`,
+      onInput: ({ currentTarget }: { currentTarget: HTMLInputElement }) =>
+        onChange(currentTarget.value),
+      onKeyDown: ({ key }: KeyboardEvent) => {
+        if (key === "Enter") onEnter?.();
+      },
+    }),
+    options &&
+      h(
+        "datalist",
+        { id: `${id}-options` },
+        options.map((option) => h("option", { key: option, value: option })),
+      ),
+  ]);
+}
+
+/** Changes the address without a new entry in the browser's history. */
+export function replaceAddress(address: string): void {
+  history.replaceState(null, "", address);
+  dispatchEvent(new HashChangeEvent("hashchange"));
+}

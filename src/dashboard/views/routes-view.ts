@@ -1,0 +1,90 @@
+import { h } from "preact";
+import { latency, rate, success } from "../model/format-stats.ts";
+import type { Pages } from "../model/mesh.ts";
+import { usePolled } from "../polled.ts";
+import { Mark, NumericCell, Table } from "./parts.ts";
+
+const REFRESH_MS = 2_000;
+
+const ROUTE_TITLES = [
+  ["Rule"],
+  ["Backend"],
+  ["Requests/s", true],
+  ["Success %", true],
+  ["Mean ms", true],
+] as const;
+
+const VERSION_TITLES = [
+  ["Version"],
+  ["Requests", true],
+  ["Failed", true],
+  ["p50 ms", true],
+  ["p90 ms", true],
+] as const;
+
+type Page = Pages["routes?"];
+
+/** A service's rollout, and its traffic by rule and backend. Nothing for a service with neither. */
+export function Routes({ query }: { query: string }) {
+  const {
+    rollout,
+    routes = [],
+    moreCount = 0,
+  } = usePolled("routes?", REFRESH_MS, query).answer ?? {};
+  return [
+    rollout && h(Rollout, { rollout }),
+    routes.length > 0 &&
+      h("section", { class: "routes" }, [
+        h("h2", {}, "Routes"),
+        h(
+          Table,
+          { label: "Routes", titles: ROUTE_TITLES, kind: "neighbours" },
+          routes.map(({ rule, backend, ...stats }) =>
+            h("tr", { key: `${rule} ${backend}` }, [
+              h("th", { scope: "row" }, rule),
+              h("td", {}, backend),
+              h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
+              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+              h(NumericCell, { label: "Mean", unit: " ms" }, latency(stats.meanMs)),
+            ]),
+          ),
+        ),
+        moreCount > 0 &&
+          h("p", { class: "quiet" }, `Rows with less traffic that are not shown: ${moreCount}.`),
+      ]),
+  ];
+}
+
+function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
+  const { to, state, detail, steps, step, waitsFor, isStalled, isOver } = rollout;
+  const percent = rollout.servedPercent ?? rollout.percent;
+  const versions = Object.entries({ New: rollout.newVersion, Old: rollout.oldVersion });
+  const isTrouble = isStalled || state === "rolled-back" || percent > rollout.percent;
+  return h("section", { class: "routes" }, [
+    h("h2", {}, ["Rollout to ", h("code", {}, to)]),
+    h("p", {}, [
+      isTrouble && h(Mark, { urgency: "warning" }),
+      h("strong", {}, state.replaceAll("-", " ")),
+      `: ${detail}.`,
+    ]),
+    h("p", {}, [
+      h("progress", { max: 100, value: percent, "aria-label": "Traffic share of the new version" }),
+      ` ${percent} %, ${isOver ? "finished at" : "at"} step ${step + 1} of ${steps.join(", ")} %`,
+    ]),
+    waitsFor.map((line) => h("p", { key: line, class: "quiet" }, `Waiting for ${line}.`)),
+    versions.some(([, stats]) => stats?.requests) &&
+      h(
+        Table,
+        { label: "Requests in this step", titles: VERSION_TITLES, kind: "neighbours" },
+        versions.map(([name, stats]) =>
+          h("tr", { key: name }, [
+            h("th", { scope: "row" }, name),
+            h(NumericCell, { label: "Requests" }, stats?.requests),
+            h(NumericCell, { label: "Failed" }, stats?.failed),
+            h(NumericCell, { label: "p50", unit: " ms" }, latency(stats?.p50Ms || null)),
+            h(NumericCell, { label: "p90", unit: " ms" }, latency(stats?.p90Ms || null)),
+          ]),
+        ),
+      ),
+  ]);
+}

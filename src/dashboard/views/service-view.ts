@@ -1,0 +1,234 @@
+import { h } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import { addressOf, serviceAddress } from "../model/address.ts";
+import type { Change } from "../model/command-line.ts";
+import { counted, latency, rate, statusClasses, success } from "../model/format-stats.ts";
+import {
+  type Instance,
+  keyOf,
+  type Service,
+  type ServiceTraffic,
+  type Stats,
+  shortName,
+} from "../model/mesh.ts";
+import { troubleOf } from "../model/trouble.ts";
+import { usePolled } from "../polled.ts";
+import { Balancing } from "./balancing.ts";
+import { ChangeDialog } from "./change-dialog.ts";
+import { ConnectionsTable, RateCell } from "./connections-table.ts";
+import { type Ask, InstancesTable } from "./instances-table.ts";
+import { Operations } from "./operations-table.ts";
+import { Mark, NumericCell, Table } from "./parts.ts";
+import { Routes } from "./routes-view.ts";
+import { TrafficChart } from "./traffic-chart.ts";
+
+const REFRESH_MS = 2_000;
+
+const PERIODS = {
+  minutes: { title: "2 minutes", seconds: 120, rows: "lastMinutes" },
+  hour: { title: "1 hour", seconds: 3_600, rows: "lastHour" },
+} as const;
+
+const RATES = [
+  { label: "all", colour: "accent", fill: true },
+  { label: "failed", colour: "error", dash: [6, 3] },
+];
+
+const LATENCIES = [
+  { label: "p50", colour: "accent" },
+  { label: "p99", colour: "second", dash: [6, 3] },
+];
+
+interface ServiceViewProps {
+  readonly namespace: string;
+  readonly name: string;
+  readonly period: keyof typeof PERIODS;
+  readonly services: readonly Service[];
+  readonly server: string;
+}
+
+/** One service: its traffic, its instances, and what it talks to. */
+export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
+  const service = props.services.find((one) => one.namespace === namespace && one.name === name);
+  if (service === undefined) return h(UnknownService, { namespace, name });
+  return h(KnownService, { service, ...props });
+}
+
+interface KnownServiceProps {
+  readonly service: Service;
+  readonly period: keyof typeof PERIODS;
+  readonly services: readonly Service[];
+  readonly server: string;
+}
+
+function KnownService({ service, period, services, server }: KnownServiceProps) {
+  const { namespace, name } = service;
+  const query = new URLSearchParams({ namespace, service: name }).toString();
+  const traffic = usePolled("traffic?", REFRESH_MS, query);
+  const instances = usePolled("instances?", REFRESH_MS, query);
+  const [change, setChange] = useState<Change | undefined>(undefined);
+  const trouble = troubleOf(service);
+  return [
+    h("div", { class: "bar" }, [
+      h("h1", {}, [
+        h("a", { class: "parent", href: addressOf(["services"]) }, "Services"),
+        h("span", { class: "parent", "aria-hidden": "true" }, " / "),
+        namespace !== "default" && h("span", { class: "namespace" }, `${namespace}/`),
+        name,
+      ]),
+      trouble.text !== "" && h("p", { class: "trouble" }, [h(Mark, trouble), trouble.text]),
+      h("a", { href: addressOf(["services", namespace, name, "requests"]) }, "Live requests"),
+      h(Periods, { service, period }),
+    ]),
+    h(
+      "p",
+      { class: "summary classes" },
+      statusClasses(service).map((text) => h("span", {}, text)),
+    ),
+    h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
+    h(Charts, { traffic: traffic.answer, period }),
+    h(Operations, { operations: traffic.answer?.operations ?? [] }),
+    h(Routes, { query }),
+    h("section", {}, [
+      h("h2", {}, counted(service.instances, "instance")),
+      h(InstancesTable, {
+        instances: instances.answer ?? [],
+        endpoints: traffic.answer?.endpoints ?? [],
+        isLoading: instances.answer === undefined,
+        ask: (verb, instance) => setChange(changeOf(verb, instance)),
+      }),
+    ]),
+    h("div", { class: "columns" }, [
+      h(Neighbours, {
+        title: "Called by",
+        none: "No calls in the last minute.",
+        calls: callersOf(service),
+      }),
+      h(Neighbours, {
+        title: "Calls",
+        none: "This service is not calling any other service.",
+        calls: calleesOf(service, services),
+      }),
+      h(Balancing, { service, query, ask: setChange }),
+    ]),
+    change && h(ChangeDialog, { change, server, close: () => setChange(undefined) }),
+  ];
+}
+
+function changeOf(
+  verb: Parameters<Ask>[0],
+  { namespace, service, id, registrationId, effective }: Instance,
+): Change {
+  const name = { namespace, service, instance: id };
+  if (verb === "weight") return { verb, ...name, weight: null, why: effective.why };
+  return { verb, ...name, registration: registrationId };
+}
+
+function Periods({ service, period }: { service: Service; period: keyof typeof PERIODS }) {
+  const links = Object.entries(PERIODS).map(([name, { title }]) => {
+    const query = name === "minutes" ? "" : `?period=${name}`;
+    const isShown = name === period;
+    const href = `${serviceAddress(service)}${query}`;
+    return h("a", { key: name, href, "aria-current": isShown ? "true" : undefined }, title);
+  });
+  return h("nav", { class: "choice", "aria-label": "Time range of the charts" }, links);
+}
+
+interface ChartsProps {
+  readonly traffic: ServiceTraffic | undefined;
+  readonly period: keyof typeof PERIODS;
+}
+
+function Charts({ traffic, period }: ChartsProps) {
+  const { seconds, rows } = PERIODS[period];
+  const shown = traffic?.[rows];
+  const columns = useMemo(() => {
+    const all = shown ?? [];
+    const times = all.map(([time]) => time);
+    return {
+      rates: [times, all.map((row) => row[1]), all.map((row) => row[1] * row[2])],
+      latencies: [times, all.map((row) => row[3]), all.map((row) => row[4])],
+    };
+  }, [shown]);
+  const common = { spanSeconds: seconds };
+  return h("div", { class: "charts" }, [
+    h(TrafficChart, {
+      ...common,
+      title: "Requests",
+      unit: "/s",
+      lines: RATES,
+      columns: columns.rates,
+      format: (value) => rate(value ?? undefined),
+    }),
+    h(TrafficChart, {
+      ...common,
+      title: "Latency",
+      unit: "ms",
+      lines: LATENCIES,
+      columns: columns.latencies,
+      format: latency,
+    }),
+  ]);
+}
+
+type Calls = Stats & { readonly key: string };
+
+function callersOf({ callers }: Service): Calls[] {
+  return callers.map(({ source, ...stats }) => ({ key: source, ...stats }));
+}
+
+function calleesOf(service: Service, services: readonly Service[]): Calls[] {
+  return services.flatMap((one) =>
+    one.callers
+      .filter(({ source }) => source === keyOf(service))
+      .map(({ source: _, ...stats }) => ({ key: keyOf(one), ...stats })),
+  );
+}
+
+const NEIGHBOUR_TITLES = [
+  ["Service"],
+  ["Requests/s", true],
+  ["Success %", true],
+  ["p99 ms", true],
+] as const;
+
+interface NeighboursProps {
+  readonly title: string;
+  readonly none: string;
+  readonly calls: readonly Calls[];
+}
+
+function Neighbours({ title, none, calls }: NeighboursProps) {
+  const rows = [...calls].sort((a, b) => (a.key < b.key ? -1 : 1));
+  return h("section", {}, [
+    h("h2", {}, title),
+    rows.length === 0
+      ? h("p", { class: "quiet" }, none)
+      : h(
+          Table,
+          { label: title, titles: NEIGHBOUR_TITLES, kind: "neighbours" },
+          rows.map(({ key, ...stats }) =>
+            h("tr", { key }, [
+              h(
+                "th",
+                { scope: "row" },
+                key === ""
+                  ? "Other clients"
+                  : h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
+              ),
+              h(RateCell, { row: stats }),
+              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
+              h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
+            ]),
+          ),
+        ),
+  ]);
+}
+
+function UnknownService({ namespace, name }: { namespace: string; name: string }) {
+  return h("section", { class: "empty" }, [
+    h("h1", {}, `There is no service ${shortName(`${namespace}/${name}`)}`),
+    h("p", {}, "The service was never registered, or was removed after its last instance left."),
+    h("p", {}, h("a", { href: addressOf(["services"]) }, "All services")),
+  ]);
+}
