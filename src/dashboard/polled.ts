@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Pages } from "./model/mesh.ts";
-import { Refusal, read } from "./server.ts";
+import { RequestError, readPage } from "./server.ts";
 
-/** The newest answer of a page, and why there is no newer one. */
-type Polled<T> = { readonly answer: T | undefined; readonly problem: Refusal | undefined };
+/** The latest response of an admin page, and the error if the latest request failed. */
+type Polled<T> = { readonly answer: T | undefined; readonly problem: RequestError | undefined };
 
-/** Asks for a page again and again, while the tab is visible. */
+/** Polls an admin page every `everyMs` while the browser tab is visible. */
 export function usePolled<Page extends keyof Pages>(
   page: Page,
   everyMs: number,
@@ -30,26 +30,26 @@ export function usePolled<Page extends keyof Pages>(
   return latest.path === path ? latest : { answer: undefined, problem: undefined };
 }
 
-/** Tells every answer, until the signal. */
+/** Polls `path` and passes each response or error to the callback, until the signal aborts. */
 export async function poll(
   path: string,
   everyMs: number,
   signal: AbortSignal,
-  tell: (answer: unknown, problem: Refusal | undefined) => void,
+  tell: (answer: unknown, problem: RequestError | undefined) => void,
 ): Promise<void> {
   while (!signal.aborted) {
     try {
-      const answer = await read(path, signal);
+      const answer = await readPage(path, signal);
       if (!signal.aborted) tell(answer, undefined);
     } catch (error) {
       if (signal.aborted) return;
-      tell(undefined, error instanceof Refusal ? error : new Refusal(0, String(error)));
+      tell(undefined, error instanceof RequestError ? error : new RequestError(0, String(error)));
     }
     await pause(everyMs, signal);
   }
 }
 
-/** Ends early when the tab is shown again, and lasts while it is hidden. */
+/** Waits for `ms`, or longer while the tab is hidden. Resolves as soon as the tab becomes visible. */
 function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => {

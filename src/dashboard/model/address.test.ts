@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
-import { addressOf, readAddress, serviceAddress } from "./address.ts";
+import { addressOf, parseAddress, serviceAddress } from "./address.ts";
 
-test("an address that was made is read back, whatever its parts hold", () => {
+test("a view's address survives encoding and parsing, even with special characters", () => {
   const address = addressOf(["services", "a/b", "50 %?"], { q: "x&y=ü", empty: "" });
-  expect(readAddress(address)).toEqual({
+  expect(parseAddress(address)).toEqual({
     path: ["services", "a/b", "50 %?"],
     query: { q: "x&y=ü" },
   });
   expect(serviceAddress({ namespace: "shop", name: "cart" })).toBe("#/services/shop/cart");
 });
 
-test("what people type by hand is read, too", () => {
-  expect(readAddress("")).toEqual({ path: [], query: {} });
-  expect(readAddress("#services/%zz/")).toEqual({ path: ["services", "%zz"], query: {} });
+test("an empty or malformed URL fragment is parsed without an error", () => {
+  expect(parseAddress("")).toEqual({ path: [], query: {} });
+  expect(parseAddress("#services/%zz/")).toEqual({ path: ["services", "%zz"], query: {} });
 });

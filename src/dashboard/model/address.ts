@@ -1,22 +1,22 @@
 import type { ServiceName } from "./mesh.ts";
 
-/** The views have addresses of their own, in the part after `#`: `#/services/default/orders?period=hour`. */
+/** The parsed URL fragment that selects a view, such as `#/services/default/orders?period=hour`. */
 export interface Address {
-  /** `["services", "default", "orders"]` */
+  /** The path segments, such as `["services", "default", "orders"]`. */
   readonly path: readonly string[];
   readonly query: Readonly<Record<string, string>>;
 }
 
-/** @param hash of the window's location */
-export function readAddress(hash: string): Address {
+/** Parses the value of `location.hash`. */
+export function parseAddress(hash: string): Address {
   const [path = "", query = ""] = hash.replace(/^#\/?/, "").split("?", 2);
   return {
-    path: path.split("/").filter(Boolean).map(decoded),
+    path: path.split("/").filter(Boolean).map(decodePart),
     query: Object.fromEntries(new URLSearchParams(query)),
   };
 }
 
-/** @param query what is empty is left out */
+/** Builds the URL fragment of a view. Omits query parameters with an empty value. */
 export function addressOf(path: readonly string[], query: Record<string, string> = {}): string {
   const given = Object.entries(query).filter(([, value]) => value !== "");
   const search = given.length === 0 ? "" : `?${new URLSearchParams(given)}`;
@@ -27,8 +27,8 @@ export function serviceAddress({ namespace, name }: ServiceName): string {
   return addressOf(["services", namespace, name]);
 }
 
-/** People type addresses by hand. */
-function decoded(part: string): string {
+/** Decodes a path segment. Returns a malformed segment unchanged, because users may type the URL. */
+function decodePart(part: string): string {
   try {
     return decodeURIComponent(part);
   } catch {

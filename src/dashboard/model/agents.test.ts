@@ -8,7 +8,7 @@ function anAgent(id: string, state: "synced" | "stale" | "held" | "nacked" | "di
   return { ...text, ...stats, isDataPlane: true, state, locality, version: 1 };
 }
 
-test("agents with trouble come first, and say why", () => {
+test("agents with problems are sorted first, and each has a reason", () => {
   const states = ["synced", "disconnected", "held", "stale", "nacked", "synced"] as const;
   const agents = states.map((state, i) => anAgent(String(9 - i), state));
   const said = sortedAgents(agents).map((agent) => `${agent.id} ${agentState(agent).why}`);
@@ -22,6 +22,6 @@ test("agents with trouble come first, and say why", () => {
   ]);
 });
 
-test("an agent whose update is on its way is up to date", () => {
+test("an agent with an update in flight counts as up to date", () => {
   expect(agentState({ ...anAgent("a", "stale"), lagMs: 40 }).word).toBe("Up to date");
 });

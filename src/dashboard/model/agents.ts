@@ -1,14 +1,14 @@
-import { seconds } from "./format-stats.ts";
+import { formatSeconds } from "./format-stats.ts";
 import type { Pages } from "./mesh.ts";
 import type { StateText, Urgency } from "./trouble.ts";
 
 export type Agent = Pages["agents"][number];
 export type Member = Pages["members"]["members"][number];
 
-/** An update takes some milliseconds to arrive; what takes longer than this is late. */
+/** An agent counts as behind after this lag. Updates normally arrive within milliseconds. */
 const LATE_MS = 2_000;
 
-/** How up to date an agent is, and why it is not. */
+/** Describes whether an agent is up to date, and the reason if it is not. */
 export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agent): StateText {
   const isOnItsWay = state === "stale" && lagMs < LATE_MS;
   if (state === "synced" || isOnItsWay) return { urgency: "fine", word: "Up to date", why: "" };
@@ -26,13 +26,13 @@ export function agentState({ state, lagMs, versionsBehind, lastRejection }: Agen
     const why = "keeping old endpoints until the control plane has a complete list";
     return { urgency: "notice", word: "Holding", why };
   }
-  const why = `${versionsBehind} versions behind, for ${seconds(lagMs)}`;
+  const why = `${versionsBehind} versions behind, for ${formatSeconds(lagMs)}`;
   return { urgency: "warning", word: "Behind", why };
 }
 
 const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
 
-/** Those with trouble first. */
+/** Sorts agents by urgency, the most urgent first, and then by id. */
 export function sortedAgents(agents: readonly Agent[]): Agent[] {
   return [...agents].sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1));
 }

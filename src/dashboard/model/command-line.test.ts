@@ -3,7 +3,7 @@ import { commandFor } from "./command-line.ts";
 
 const orders = { namespace: "default", service: "orders", instance: "a-1", registration: "r" };
 
-test("commands name no more than they must", () => {
+test("a command omits the default namespace and the default server", () => {
   expect(commandFor({ verb: "drain", ...orders }, "127.0.0.1:7400")).toBe("weir drain orders a-1");
   const elsewhere = { ...orders, namespace: "shop" };
   expect(commandFor({ verb: "evict", ...elsewhere }, "10.0.0.7:7400")).toBe(
@@ -15,14 +15,14 @@ test("commands name no more than they must", () => {
   );
 });
 
-test("no shell reads more into a name than a name", () => {
+test("a command quotes names that contain shell metacharacters", () => {
   const drained = (instance: string) => commandFor({ verb: "drain", ...orders, instance }, "");
   expect(drained("$(reboot) `x` ; y")).toBe("weir drain orders '$(reboot) `x` ; y'");
   expect(drained("it's")).toBe(`weir drain orders 'it'\\''s'`);
   expect(drained("")).toBe("weir drain orders ''");
 });
 
-test("the command for a policy hands it over as JSON", () => {
+test("the command for a policy change pipes the policy as JSON", () => {
   const { namespace, service } = orders;
   const balancing = "adaptive?session=cookie:cart";
   expect(commandFor({ verb: "policy", namespace, service, balancing }, "")).toBe(

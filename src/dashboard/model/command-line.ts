@@ -1,4 +1,4 @@
-/** A change that the page can make, and the command that does the same. */
+/** A request to drain, undrain or evict an instance. */
 interface InstanceChange {
   readonly verb: "drain" | "undrain" | "evict";
   readonly namespace: string;
@@ -11,7 +11,7 @@ interface PolicyChange {
   readonly verb: "policy";
   readonly namespace: string;
   readonly service: string;
-  /** `""`: the instances decide */
+  /** An empty string deletes the policy, so that the default registered by the instances applies. */
   readonly balancing: string;
 }
 
@@ -20,35 +20,35 @@ interface WeightChange {
   readonly namespace: string;
   readonly service: string;
   readonly instance: string;
-  /** `null` resets it */
+  /** `null` removes the operator's override. */
   readonly weight: number | null;
-  /** what its present weight is made of */
+  /** Explains how the instance's current weight is calculated. */
   readonly why: string;
 }
 
 export type Change = InstanceChange | PolicyChange | WeightChange;
 
-/** Commands ask this address unless told otherwise. */
-const USUAL_SERVER = "127.0.0.1:7400";
+/** The address that `weir` commands use without `--server`. */
+const DEFAULT_SERVER = "127.0.0.1:7400";
 
-/** @param server its gRPC address, or `""` when it is unknown */
+/** Returns the equivalent `weir` command. `server` is the gRPC address, or `""` if unknown. */
 export function commandFor(change: Change, server: string): string {
   const { namespace, service } = change;
   const name = namespace === "default" ? service : `${namespace}/${service}`;
-  const at = server === "" || server === USUAL_SERVER ? "" : ` --server ${quoted(server)}`;
+  const at = server === "" || server === DEFAULT_SERVER ? "" : ` --server ${shellQuote(server)}`;
   if (change.verb === "weight") {
-    return `weir weight ${quoted(name)} ${quoted(change.instance)} ${change.weight ?? "--reset"}${at}`;
+    return `weir weight ${shellQuote(name)} ${shellQuote(change.instance)} ${change.weight ?? "--reset"}${at}`;
   }
   if (change.verb !== "policy") {
-    return `weir ${change.verb} ${quoted(name)} ${quoted(change.instance)}${at}`;
+    return `weir ${change.verb} ${shellQuote(name)} ${shellQuote(change.instance)}${at}`;
   }
   const { balancing } = change;
-  if (balancing === "") return `weir policy delete ${quoted(name)}${at}`;
-  const policy = quoted(JSON.stringify({ namespace, service, balancing }));
+  if (balancing === "") return `weir policy delete ${shellQuote(name)}${at}`;
+  const policy = shellQuote(JSON.stringify({ namespace, service, balancing }));
   return `echo ${policy} | weir policy apply -f /dev/stdin${at}`;
 }
 
-/** Names come from whatever registered: no shell may read more into them. */
-function quoted(text: string): string {
+/** Quotes text for a shell, because registered names are untrusted input. */
+function shellQuote(text: string): string {
   return /^[\w.:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }

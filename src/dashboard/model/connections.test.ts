@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { activity, droppedShare } from "./connections.ts";
+import { droppedShare, formatActivity } from "./connections.ts";
 
 const connections = { open: 2, sentBytesPerSecond: 20_000, receivedBytesPerSecond: 1_500 };
 
@@ -7,11 +7,11 @@ test.each([
   ["a database", { perSecond: 0, connections }, "21.5 kB/s"],
   ["a web service with a few WebSockets", { perSecond: 120, connections }, "120/s"],
   ["an idle service", { perSecond: 0 }, "0/s"],
-])("the activity of %s has a fitting unit", (_, row, text) => {
-  expect(activity(row)).toBe(text);
+])("the activity of %s is shown in a suitable unit", (_, row, text) => {
+  expect(formatActivity(row)).toBe(text);
 });
 
-test("one dropped connection among many open ones is a small share", () => {
+test("the share of dropped connections counts open connections in its total", () => {
   const closes = [{ reason: "dropped", perSecond: 1 / 15 }];
   expect(droppedShare({ ...connections, open: 99, openedPerSecond: 0, closes })).toBeCloseTo(0.01);
 });

@@ -1,21 +1,27 @@
-import { counted, rate } from "./format-stats.ts";
+import { formatCount, formatRate } from "./format-stats.ts";
 import type { Connections } from "./mesh.ts";
 
-export type Load = Pick<Connections, "open" | "sentBytesPerSecond" | "receivedBytesPerSecond">;
-export type Activity = { readonly perSecond?: number; readonly connections?: Load | undefined };
+export type ConnectionLoad = Pick<
+  Connections,
+  "open" | "sentBytesPerSecond" | "receivedBytesPerSecond"
+>;
+export type Activity = {
+  readonly perSecond?: number;
+  readonly connections?: ConnectionLoad | undefined;
+};
 
 const BYTE_UNITS = ["B", "kB", "MB", "GB"];
 
-/** The mean length of the period that the rates cover. */
+/** The mean length of the time window over which rates are measured. */
 const WINDOW_SECONDS = 15;
 
-export function byteRate(perSecond: number): string {
+export function formatByteRate(perSecond: number): string {
   const power = BYTE_UNITS.filter((_, i) => i > 0 && perSecond >= 1_000 ** i).length;
-  return `${rate(perSecond / 1_000 ** power)} ${BYTE_UNITS[power]}/s`;
+  return `${formatRate(perSecond / 1_000 ** power)} ${BYTE_UNITS[power]}/s`;
 }
 
-function throughput({ sentBytesPerSecond, receivedBytesPerSecond }: Load): string {
-  return byteRate(sentBytesPerSecond + receivedBytesPerSecond);
+function throughput({ sentBytesPerSecond, receivedBytesPerSecond }: ConnectionLoad): string {
+  return formatByteRate(sentBytesPerSecond + receivedBytesPerSecond);
 }
 
 /** Whether the traffic flows over long-lived connections, so that the request rate would make it look idle. */
@@ -23,18 +29,21 @@ export function isConnectionTraffic({ perSecond = 0, connections }: Activity): b
   return perSecond < 1 && (connections?.open ?? 0) > 0;
 }
 
-/** The most informative rate, with its unit. */
-export function activity(row: Activity): string {
+/** Formats the byte rate for traffic over long-lived connections, and otherwise the request rate. */
+export function formatActivity(row: Activity): string {
   return row.connections && isConnectionTraffic(row)
     ? throughput(row.connections)
-    : `${rate(row.perSecond)}/s`;
+    : `${formatRate(row.perSecond)}/s`;
 }
 
-export function connectionSummary(load: Load): string {
-  return `${counted(load.open, "open connection")}, ${throughput(load)}`;
+export function connectionSummary(load: ConnectionLoad): string {
+  return `${formatCount(load.open, "open connection")}, ${throughput(load)}`;
 }
 
-export function sumOfLoads(a: Load | undefined, b: Load | undefined): Load | undefined {
+export function sumOfLoads(
+  a: ConnectionLoad | undefined,
+  b: ConnectionLoad | undefined,
+): ConnectionLoad | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return {
     open: a.open + b.open,

@@ -1,4 +1,4 @@
-import { seconds } from "./format-stats.ts";
+import { formatSeconds } from "./format-stats.ts";
 import type { MeshEvent } from "./mesh.ts";
 import type { Urgency } from "./trouble.ts";
 
@@ -27,25 +27,25 @@ const TEXTS: Readonly<Record<string, EventText>> = {
   thawed: { urgency: "fine", word: "Expiry resumed", cause: "lease expiry has resumed" },
 };
 
-/** What an event was, and why it happened. */
+/** Returns the urgency, label and cause to display for an event. */
 export function eventText({ kind, address, leaseMs, reason }: MeshEvent): EventText {
   if (kind === "joined") {
     return { urgency: "fine", word: "Registered", cause: `the instance registered at ${address}` };
   }
   if (kind === "expired") {
-    const cause = `the lease was not renewed within ${seconds(leaseMs)}, or the instance's port is closed`;
+    const cause = `the lease was not renewed within ${formatSeconds(leaseMs)}, or the instance's port is closed`;
     return { urgency: "error", word: "Expired", cause };
   }
   if (kind === "silent") {
-    const cause = `no heartbeat for ${seconds(leaseMs)}, but the instance stays listed because lease expiry is frozen`;
+    const cause = `no heartbeat for ${formatSeconds(leaseMs)}, but the instance stays listed because lease expiry is frozen`;
     return { urgency: "warning", word: "Suspect", cause };
   }
   if (kind === "frozen") return { urgency: "warning", word: "Expiry frozen", cause: reason };
-  // A newer server may know more than this page.
+  // A newer server may send event kinds that this page does not know.
   return TEXTS[kind] ?? { urgency: "notice", word: kind, cause: reason };
 }
 
-/** Whether an event is more than the coming and going of deploys. */
+/** Whether an event is an error or a warning, as opposed to a routine part of a deployment. */
 export function isTrouble(event: MeshEvent): boolean {
   return ["error", "warning"].includes(eventText(event).urgency);
 }

@@ -1,31 +1,38 @@
 import { expect, test } from "vitest";
-import { counted, failures, latency, NONE, rate, success } from "./format-stats.ts";
+import {
+  formatCount,
+  formatFailures,
+  formatLatency,
+  formatRate,
+  formatSuccess,
+  NO_VALUE,
+} from "./format-stats.ts";
 
-test("rates keep their digits, and say when there is none", () => {
-  expect([undefined, 0, 0.2, 9.876, 12.34, 1234.5].map(rate)).toEqual([
-    ...[NONE, "0", "0.20", "9.88", "12.3", "1,235"],
+test("a rate has at least three digits, and a missing rate is a dash", () => {
+  expect([undefined, 0, 0.2, 9.876, 12.34, 1234.5].map(formatRate)).toEqual([
+    ...[NO_VALUE, "0", "0.20", "9.88", "12.3", "1,235"],
   ]);
 });
 
-test("a success of 100 % means that nothing failed", () => {
-  expect(success({})).toBe(NONE);
-  expect(success({ perSecond: 1, failedShare: 0 })).toBe("100");
-  expect(success({ perSecond: 1, failedShare: 0.00001 })).toBe("99.99");
-  expect(success({ perSecond: 1, failedShare: 0.05 })).toBe("95.00");
-  expect(success({ perSecond: 1, failedShare: 1 })).toBe("0.00");
+test("the success rate is 100 % only if no request failed", () => {
+  expect(formatSuccess({})).toBe(NO_VALUE);
+  expect(formatSuccess({ perSecond: 1, failedShare: 0 })).toBe("100");
+  expect(formatSuccess({ perSecond: 1, failedShare: 0.00001 })).toBe("99.99");
+  expect(formatSuccess({ perSecond: 1, failedShare: 0.05 })).toBe("95.00");
+  expect(formatSuccess({ perSecond: 1, failedShare: 1 })).toBe("0.00");
 });
 
-test("few failures are not none", () => {
-  expect(failures({ failedShare: 0.00001 })).toBe("0.1 % fail");
-  expect(failures({ failedShare: 0.0833 })).toBe("8.4 % fail");
-  expect(failures({ failedShare: 0.5 })).toBe("50 % fail");
+test("a small failure share is rounded up, never to 0", () => {
+  expect(formatFailures({ failedShare: 0.00001 })).toBe("0.1 % fail");
+  expect(formatFailures({ failedShare: 0.0833 })).toBe("8.4 % fail");
+  expect(formatFailures({ failedShare: 0.5 })).toBe("50 % fail");
 });
 
-test("no latency is no figure; longer ones have no decimals", () => {
-  expect([null, undefined, 0.4, 12.3, 4_321].map(latency)).toEqual([
-    ...[NONE, NONE, "0.4", "12", "4,321"],
+test("a missing latency is a dash, and large latencies and counts have no decimals", () => {
+  expect([null, undefined, 0.4, 12.3, 4_321].map(formatLatency)).toEqual([
+    ...[NO_VALUE, NO_VALUE, "0.4", "12", "4,321"],
   ]);
-  expect([counted(1, "service"), counted(1_200, "service")]).toEqual([
+  expect([formatCount(1, "service"), formatCount(1_200, "service")]).toEqual([
     ...["1 service", "1,200 services"],
   ]);
 });

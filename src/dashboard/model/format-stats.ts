@@ -1,33 +1,32 @@
 import type { Service, Stats } from "./mesh.ts";
 
-/** Stands where there is no figure, so that columns stay aligned. */
-export const NONE = "–";
+/** The placeholder for a missing value, which keeps columns aligned. */
+export const NO_VALUE = "–";
 
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 
-/** Three digits at least, and never a jump in width from one refresh to the next. */
-function short(value: number): string {
+/** Formats at least three digits, so that the width stays stable between refreshes. */
+function formatNumber(value: number): string {
   if (value >= 100) return whole.format(value);
   if (value >= 10) return value.toFixed(1);
   return value.toFixed(2);
 }
 
-/** Requests a second. */
-export function rate(perSecond: number | undefined): string {
-  if (perSecond === undefined) return NONE;
-  return perSecond === 0 ? "0" : short(perSecond);
+export function formatRate(perSecond: number | undefined): string {
+  if (perSecond === undefined) return NO_VALUE;
+  return perSecond === 0 ? "0" : formatNumber(perSecond);
 }
 
-/** How many requests succeed, in percent. Cut, not rounded: 100 means that none failed. */
-export function success({ perSecond = 0, failedShare = 0 }: Partial<Stats>): string {
-  if (perSecond === 0) return NONE;
+/** Formats the percentage of successful requests. Rounds down, so 100 means that no request failed. */
+export function formatSuccess({ perSecond = 0, failedShare = 0 }: Partial<Stats>): string {
+  if (perSecond === 0) return NO_VALUE;
   if (failedShare === 0) return "100";
-  // Shares have four digits: without this, 1 - 0.05 is 94.99 %.
+  // Shares have four decimals. Without the epsilon, 1 - 0.05 would be shown as 94.99 %.
   return (Math.floor((1 - failedShare) * 10_000 + 1e-6) / 100).toFixed(2);
 }
 
-/** How many requests fail, in words: rounded up, so that few are not none. */
-export function failures(
+/** Formats a failure share, such as `8.4 % fail`. Rounds up below 10 %, so rare failures never show as 0. */
+export function formatFailures(
   { failedShare = 0 }: { readonly failedShare?: number },
   verb = "fail",
 ): string {
@@ -36,28 +35,27 @@ export function failures(
   return `${text} % ${verb}`;
 }
 
-/** Milliseconds. */
-export function latency(ms: number | null | undefined): string {
-  if (ms === null || ms === undefined) return NONE;
+export function formatLatency(ms: number | null | undefined): string {
+  if (ms === null || ms === undefined) return NO_VALUE;
   return ms >= 10 ? whole.format(ms) : ms.toFixed(1);
 }
 
-export function seconds(ms: number): string {
+export function formatSeconds(ms: number): string {
   return `${whole.format(Math.max(0, ms) / 1_000)} s`;
 }
 
-export function counted(count: number, one: string, many = `${one}s`): string {
+export function formatCount(count: number, one: string, many = `${one}s`): string {
   return `${whole.format(count)} ${count === 1 ? one : many}`;
 }
 
-/** How many responses have a 4xx status, in percent. */
-export function refused({ perSecond = 0, refusedShare = 0 }: Partial<Stats>): string {
-  if (perSecond === 0) return NONE;
-  return refusedShare === 0 ? "0" : short(refusedShare * 100);
+/** Formats the percentage of responses that have a 4xx status. */
+export function format4xxShare({ perSecond = 0, refusedShare = 0 }: Partial<Stats>): string {
+  if (perSecond === 0) return NO_VALUE;
+  return refusedShare === 0 ? "0" : formatNumber(refusedShare * 100);
 }
 
-/** The shares of all status classes, in words. */
-export function statusClasses({
+/** Returns one text per status class with its share of the requests, such as `4xx: 1.20 %`. */
+export function formatStatusClasses({
   perSecond = 0,
   failedShare = 0,
   refusedShare = 0,
@@ -66,15 +64,15 @@ export function statusClasses({
   if (perSecond === 0) return [];
   const { refusedShare: byMesh = 0, abandonedShare = 0 } = requests ?? {};
   return [
-    `2xx and 3xx: ${percent(1 - failedShare - refusedShare)}`,
-    `4xx: ${percent(refusedShare)}`,
-    `5xx or no response: ${percent(failedShare - byMesh - abandonedShare)}`,
-    ...(byMesh > 0 ? [`refused by the mesh: ${percent(byMesh)}`] : []),
-    ...(abandonedShare > 0 ? [`abandoned: ${percent(abandonedShare)}`] : []),
+    `2xx and 3xx: ${formatPercent(1 - failedShare - refusedShare)}`,
+    `4xx: ${formatPercent(refusedShare)}`,
+    `5xx or no response: ${formatPercent(failedShare - byMesh - abandonedShare)}`,
+    ...(byMesh > 0 ? [`refused by the mesh: ${formatPercent(byMesh)}`] : []),
+    ...(abandonedShare > 0 ? [`abandoned: ${formatPercent(abandonedShare)}`] : []),
   ];
 }
 
-/** Shares have four digits, so less than this is a rounding error. */
-export function percent(share: number): string {
-  return `${share < 0.000_05 ? "0" : short(share * 100)} %`;
+/** Formats a share from 0 to 1. Shares have four decimals, so a value below 0.00005 is a rounding error. */
+export function formatPercent(share: number): string {
+  return `${share < 0.000_05 ? "0" : formatNumber(share * 100)} %`;
 }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import {
-  byNamespace,
   callGraph,
   edgeKey,
-  LABEL,
-  NODE,
+  groupByNamespace,
+  LABEL_SIZE,
+  layOutGraph,
+  NODE_SIZE,
   needsGroups,
-  OTHERS,
-  placed,
+  OTHER_CLIENTS,
 } from "./graph.ts";
 
 const stats = { perSecond: 1, failedShare: 0, refusedShare: 0, p50Ms: 1, p95Ms: 1, p99Ms: 1 };
@@ -20,35 +20,35 @@ function aService(name: string, ...sources: readonly string[]) {
 }
 
 const services = [
-  aService("web", OTHERS),
+  aService("web", OTHER_CLIENTS),
   aService("orders", "default/web"),
   aService("cart", "default/web", "default/orders"),
   aService("idle"),
   aService("loop", "default/loop", "default/cart"),
 ];
 
-test("services that call or are called are on the map, and a focus leaves its neighbours", () => {
+test("the map omits idle services, and a focus keeps only a service and its neighbours", () => {
   expect(callGraph(services, "").keys).toEqual([
-    ...[OTHERS, "default/cart", "default/loop", "default/orders", "default/web"],
+    ...[OTHER_CLIENTS, "default/cart", "default/loop", "default/orders", "default/web"],
   ]);
   const { keys, edges } = callGraph(services, "default/orders");
   expect(keys).toEqual(["default/cart", "default/orders", "default/web"]);
   expect(edges.map(edgeKey)).toEqual(["default/web default/orders", "default/orders default/cart"]);
 });
 
-/** 300 services in 10 namespaces; each is called by an earlier one, or by other clients. */
+/** 300 services in 10 namespaces. Each service is called by an earlier service or by other clients. */
 const many = Array.from({ length: 300 }, (_, i) => ({
-  ...aService(`s${i}`, i < 20 ? OTHERS : `n${Math.floor(i / 90)}/s${Math.floor(i / 3)}`),
+  ...aService(`s${i}`, i < 20 ? OTHER_CLIENTS : `n${Math.floor(i / 90)}/s${Math.floor(i / 3)}`),
   namespace: `n${Math.floor(i / 30)}`,
 }));
 
 test("a large map is grouped by namespace, and its calls are added up", () => {
   const whole = callGraph(many, "");
   expect([needsGroups(whole), needsGroups(callGraph(services, ""))]).toEqual([true, false]);
-  const { keys, edges } = byNamespace(whole, "");
+  const { keys, edges } = groupByNamespace(whole, "");
   expect(keys).toHaveLength(11);
   expect(edges.reduce((sum, { perSecond }) => sum + perSecond, 0)).toBe(300);
-  const open = byNamespace(whole, "n3");
+  const open = groupByNamespace(whole, "n3");
   expect(open.keys.filter((key) => !key.startsWith("n3/"))).toEqual(["n1/*", "n9/*"]);
   expect(open.keys).toHaveLength(32);
 });
@@ -58,14 +58,14 @@ test.each([
   [
     "other clients",
     callGraph(
-      ["a", "b", "c"].map((name) => aService(name, OTHERS)),
+      ["a", "b", "c"].map((name) => aService(name, OTHER_CLIENTS)),
       "",
     ),
   ],
   ["300 services", callGraph(many, "")],
-  ["their namespaces", byNamespace(callGraph(many, ""), "")],
-])("callers are to the left of what they call, and no two boxes overlap: %s", (_, graph) => {
-  const { nodes, lines, width, height } = placed(graph);
+  ["their namespaces", groupByNamespace(callGraph(many, ""), "")],
+])("callers are to the left of their callees, and no two boxes overlap: %s", (_, graph) => {
+  const { nodes, lines, width, height } = layOutGraph(graph);
   for (const { from, to } of graph.edges) {
     if (from === to) continue;
     expect(nodes.get(from)?.x).toBeLessThan(nodes.get(to)?.x ?? 0);
@@ -73,27 +73,27 @@ test.each([
   }
   const places = [...nodes.values()];
   for (const [i, a] of places.entries()) {
-    expect(a.x + NODE.width / 2).toBeLessThanOrEqual(width);
-    expect(a.y + NODE.height / 2).toBeLessThanOrEqual(height);
+    expect(a.x + NODE_SIZE.width / 2).toBeLessThanOrEqual(width);
+    expect(a.y + NODE_SIZE.height / 2).toBeLessThanOrEqual(height);
     const overlaps = (b: typeof a) =>
-      Math.abs(a.x - b.x) < NODE.width && Math.abs(a.y - b.y) < NODE.height;
+      Math.abs(a.x - b.x) < NODE_SIZE.width && Math.abs(a.y - b.y) < NODE_SIZE.height;
     expect(places.slice(i + 1).filter(overlaps)).toEqual([]);
   }
 });
 
-test("lines that cross have their labels in different places, each on its line", () => {
+test("the labels of crossing lines do not overlap, and each label lies on its line", () => {
   const callers = ["default/a", "default/b", "default/c"];
-  const { labels, lines } = placed(
+  const { labels, lines } = layOutGraph(
     callGraph([aService("x", ...callers), aService("y", ...callers)], ""),
   );
   const ys = Array.from(labels.values(), ({ y }) => y).sort((a, b) => a - b);
   expect(ys).toHaveLength(6);
-  expect(ys.slice(1).filter((y, i) => y - (ys[i] ?? 0) < LABEL.height)).toEqual([]);
+  expect(ys.slice(1).filter((y, i) => y - (ys[i] ?? 0) < LABEL_SIZE.height)).toEqual([]);
   for (const [key, { x, y }] of labels) expect(lines.get(key)).toContainEqual({ x, y });
 });
 
-test("services that call each other are on the map, too", () => {
+test("the layout includes services that call each other in a cycle", () => {
   const circle = [aService("a", "default/b"), aService("b", "default/a")];
-  const { nodes, lines } = placed(callGraph(circle, ""));
+  const { nodes, lines } = layOutGraph(callGraph(circle, ""));
   expect([nodes.size, lines.size]).toEqual([2, 2]);
 });

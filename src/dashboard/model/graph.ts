@@ -1,37 +1,37 @@
 import { Graph, layout } from "@dagrejs/dagre";
-import { type Load, sumOfLoads } from "./connections.ts";
-import { keyOf, type Service, type Stats, shortName } from "./mesh.ts";
+import { type ConnectionLoad, sumOfLoads } from "./connections.ts";
+import { type Service, type Stats, serviceKey, shortName } from "./mesh.ts";
 
-/** Size of a service on the map, in pixels. */
-export const NODE = { width: 176, height: 40 };
+/** The size of a service's box on the map, in pixels. */
+export const NODE_SIZE = { width: 176, height: 40 };
 
-/** Room for the figure and the lock of a call. Each has it, so that nothing moves when a call begins to fail. */
-export const LABEL = { width: 80, height: 14 };
+/** The space for an edge's text and lock icon. Every edge reserves it, so the layout is stable when calls fail. */
+export const LABEL_SIZE = { width: 80, height: 14 };
 
 const SPACE = { nodesep: 12, edgesep: 2, ranksep: 40, marginx: 8, marginy: 12 };
 
-/** Stands for clients that are no service of this mesh: their agents serve none, or several. */
-export const OTHERS = "";
+/** The node key for callers that are not a mesh service, because their agent serves no service or several. */
+export const OTHER_CLIENTS = "";
 
-/** Calls of one service to another. */
+/** The calls from one service to another. */
 export type Edge = Pick<Stats, "perSecond" | "failedShare" | "p99Ms"> & {
   readonly from: string;
   readonly to: string;
   readonly isEncrypted?: boolean;
-  readonly connections?: Load | undefined;
+  readonly connections?: ConnectionLoad | undefined;
 };
 
 export type Point = { readonly x: number; readonly y: number };
 export type CallGraph = { readonly keys: readonly string[]; readonly edges: readonly Edge[] };
 
-export interface Placed {
+export interface GraphLayout {
   readonly width: number;
   readonly height: number;
-  /** their centres */
+  /** The centre of each node, by its key. */
   readonly nodes: ReadonlyMap<string, Point>;
-  /** by `edgeKey` */
+  /** The points of each edge's line, by `edgeKey`. */
   readonly lines: ReadonlyMap<string, readonly Point[]>;
-  /** their centres, by `edgeKey` */
+  /** The centre of each edge's label, by `edgeKey`. */
   readonly labels: ReadonlyMap<string, Point>;
 }
 
@@ -39,13 +39,13 @@ export function edgeKey({ from, to }: Pick<Edge, "from" | "to">): string {
   return `${from} ${to}`;
 }
 
-/** A service as people read it. */
-export function nameOf(key: string): string {
-  if (key === OTHERS) return "Other clients";
+/** Returns the display name of a node. */
+export function nodeName(key: string): string {
+  if (key === OTHER_CLIENTS) return "Other clients";
   return isGroup(key) ? key : shortName(key);
 }
 
-/** `shop/*` stands for all services of a namespace. */
+/** Whether a key represents all services of a namespace, as `shop/*` does. */
 export function isGroup(key: string): boolean {
   return key.endsWith("/*");
 }
@@ -54,10 +54,10 @@ export function namespaceOf(key: string): string {
   return key.slice(0, Math.max(0, key.indexOf("/")));
 }
 
-/** More services than these do not fit on a screen. */
+/** A map with more services does not fit on a screen. */
 const MAX_UNGROUPED = 40;
 
-/** Whether a map is easier to read by namespace. */
+/** Whether the map is large enough to be grouped by namespace by default. */
 export function needsGroups({ keys }: CallGraph): boolean {
   return keys.length > MAX_UNGROUPED && namespacesOf(keys).length > 1;
 }
@@ -67,12 +67,12 @@ export function namespacesOf(keys: readonly string[]): string[] {
 }
 
 /**
- * One box for each namespace. Calls between two boxes are added up; their p99 is the worst one.
- * @param open a namespace whose services stay, and only its calls; or `""`
+ * Merges each namespace into one node. Merged edges have the sum of the rates and the highest p99.
+ * @param open if not empty, this namespace stays expanded, and only calls to or from it are kept
  */
-export function byNamespace({ edges }: CallGraph, open: string): CallGraph {
+export function groupByNamespace({ edges }: CallGraph, open: string): CallGraph {
   const boxOf = (key: string) =>
-    key === OTHERS || namespaceOf(key) === open ? key : `${namespaceOf(key)}/*`;
+    key === OTHER_CLIENTS || namespaceOf(key) === open ? key : `${namespaceOf(key)}/*`;
   const merged = new Map<string, Edge>();
   for (const call of edges) {
     if (open !== "" && ![call.from, call.to].map(namespaceOf).includes(open)) continue;
@@ -95,14 +95,14 @@ function sumOf(a: Edge, b: Edge): Edge {
 }
 
 /**
- * The services that call or are called. With a focus only that one, its callers and what it calls.
- * @param focus a service's key, or `""`
+ * Builds the graph of all services that make or receive calls.
+ * @param focus if not empty, the graph has only the service with this key, its callers and its callees
  */
 export function callGraph(services: readonly Service[], focus: string): CallGraph {
   const all = services.flatMap((service) =>
     service.callers.map(({ source, ...stats }) => ({
       from: source,
-      to: keyOf(service),
+      to: serviceKey(service),
       ...stats,
     })),
   );
@@ -112,16 +112,16 @@ export function callGraph(services: readonly Service[], focus: string): CallGrap
   return { keys: [...keys].sort(), edges };
 }
 
-/** Callers to the left of what they call. */
-export function placed({ keys, edges }: CallGraph): Placed {
+/** Computes the positions of nodes and edges, with callers to the left of their callees. */
+export function layOutGraph({ keys, edges }: CallGraph): GraphLayout {
   const graph = new Graph();
-  // Of its ways to rank, this one takes a third of the time for 200 services, and looks the same.
+  // For 200 services, this ranker takes a third of the time of dagre's default, with a similar result.
   const ranker = "tight-tree";
   graph.setGraph({ rankdir: "LR", ranker, ...SPACE });
-  for (const key of keys) graph.setNode(idOf(key), { ...NODE });
+  for (const key of keys) graph.setNode(idOf(key), { ...NODE_SIZE });
   const drawn = edges.filter(({ from, to }) => from !== to);
   for (const { from, to } of drawn)
-    graph.setEdge(idOf(from), idOf(to), { ...LABEL, labelpos: "c" });
+    graph.setEdge(idOf(from), idOf(to), { ...LABEL_SIZE, labelpos: "c" });
   layout(graph);
   const routeOf = ({ from, to }: Edge): Point & { points: Point[] } =>
     graph.edge(idOf(from), idOf(to));
@@ -140,24 +140,24 @@ export function placed({ keys, edges }: CallGraph): Placed {
   };
 }
 
-/** The layout puts all neighbours of an empty id, such as `OTHERS`, in one place. */
+/** Prefixes the key, because dagre puts all neighbours of an empty id (`OTHER_CLIENTS`) at one position. */
 function idOf(key: string): string {
   return `#${key}`;
 }
 
 /**
- * From the right side of a service to the left side of another one. Of the layout's own points only those count that
- * lead past the services between them, which is each second one, and the place of the label.
+ * Returns the points of a line from the right side of one node to the left side of another. Keeps only the
+ * label's position and every second point from dagre, which routes the line past the nodes in between.
  */
 function lineBetween(
   from: Point,
   label: Point & { readonly points: readonly Point[] },
   to: Point,
 ): Point[] {
-  const half = NODE.width / 2;
+  const half = NODE_SIZE.width / 2;
   const ahead = Math.sign(to.x - from.x) * half;
   const level = label.points.slice(1, -1).flatMap(({ x, y }, i) => {
-    // Level beside a service, so that the line does not run behind it.
+    // The line is horizontal next to a node, so that it does not pass behind the node.
     if (i % 2 === 1)
       return [
         { x: x - ahead, y },

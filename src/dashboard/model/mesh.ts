@@ -1,6 +1,6 @@
 import type * as admin from "../../ports/admin-pages.ts";
 
-/** The server's own types, so that a renamed field fails the type check. */
+/** The admin port's response types, imported from the server so that a renamed field fails the type check. */
 export type Pages = admin.Received<admin.AdminPages>;
 export type Stats = admin.Stats;
 export type Connections = NonNullable<admin.FiguresRow["connections"]>;
@@ -13,17 +13,17 @@ export type MeshEvent = Pages["events"][number];
 export type Status = Pages["status"];
 export type Trends = Pages["trends"];
 
-export function keyOf({ namespace, name }: ServiceName): string {
+export function serviceKey({ namespace, name }: ServiceName): string {
   return `${namespace}/${name}`;
 }
 
-/** A service's name as people write it: the namespace only when it is not `default`. */
+/** Returns the display name for a service key, which omits the `default` namespace. */
 export function shortName(key: string): string {
   return key.replace(/^default\//, "");
 }
 
-/** A row with what its callers saw in place of its attempts. */
-export function asSeen<Row extends { readonly requests?: admin.RequestsRow | undefined }>(
+/** Replaces a row's per-attempt statistics with the per-request statistics that callers observed. */
+export function withRequestStats<Row extends { readonly requests?: admin.RequestsRow | undefined }>(
   row: Row,
 ): Row & Partial<Stats> {
   if (row.requests === undefined) return row;
@@ -36,14 +36,20 @@ export function asSeen<Row extends { readonly requests?: admin.RequestsRow | und
   return { ...row, perSecond, p50Ms, p95Ms, p99Ms, failedShare, refusedShare: clientErrorShare };
 }
 
-/** Attempts show the failures that retries hid, and requests what callers gave up on. */
-export function instanceAsSeen(attempts: ServiceTraffic["endpoints"][number]) {
-  const { failedShare, p99Ms } = asSeen(attempts);
+/**
+ * Returns an instance's statistics with the higher of two failure shares: attempts include failures that
+ * retries hid, and requests include those that callers abandoned.
+ */
+export function instanceStats(attempts: ServiceTraffic["endpoints"][number]) {
+  const { failedShare, p99Ms } = withRequestStats(attempts);
   return { ...attempts, p99Ms, failedShare: Math.max(failedShare, attempts.failedShare) };
 }
 
-export function allAsSeen(services: readonly Service[]): Service[] {
-  return services.map((service) => ({ ...asSeen(service), callers: service.callers.map(asSeen) }));
+export function allWithRequestStats(services: readonly Service[]): Service[] {
+  return services.map((service) => ({
+    ...withRequestStats(service),
+    callers: service.callers.map(withRequestStats),
+  }));
 }
 
 export function withAlarms(services: readonly Service[], alarms: readonly Alarm[]): Service[] {
@@ -53,6 +59,6 @@ export function withAlarms(services: readonly Service[], alarms: readonly Alarm[
   }
   return services.map((service) => ({
     ...service,
-    alarms: bySubject.get(shortName(keyOf(service))) ?? [],
+    alarms: bySubject.get(shortName(serviceKey(service))) ?? [],
   }));
 }

@@ -4,7 +4,7 @@ export type SortValue = string | number | null | undefined;
 
 const names = new Intl.Collator("en", { numeric: true });
 
-/** Rows without a value come last, in either direction; equal ones keep their order. */
+/** Sorts rows by a value. The sort is stable, and rows without a value come last in both directions. */
 export function sortedBy<Row>(
   rows: readonly Row[],
   value: (row: Row) => SortValue,
@@ -20,7 +20,10 @@ export function sortedBy<Row>(
   });
 }
 
-/** The value of a column of success rates: none without requests. */
-export function successOf({ perSecond = 0, failedShare = 0 }: Partial<Stats>): number | undefined {
+/** Returns the share of successful requests, or `undefined` if there are no requests. */
+export function successShare({
+  perSecond = 0,
+  failedShare = 0,
+}: Partial<Stats>): number | undefined {
   return perSecond === 0 ? undefined : 1 - failedShare;
 }

@@ -1,37 +1,37 @@
 import type { Pages } from "./mesh.ts";
 
-export type Batch = Pages["tap?"];
-type Request = Batch["requests"][number];
+export type TapBatch = Pages["tap?"];
+type Request = TapBatch["requests"][number];
 
-/** What the polls of a tap have brought so far. */
-export interface Tapped {
-  /** the newest first */
+/** The accumulated results of polling a tap, which samples live requests. */
+export interface TapState {
+  /** The requests, newest first. */
   readonly rows: readonly (Request & { readonly number: number })[];
-  /** in all looks */
+  /** The number of requests that were omitted because too many arrived, summed over all polls. */
   readonly leftOut: number;
-  /** of the last poll */
+  /** The agents that the last poll covered. */
   readonly agentIds: readonly string[];
-  /** of the last poll */
+  /** The last poll's warnings about requests that the tap cannot capture. */
   readonly gaps: readonly string[];
-  /** of the last poll */
+  /** The time of the last poll. */
   readonly atMs?: number;
-  /** the end of the last time in which requests were not seen */
+  /** The end of the latest period in which the tap may have missed requests. */
   readonly missedUntilMs?: number | undefined;
 }
 
-/** Some screens full. */
+/** Enough rows to fill several screens. */
 const MAX_ROWS = 200;
 
-/** Agents end a tap without a poll for so long, as in a hidden tab. */
+/** Agents end a tap that is not polled for this long, for example because the tab is hidden. */
 const TAP_ENDS_AFTER_MS = 5_000;
 
-export const NO_REQUESTS: Tapped = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
+export const EMPTY_TAP: TapState = { rows: [], leftOut: 0, agentIds: [], gaps: [] };
 
 export function withBatch(
-  tapped: Tapped,
-  { requests, leftOut, agentIds, gaps }: Batch,
+  tapped: TapState,
+  { requests, leftOut, agentIds, gaps }: TapBatch,
   nowMs: number,
-): Tapped {
+): TapState {
   const last = tapped.rows[0]?.number ?? 0;
   const added = requests.map((request, i) => ({ ...request, number: last + i + 1 })).reverse();
   const hadEnded = nowMs - (tapped.atMs ?? nowMs) > TAP_ENDS_AFTER_MS;
@@ -46,8 +46,8 @@ export function withBatch(
   };
 }
 
-/** As in the lines of `weir tap`. */
-export function notesOf({
+/** Formats a request's gRPC code, outcome, flags and attempts as `weir tap` does. */
+export function requestNotes({
   grpcCode,
   outcome = "success",
   refusedBy,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { withAlarms } from "./mesh.ts";
-import { byTrouble, instanceState, troubleOf } from "./trouble.ts";
+import { instanceState, sortByTrouble, troubleOf } from "./trouble.ts";
 
 function aService(of: object = {}) {
   const states = { healthy: 3, unhealthy: 0, suspect: 0, draining: 0 };
@@ -25,21 +25,21 @@ test.each([
   [{ failedShare: 0.009 }, "fine", ""],
   [{ failedShare: 0.01 }, "warning", "1.0 % fail"],
   [{ healthy: 2, draining: 1, failedShare: 0.2 }, "error", "20 % fail, 1 draining"],
-])("%o is %s: %s", (of, urgency, text) => {
+])("a service with %o has the urgency %s and the text '%s'", (of, urgency, text) => {
   expect(troubleOf(aService(of))).toEqual({ urgency, text });
 });
 
-test("troubled services come first, and the others by name", () => {
+test("services are sorted by urgency, and then by name", () => {
   const services = [
     aService({ name: "c" }),
     aService({ name: "b", healthy: 2, unhealthy: 1 }),
     aService({ name: "a" }),
     aService({ name: "d", failedShare: 1 }),
   ];
-  expect(byTrouble(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
+  expect(sortByTrouble(services).map(({ service }) => service.name)).toEqual(["d", "b", "a", "c"]);
 });
 
-test("the state of an instance says why", () => {
+test("the displayed state of an instance includes its reason", () => {
   const instance = { state: "healthy" as const, weight: 100, leaseMs: 15_000 };
   const said = (of: object, ejectedBy = 0) => {
     const all = { ...instance, id: "a", registrationId: "r", ports: [], priority: 0, ...of };
@@ -53,7 +53,7 @@ test("the state of an instance says why", () => {
   expect(said({ state: "suspect" })).toMatch(/^Suspect: no heartbeat for 15 s/);
 });
 
-test("a service with an alarm is in trouble, whatever its figures are", () => {
+test("a service with an alarm has a problem, even if its statistics are healthy", () => {
   const text = { what: "", why: "", fix: "", startedAtMs: 0 };
   const alarm = { rule: "service-slow", severity: "warning", subject: "orders", ...text } as const;
   const marked = withAlarms([aService({}), aService({ namespace: "shop" })], [alarm]);

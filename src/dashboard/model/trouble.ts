@@ -1,25 +1,25 @@
 import { droppedShare } from "./connections.ts";
-import { counted, failures } from "./format-stats.ts";
-import { type Instance, keyOf, type Service, type Stats } from "./mesh.ts";
+import { formatCount, formatFailures } from "./format-stats.ts";
+import { type Instance, type Service, type Stats, serviceKey } from "./mesh.ts";
 
-/** How urgent the state of a service is. */
+/** The severity with which the dashboard displays a state. */
 export type Urgency = "error" | "warning" | "notice" | "fine";
 export type Trouble = { readonly urgency: Urgency; readonly text: string };
 export type StateText = { readonly urgency: Urgency; readonly word: string; readonly why: string };
 
 const ORDER: readonly Urgency[] = ["error", "warning", "notice", "fine"];
 
-/** From here on, failures are more than the odd bad request. */
+/** The failure share from which a service is shown with an error instead of a warning. */
 const MANY_FAIL = 0.05;
 const SOME_FAIL = 0.01;
 
-/** Browsers drop a few requests whenever a page is left. */
-const SOME_LEAVE = 0.1;
+/** The threshold for abandoned requests. Browsers cancel a few requests whenever a user leaves a page. */
+const SOME_ABANDONED = 0.1;
 
 /** The default threshold of the alarm for dropped connections. */
 const SOME_DROPPED = 0.1;
 
-/** What is wrong with a service, the worst first. */
+/** Summarizes the problems of a service, the most urgent first. */
 export function troubleOf(service: Service): Trouble {
   const seen = [
     ...instanceTroubles(service),
@@ -32,13 +32,13 @@ export function troubleOf(service: Service): Trouble {
   return { urgency, text: found.map(({ text }) => text).join(", ") };
 }
 
-/** Of the services of a namespace. */
+/** Summarizes how many of a namespace's services have an error or a warning. */
 export function groupTrouble(services: readonly Service[]): Trouble {
   const troubles = services
     .map(troubleOf)
     .filter(({ urgency }) => urgency === "error" || urgency === "warning");
   const [worst] = troubles.sort(byUrgency);
-  const all = counted(services.length, "service");
+  const all = formatCount(services.length, "service");
   return worst === undefined
     ? { urgency: "fine", text: all }
     : { urgency: worst.urgency, text: `${troubles.length} of ${all} degraded` };
@@ -48,12 +48,13 @@ function alarmTroubles({ alarms = [] }: Service): Trouble[] {
   return alarms.map(({ severity, rule }) => ({ urgency: severity, text: `alarm ${rule}` }));
 }
 
-/** Troubled ones first, then by name, so that rows stay where they are while figures change. */
-export function byTrouble(services: readonly Service[]) {
+/** Sorts services by urgency and then by name, so that rows do not move when statistics change. */
+export function sortByTrouble(services: readonly Service[]) {
   return services
     .map((service) => ({ service, trouble: troubleOf(service) }))
     .sort(
-      (a, b) => byUrgency(a.trouble, b.trouble) || (keyOf(a.service) < keyOf(b.service) ? -1 : 1),
+      (a, b) =>
+        byUrgency(a.trouble, b.trouble) || (serviceKey(a.service) < serviceKey(b.service) ? -1 : 1),
     );
 }
 
@@ -81,27 +82,27 @@ function failureTroubles({ failedShare: all = 0, requests }: Service): Trouble[]
   const kinds: [share: number, some: number, verb: string][] = [
     [all - refusedShare - abandonedShare, SOME_FAIL, "fail"],
     [refusedShare, SOME_FAIL, "refused by the mesh"],
-    [abandonedShare, SOME_LEAVE, "abandoned"],
+    [abandonedShare, SOME_ABANDONED, "abandoned"],
   ];
   return kinds
     .filter(([share, some]) => share >= some)
     .map(([failedShare, , verb]) => ({
       urgency: failedShare >= MANY_FAIL ? "error" : "warning",
-      text: failures({ failedShare }, verb),
+      text: formatFailures({ failedShare }, verb),
     }));
 }
 
 function connectionTroubles({ connections }: Service): Trouble[] {
   const failedShare = droppedShare(connections);
   if (failedShare < SOME_DROPPED) return [];
-  return [{ urgency: "warning", text: failures({ failedShare }, "of connections dropped") }];
+  return [{ urgency: "warning", text: formatFailures({ failedShare }, "of connections dropped") }];
 }
 
 function byUrgency(a: Trouble, b: Trouble): number {
   return ORDER.indexOf(a.urgency) - ORDER.indexOf(b.urgency);
 }
 
-/** The state of an instance in words, and why it is so. */
+/** Returns the urgency, label and reason to display for an instance's state. */
 export function instanceState(
   { state, weight, leaseMs }: Pick<Instance, "state" | "weight" | "leaseMs">,
   { ejectedBy = 0 }: Partial<Stats>,
@@ -118,7 +119,7 @@ export function instanceState(
     return { urgency: "warning", word: "Suspect", why };
   }
   if (leftOut > 0) {
-    const why = `ejected by ${counted(leftOut, "agent")} after failures`;
+    const why = `ejected by ${formatCount(leftOut, "agent")} after failures`;
     return { urgency: "warning", word: "Failing", why };
   }
   const why = weight === 0 ? "weight 0: no new requests" : "";

@@ -1,8 +1,8 @@
 import { h } from "preact";
 import { type Agent, agentState, type Member, sortedAgents } from "../model/agents.ts";
-import { counted, NONE, seconds } from "../model/format-stats.ts";
+import { formatCount, formatSeconds, NO_VALUE } from "../model/format-stats.ts";
 import { usePolled } from "../polled.ts";
-import { Mark, NumericCell, Table } from "./parts.ts";
+import { NumericCell, StatusIcon, Table } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 
 const REFRESH_MS = 3_000;
@@ -27,7 +27,7 @@ const REPLICA_TITLES = [
   ["Version"],
 ] as const;
 
-/** Whether all agents know what this server knows, and how the replicas of the control plane agree. */
+/** Shows whether each agent is up to date, and the state of each control plane replica. */
 export function AgentsView() {
   const { answer: agents, problem } = usePolled("agents", REFRESH_MS);
   const members = usePolled("members", REFRESH_MS).answer?.members;
@@ -37,7 +37,7 @@ export function AgentsView() {
       h("h1", {}, "Agents"),
       agents &&
         h("p", { class: "summary" }, [
-          h("span", {}, `${counted(agents.length, "agent")} on this replica`),
+          h("span", {}, `${formatCount(agents.length, "agent")} on this replica`),
           h("span", {}, late === 0 ? "all up to date" : `${late} not up to date`),
         ]),
     ]),
@@ -67,12 +67,12 @@ function AgentRow({ agent }: { agent: Agent }) {
       !isDataPlane && [" ", h("span", { class: "address" }, "observer only")],
     ]),
     h("td", { class: "state" }, [
-      h(Mark, { urgency }),
+      h(StatusIcon, { urgency }),
       word,
       why !== "" && [" ", h("span", { class: "why" }, why)],
     ]),
     h(NumericCell, { label: "Services" }, String(subscriptionCount)),
-    h("td", {}, place || NONE),
+    h("td", {}, place || NO_VALUE),
     h("td", {}, peer),
     h("td", {}, softwareVersion),
   ]);
@@ -92,18 +92,18 @@ function Replicas({ members }: { members: readonly Member[] }) {
 function ReplicaRow({ member }: { member: Member }) {
   const { id, isSelf, state, instanceCount, lag, clockOffsetMs, silentMs } = member;
   const isWell = state === "alive";
-  const ofOthers = (text: string) => (isSelf ? NONE : text);
+  const ofOthers = (text: string) => (isSelf ? NO_VALUE : text);
   return h("tr", {}, [
     h("th", { scope: "row" }, [
       id,
       isSelf && [" ", h("span", { class: "address" }, "this replica")],
     ]),
-    h("td", { class: "state" }, [h(Mark, { urgency: isWell ? "fine" : "warning" }), state]),
+    h("td", { class: "state" }, [h(StatusIcon, { urgency: isWell ? "fine" : "warning" }), state]),
     h(NumericCell, { label: "Instances" }, String(instanceCount)),
     h(NumericCell, { label: "Behind" }, ofOthers(String(lag))),
     h(NumericCell, { label: "Clock offset" }, ofOthers(`${clockOffsetMs.toFixed(0)} ms`)),
-    h(NumericCell, { label: "Last heartbeat" }, ofOthers(`${seconds(silentMs)} ago`)),
-    h("td", {}, member.address || NONE),
+    h(NumericCell, { label: "Last heartbeat" }, ofOthers(`${formatSeconds(silentMs)} ago`)),
+    h("td", {}, member.address || NO_VALUE),
     h("td", {}, member.softwareVersion),
   ]);
 }

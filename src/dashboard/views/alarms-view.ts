@@ -1,13 +1,13 @@
 import { h } from "preact";
 import { addressOf } from "../model/address.ts";
-import { counted } from "../model/format-stats.ts";
+import { formatCount } from "../model/format-stats.ts";
 import type { Pages } from "../model/mesh.ts";
 import { FindingItem } from "./check-view.ts";
 
-export type Report = Pages["alarms"];
+export type AlarmReport = Pages["alarms"];
 
 /** The firing alarms, errors first, and the channels that deliver them. */
-export function AlarmsView({ report }: { report: Report | undefined }) {
+export function AlarmsView({ report }: { report: AlarmReport | undefined }) {
   const title = h("div", { class: "bar" }, h("h1", {}, "Alarms"));
   if (report === undefined)
     return [title, h("p", { class: "quiet" }, "The list of alarms is not available.")];
@@ -34,7 +34,7 @@ export function AlarmsView({ report }: { report: Report | undefined }) {
   ];
 }
 
-function channelLines({ channels, isSending }: Report): string[] {
+function channelLines({ channels, isSending }: AlarmReport): string[] {
   if (channels.length === 0)
     return [
       "No notification channel is configured. Add a channel to the file that you pass to weir server --alarms.",
@@ -46,15 +46,15 @@ function channelLines({ channels, isSending }: Report): string[] {
   });
 }
 
-/** Above every other view, so that none looks well while an alarm fires. */
-export function AlarmsBanner({ alarms }: { alarms: Report["alarms"] }) {
+/** Shows the firing alarms above every other view, so that no view looks healthy during an alarm. */
+export function AlarmsBanner({ alarms }: { alarms: AlarmReport["alarms"] }) {
   const [first] = alarms.toSorted((a, b) => a.severity.localeCompare(b.severity));
   if (first === undefined) return null;
   return h("section", { class: `banner ${first.severity}` }, [
     h(
       "h2",
       {},
-      h("a", { href: addressOf(["alarms"]) }, `${counted(alarms.length, "alarm")} firing`),
+      h("a", { href: addressOf(["alarms"]) }, `${formatCount(alarms.length, "alarm")} firing`),
     ),
     h("p", {}, `${first.subject}: ${first.what}`),
   ]);

@@ -1,21 +1,21 @@
 import { Fragment, h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type Address, addressOf, readAddress } from "../model/address.ts";
-import { allAsSeen, type Service, type Status, withAlarms } from "../model/mesh.ts";
+import { type Address, addressOf, parseAddress } from "../model/address.ts";
+import { allWithRequestStats, type Service, type Status, withAlarms } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
-import { keepToken } from "../server.ts";
+import { storeToken } from "../server.ts";
 import { AgentsView } from "./agents-view.ts";
-import { AlarmsBanner, AlarmsView, type Report } from "./alarms-view.ts";
+import { type AlarmReport, AlarmsBanner, AlarmsView } from "./alarms-view.ts";
 import { CheckView } from "./check-view.ts";
 import { EventsView } from "./events-view.ts";
 import { Notices } from "./notices.ts";
-import { Problem } from "./problem.ts";
+import { ProblemBanner } from "./problem.ts";
 import { ServiceView } from "./service-view.ts";
 import { ServicesView } from "./services-view.ts";
 import { TapView } from "./tap-view.ts";
 import { TopologyView } from "./topology-view.ts";
 
-/** Figures are means of the last ten seconds. */
+/** The polling interval for statistics, which are averages over the last ten seconds. */
 const STATS_MS = 2_000;
 const STATUS_MS = 5_000;
 
@@ -28,11 +28,11 @@ const VIEWS = [
   ["check", "Check"],
 ] as const;
 
-/** The whole page. Another token starts it anew. */
+/** The root component. Entering a new token remounts the page. */
 export function App() {
   const [tokens, setTokens] = useState(0);
   const tokenGiven = (token: string) => {
-    keepToken(token);
+    storeToken(token);
     setTokens(tokens + 1);
   };
   return h(Page, { key: tokens, tokenGiven });
@@ -46,14 +46,14 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
   const report = usePolled("alarms", STATUS_MS).answer;
   const listed = traffic.answer?.services;
   const services = useMemo(
-    () => listed && withAlarms(allAsSeen(listed), report?.alarms ?? []),
+    () => listed && withAlarms(allWithRequestStats(listed), report?.alarms ?? []),
     [listed, report],
   );
   return h(Fragment, {}, [
     h("a", { class: "skip", href: "#content", onClick: skipToContent }, "Skip to content"),
     h(Header, { view, status }),
     h("main", { id: "content", tabIndex: -1 }, [
-      h(Problem, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
+      h(ProblemBanner, { problem: traffic.problem, hasAnswer: services !== undefined, tokenGiven }),
       status && h(Notices, { status }),
       report && view !== "alarms" && h(AlarmsBanner, { alarms: report.alarms }),
       services && h(View, { address, services, report, server: grpcAddress(status) }),
@@ -65,7 +65,7 @@ function Page({ tokenGiven }: { tokenGiven: (token: string) => void }) {
 interface ViewProps {
   readonly address: Address;
   readonly services: readonly Service[];
-  readonly report: Report | undefined;
+  readonly report: AlarmReport | undefined;
   readonly server: string;
 }
 
@@ -99,9 +99,9 @@ function Header({ view, status }: { view: string; status: Status | undefined }) 
 }
 
 function useAddress(): Address {
-  const [address, setAddress] = useState(() => readAddress(location.hash));
+  const [address, setAddress] = useState(() => parseAddress(location.hash));
   useEffect(() => {
-    const changed = () => setAddress(readAddress(location.hash));
+    const changed = () => setAddress(parseAddress(location.hash));
     addEventListener("hashchange", changed);
     return () => removeEventListener("hashchange", changed);
   }, []);
@@ -112,7 +112,7 @@ function useAddress(): Address {
     document.title = `${name ?? view} – Weir`;
     if (former.current === place) return;
     former.current = place;
-    // As when a browser loads another page.
+    // Resets the scroll position and the focus, as a browser does when it loads a new page.
     scrollTo(0, 0);
     focusContent();
   }, [place]);
@@ -123,7 +123,7 @@ function focusContent(): void {
   document.getElementById("content")?.focus({ preventScroll: true });
 }
 
-/** Without changing the address, which names the view. */
+/** Focuses the content without following the link, because the URL fragment selects the view. */
 function skipToContent(event: Event): void {
   event.preventDefault();
   focusContent();

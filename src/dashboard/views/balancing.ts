@@ -18,13 +18,9 @@ const POLICIES = [
   ["source_hash", "the same client to the same instance"],
 ] as const;
 
-interface BalancingProps {
-  readonly service: Service;
-  readonly query: string;
-  readonly ask: (change: Change) => void;
-}
+type BalancingProps = { service: Service; query: string; ask: (change: Change) => void };
 
-/** How a service is balanced, and a form to change that. */
+/** Shows a service's balancing policy, and a form to change the policy. */
 export function Balancing({ service, query, ask }: BalancingProps) {
   const policy = usePolled("policy?", REFRESH_MS, query).answer;
   const present = policy?.balancing ?? "";
@@ -81,7 +77,7 @@ export function Balancing({ service, query, ask }: BalancingProps) {
   ]);
 }
 
-/** @param policy of the operators */
+/** Describes the policy in effect. An operator's `policy` overrides the `registered` default. */
 function describe(policy: string, registered: string) {
   if (policy !== "") return ["An operator set the policy ", h("code", {}, policy), "."];
   if (registered !== "")

@@ -1,52 +1,52 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { addressOf } from "../model/address.ts";
-import { activity, connectionSummary } from "../model/connections.ts";
-import { failures, rate, success } from "../model/format-stats.ts";
+import { connectionSummary, formatActivity } from "../model/connections.ts";
+import { formatFailures, formatRate, formatSuccess } from "../model/format-stats.ts";
 import {
   type CallGraph,
   type Edge,
   edgeKey,
+  type GraphLayout,
   isGroup,
-  LABEL,
-  NODE,
-  nameOf,
+  LABEL_SIZE,
+  NODE_SIZE,
   namespaceOf,
-  OTHERS,
-  type Placed,
+  nodeName,
+  OTHER_CLIENTS,
   type Point,
 } from "../model/graph.ts";
-import { keyOf, type Service } from "../model/mesh.ts";
+import { type Service, serviceKey } from "../model/mesh.ts";
 import { groupTrouble, type Trouble, troubleOf } from "../model/trouble.ts";
-import { fitted, widthOf } from "./text-width.ts";
+import { textWidth, truncateText } from "./text-width.ts";
 
-/** More labels than these cannot be taken in; then only calls that fail have one. */
+/** Above this number of edges, only failing edges have a text label, to keep the map readable. */
 const MAX_LABELS = 30;
 
-/** Between a box and its text. */
+/** The space between a box's border and its text, in pixels. */
 const PADDING = 12;
 
-/** A lock and the gap after it. */
+/** The width of the lock icon and the gap after it, in pixels. */
 const LOCK_WIDTH = 13;
 
-/** As in topology.css. */
+/** Must match the fonts in topology.css. */
 const FONTS = { name: "600 14px", detail: "12px", label: "600 11px" };
 
 interface CallMapProps {
   readonly services: readonly Service[];
   readonly graph: CallGraph;
-  readonly places: Placed;
+  readonly places: GraphLayout;
   readonly gateways: readonly string[];
   readonly focus: string;
 }
 
-/** Services as boxes, calls as lines from left to right: wider when there are more, dashed when some fail. */
+/** Draws services as boxes and calls as lines. A line is wider for more requests, and dashed if requests fail. */
 export function CallMap({ services, graph, places, gateways, focus }: CallMapProps) {
   const [isWhole, setIsWhole] = useState(false);
   const { width, height } = places;
   const window = useRef<HTMLDivElement>(null);
   useEffect(() => showFirst(window.current, places), [places]);
-  const known = new Map(services.map((service) => [keyOf(service), service]));
+  const known = new Map(services.map((service) => [serviceKey(service), service]));
   const isLabelled = graph.edges.length <= MAX_LABELS;
   const size = isWhole ? { width: "100%" } : { width, height };
   return h("div", { class: "map" }, [
@@ -57,7 +57,7 @@ export function CallMap({ services, graph, places, gateways, focus }: CallMapPro
         ...graph.edges.map((edge) =>
           h(Line, { key: edgeKey(edge), edge, points: places.lines.get(edgeKey(edge)) }),
         ),
-        // After all lines, so that none is drawn across a label.
+        // Labels are drawn after all lines, so that no line covers a label.
         ...graph.edges.map((edge) =>
           h(Label, {
             key: `label ${edgeKey(edge)}`,
@@ -113,8 +113,8 @@ export function CallMap({ services, graph, places, gateways, focus }: CallMapPro
   ]);
 }
 
-/** Begins where calls do: at the leftmost service. */
-function showFirst(window: HTMLElement | null, { nodes }: Placed): void {
+/** Scrolls vertically to the leftmost service, where the call chains start. */
+function showFirst(window: HTMLElement | null, { nodes }: GraphLayout): void {
   const [first] = [...nodes.values()].sort((a, b) => a.x - b.x || a.y - b.y);
   if (window !== null && first !== undefined) window.scrollTop = first.y - window.clientHeight / 2;
 }
@@ -130,28 +130,24 @@ function Line({ edge, points = [] }: { edge: Edge; points: readonly Point[] | un
   ]);
 }
 
-interface LabelProps {
-  readonly edge: Edge;
-  readonly place: Point | undefined;
-  readonly isLabelled: boolean;
-}
+type LabelProps = { edge: Edge; place: Point | undefined; isLabelled: boolean };
 
 function Label({ edge, place, isLabelled }: LabelProps) {
-  const figure = isFailing(edge) ? failures(edge) : activity(edge);
+  const figure = isFailing(edge) ? formatFailures(edge) : formatActivity(edge);
   const hasText = isLabelled || isFailing(edge);
   if (place === undefined || !(hasText || edge.isEncrypted)) return null;
   const lockWidth = edge.isEncrypted ? LOCK_WIDTH : 0;
-  const text = hasText ? fitted(figure, LABEL.width - lockWidth, FONTS.label) : "";
-  const width = lockWidth + widthOf(text, FONTS.label);
+  const text = hasText ? truncateText(figure, LABEL_SIZE.width - lockWidth, FONTS.label) : "";
+  const width = lockWidth + textWidth(text, FONTS.label);
   const x = place.x - width / 2;
   return h("g", { class: isFailing(edge) ? "call failing" : "call" }, [
     h("title", {}, titleOf(edge)),
     h("rect", {
       class: "plate",
       x: x - 2,
-      y: place.y - LABEL.height / 2,
+      y: place.y - LABEL_SIZE.height / 2,
       width: width + 4,
-      height: LABEL.height,
+      height: LABEL_SIZE.height,
     }),
     edge.isEncrypted && h(Lock, { x, y: place.y - 7 }),
     hasText && h("text", { x: x + lockWidth, y: place.y + 4 }, text),
@@ -164,10 +160,10 @@ function isFailing({ failedShare }: Edge): boolean {
 
 function titleOf(edge: Edge): string {
   const connections = edge.connections ? `, ${connectionSummary(edge.connections)}` : "";
-  return `${nameOf(edge.from)} → ${nameOf(edge.to)}: ${rate(edge.perSecond)}/s, ${success(edge)} % succeed${connections}${edge.isEncrypted ? ", encrypted" : ""}`;
+  return `${nodeName(edge.from)} → ${nodeName(edge.to)}: ${formatRate(edge.perSecond)}/s, ${formatSuccess(edge)} % succeed${connections}${edge.isEncrypted ? ", encrypted" : ""}`;
 }
 
-/** 10 wide and 12 high. */
+/** A lock icon, 10 pixels wide and 12 high, with its top left corner at the given point. */
 function Lock({ x, y }: Point) {
   return h("g", { class: "lock", transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` }, [
     h("rect", { x: 2.5, y: 0.75, width: 5, height: 8, rx: 2.5, class: "shackle" }),
@@ -175,7 +171,7 @@ function Lock({ x, y }: Point) {
   ]);
 }
 
-/** Horizontal at each of the points. */
+/** Returns an SVG path through the points that is horizontal at each point. */
 function curve(first: Point, rest: readonly Point[]): string {
   let from = first;
   const pieces = rest.map((to) => {
@@ -197,22 +193,22 @@ interface NodeProps {
 }
 
 function Node({ name, service, members, place, isGateway, isFocus }: NodeProps) {
-  const { width, height } = NODE;
+  const { width, height } = NODE_SIZE;
   const transform = `translate(${place.x - width / 2} ${place.y - height / 2})`;
   const trouble = isGroup(name) ? groupTrouble(members) : service && troubleOf(service);
-  const title = nameOf(name);
+  const title = nodeName(name);
   const about = isGroup(name) ? (trouble?.text ?? "") : detailOf(name, service, trouble);
   const detail = isGateway ? "gateway" : about;
   const room = width - 2 * PADDING;
   const [shownName, shownDetail] = [
-    fitted(title, room, FONTS.name),
-    fitted(detail, room, FONTS.detail),
+    truncateText(title, room, FONTS.name),
+    truncateText(detail, room, FONTS.detail),
   ];
   const box = [
     (shownName !== title || shownDetail !== detail) && h("title", {}, `${title}: ${detail}`),
     h("rect", { width, height, rx: isGateway ? 16 : 6 }),
     h("text", { x: PADDING, y: 17, class: "name" }, shownName),
-    // Keeps the two apart for screen readers.
+    // The space separates the name from the detail for screen readers.
     " ",
     h("text", { x: PADDING, y: 33, class: "detail" }, shownDetail),
   ];
@@ -236,8 +232,8 @@ function detailOf(
   service: Service | undefined,
   trouble: Trouble | undefined,
 ): string {
-  if (name === OTHERS) return "unidentified callers";
+  if (name === OTHER_CLIENTS) return "unidentified callers";
   if (service === undefined) return "outbound calls only";
   if (trouble?.urgency === "error" || trouble?.urgency === "warning") return trouble.text;
-  return service.perSecond === undefined ? "no inbound requests" : activity(service);
+  return service.perSecond === undefined ? "no inbound requests" : formatActivity(service);
 }

@@ -1,9 +1,9 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Change, commandFor } from "../model/command-line.ts";
-import { counted } from "../model/format-stats.ts";
-import { apply } from "../server.ts";
-import { CopiedText } from "./copied-text.ts";
+import { formatCount } from "../model/format-stats.ts";
+import { applyChange } from "../server.ts";
+import { CopyableText } from "./copied-text.ts";
 
 const TITLES = {
   drain: "Drain",
@@ -24,13 +24,9 @@ const MEANINGS = {
     "The weight sets the instance's share of requests, and 0 stops new requests. The new value overrides the registered weight, even after the instance restarts.",
 };
 
-interface ChangeDialogProps {
-  readonly change: Change;
-  readonly server: string;
-  readonly close: () => void;
-}
+type ChangeDialogProps = { change: Change; server: string; close: () => void };
 
-/** Says what a change means, shows the command that does the same, and makes it. */
+/** A dialog that explains a change, shows the equivalent command, and applies the change on confirmation. */
 export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps) {
   const [weight, setWeight] = useState<number | null>(null);
   const change = asked.verb === "weight" ? { ...asked, weight } : asked;
@@ -48,7 +44,7 @@ export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps
   const run = async () => {
     setState({ kind: "running", text: verb === "drain" ? "Draining…" : "Applying…" });
     try {
-      setState({ kind: "done", text: outcomeOf(change, await apply(change)) });
+      setState({ kind: "done", text: outcomeOf(change, await applyChange(change)) });
     } catch (error) {
       setState({ kind: "failed", text: error instanceof Error ? error.message : String(error) });
     }
@@ -60,7 +56,7 @@ export function ChangeDialog({ change: asked, server, close }: ChangeDialogProps
     change.verb === "weight" && h(WeightField, { why: change.why, isOver, setWeight }),
     h("div", { class: "command" }, [
       h("p", { class: "quiet" }, "Equivalent command:"),
-      h(CopiedText, { text: commandFor(change, server) }),
+      h(CopyableText, { text: commandFor(change, server) }),
     ]),
     h("p", { class: `outcome ${state.kind}`, role: "status" }, state.text),
     h("div", { class: "buttons" }, [
@@ -120,7 +116,7 @@ function outcomeOf(change: Change, answer: unknown): string {
     pending: { agentId: string; detail: string }[];
   };
   if (outcome === "safe") {
-    return `Safe to stop: ${counted(agentCount, "agent")} stopped using the instance.`;
+    return `Safe to stop: ${formatCount(agentCount, "agent")} stopped using the instance.`;
   }
   const [first] = pending;
   const why = first === undefined ? "" : ` ${first.agentId}: ${first.detail}.`;

@@ -1,12 +1,12 @@
 import { h } from "preact";
-import { counted } from "../model/format-stats.ts";
+import { formatCount } from "../model/format-stats.ts";
 import type { Pages } from "../model/mesh.ts";
 import type { Urgency } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
-import { CopiedText } from "./copied-text.ts";
-import { Mark } from "./parts.ts";
+import { CopyableText } from "./copied-text.ts";
+import { StatusIcon } from "./parts.ts";
 
-/** A check asks for everything. */
+/** The interval is long because each check reads the state of the whole mesh. */
 const REFRESH_MS = 15_000;
 
 const SEVERITIES: Readonly<Record<string, readonly [Urgency, string]>> = {
@@ -17,7 +17,7 @@ const SEVERITIES: Readonly<Record<string, readonly [Urgency, string]>> = {
 
 type Finding = Pages["findings"][number];
 
-/** What `weir check` finds: what is wrong, why it matters, and how to repair it. */
+/** Shows the findings of `weir check`, each with its problem, impact and fix. */
 export function CheckView() {
   const { answer, problem } = usePolled("findings", REFRESH_MS);
   return [
@@ -26,7 +26,7 @@ export function CheckView() {
       h(
         "p",
         { class: "summary" },
-        h("span", {}, answer === undefined ? "" : counted(answer.length, "finding")),
+        h("span", {}, answer === undefined ? "" : formatCount(answer.length, "finding")),
       ),
     ]),
     problem !== undefined && h("p", { class: "quiet" }, problem.message),
@@ -48,9 +48,9 @@ export function FindingItem({ finding }: { finding: Finding }) {
   const { id, severity, subject, what, why, fix } = finding;
   const [urgency, word] = SEVERITIES[severity] ?? ["notice", severity];
   return h("li", { class: "finding" }, [
-    h("h2", {}, [h(Mark, { urgency }), `${word}: ${subject}`]),
+    h("h2", {}, [h(StatusIcon, { urgency }), `${word}: ${subject}`]),
     h("p", {}, what),
     h("p", { class: "quiet" }, [why, " ", h("code", {}, id)]),
-    h(CopiedText, { text: fix }),
+    h(CopyableText, { text: fix }),
   ]);
 }

@@ -1,15 +1,15 @@
 import { h } from "preact";
 import {
   type Activity,
-  activity,
-  byteRate,
   connectionSummary,
   droppedShare,
+  formatActivity,
+  formatByteRate,
   isConnectionTraffic,
 } from "../model/connections.ts";
-import { rate } from "../model/format-stats.ts";
+import { formatRate } from "../model/format-stats.ts";
 import type { ServiceTraffic } from "../model/mesh.ts";
-import { Mark, NumericCell, Table } from "./parts.ts";
+import { NumericCell, StatusIcon, Table } from "./parts.ts";
 
 const TITLES = [
   ["Instance"],
@@ -35,12 +35,14 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
         h("tr", { key: row.id }, [
           h("th", { scope: "row" }, row.id),
           h(NumericCell, { label: "Open" }, String(row.open)),
-          h(NumericCell, { label: "New", unit: "/s" }, rate(row.openedPerSecond)),
-          h(NumericCell, { label: "Sent" }, byteRate(row.sentBytesPerSecond)),
-          h(NumericCell, { label: "Received" }, byteRate(row.receivedBytesPerSecond)),
+          h(NumericCell, { label: "New", unit: "/s" }, formatRate(row.openedPerSecond)),
+          h(NumericCell, { label: "Sent" }, formatByteRate(row.sentBytesPerSecond)),
+          h(NumericCell, { label: "Received" }, formatByteRate(row.receivedBytesPerSecond)),
           h("td", { class: "trouble" }, [
-            droppedShare(row) > 0 && h(Mark, { urgency: "warning" }),
-            row.closes.map(({ reason, perSecond }) => `${rate(perSecond)} ${reason}`).join(", "),
+            droppedShare(row) > 0 && h(StatusIcon, { urgency: "warning" }),
+            row.closes
+              .map(({ reason, perSecond }) => `${formatRate(perSecond)} ${reason}`)
+              .join(", "),
           ]),
         ]),
       ),
@@ -51,7 +53,7 @@ export function ConnectionsTable({ endpoints }: { endpoints: ServiceTraffic["end
 /** A table cell with the request rate, or with the byte rate if the traffic flows over long-lived connections. */
 export function RateCell({ row }: { row: Activity }) {
   if (row.connections === undefined || !isConnectionTraffic(row))
-    return h(NumericCell, { label: "Requests", unit: "/s" }, rate(row.perSecond));
+    return h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(row.perSecond));
   const title = connectionSummary(row.connections);
-  return h(NumericCell, { label: "Traffic" }, h("span", { title }, activity(row)));
+  return h(NumericCell, { label: "Traffic" }, h("span", { title }, formatActivity(row)));
 }

@@ -2,7 +2,7 @@ import { h } from "preact";
 import { useState } from "preact/hooks";
 
 /** A command, with a button that copies it. */
-export function CopiedText({ text }: { text: string }) {
+export function CopyableText({ text }: { text: string }) {
   const [isCopied, setIsCopied] = useState(false);
   const copy = async () => {
     await navigator.clipboard.writeText(text);
@@ -10,7 +10,7 @@ export function CopiedText({ text }: { text: string }) {
   };
   return h("div", { class: "copied" }, [
     h("pre", { tabIndex: 0 }, text),
-    // Browsers give pages the clipboard only over TLS or from this machine.
+    // Browsers allow clipboard access only over HTTPS or on localhost.
     isSecureContext &&
       h("button", { type: "button", onClick: () => void copy() }, isCopied ? "Copied" : "Copy"),
   ]);

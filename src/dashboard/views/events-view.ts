@@ -3,18 +3,18 @@ import { type Address, addressOf } from "../model/address.ts";
 import { eventText, isTrouble } from "../model/events.ts";
 import { type MeshEvent, shortName } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
-import { Mark, replaceAddress, Search, Table } from "./parts.ts";
+import { replaceAddress, Search, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
-/** As many as the server keeps, to search in. */
+/** The number of events that the server retains. A filter requests all of them. */
 const ALL = 1_000;
 
 const TROUBLE = "trouble";
 
 const TITLES = [["Time"], ["Event"], ["Service"], ["Instance"], ["Cause"]] as const;
 
-/** What happened to instances, newest first. */
+/** Lists instance events, newest first. */
 export function EventsView({ query }: { query: Address["query"] }) {
   const { q: search = "", only = "" } = query;
   const count = search === "" && only === "" ? "" : `count=${ALL}`;
@@ -77,7 +77,7 @@ function EventRow({ event }: { event: MeshEvent }) {
   const time = isToday ? at.toLocaleTimeString("en-GB") : at.toLocaleString("en-GB");
   return h("tr", {}, [
     h("td", { class: "time" }, h("time", { dateTime: at.toISOString() }, time)),
-    h("td", { class: "state" }, [h(Mark, { urgency }), word]),
+    h("td", { class: "state" }, [h(StatusIcon, { urgency }), word]),
     h(
       "td",
       {},

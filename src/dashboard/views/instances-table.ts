@@ -1,17 +1,23 @@
 import { h } from "preact";
-import { latency, NONE, refused, seconds, success } from "../model/format-stats.ts";
-import { type Instance, instanceAsSeen, type ServiceTraffic, type Stats } from "../model/mesh.ts";
-import { successOf } from "../model/sorting.ts";
+import {
+  format4xxShare,
+  formatLatency,
+  formatSeconds,
+  formatSuccess,
+  NO_VALUE,
+} from "../model/format-stats.ts";
+import { type Instance, instanceStats, type ServiceTraffic, type Stats } from "../model/mesh.ts";
+import { successShare } from "../model/sorting.ts";
 import { instanceState } from "../model/trouble.ts";
 import { RateCell } from "./connections-table.ts";
-import { Mark, NumericCell } from "./parts.ts";
+import { NumericCell, StatusIcon } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 
 const COLUMNS: readonly Column<{ instance: Instance; stats: Partial<Stats> }>[] = [
   ["Instance", false, ({ instance }) => instance.id],
   ["State", false, ({ instance, stats }) => instanceState(instance, stats).word],
   ["Requests/s", true, ({ stats }) => stats.perSecond],
-  ["Success %", true, ({ stats }) => successOf(stats)],
+  ["Success %", true, ({ stats }) => successShare(stats)],
   ["4xx %", true, ({ stats }) => stats.refusedShare],
   ["p99 ms", true, ({ stats }) => stats.p99Ms],
   ["In flight", true, ({ stats }) => stats.inFlight],
@@ -21,16 +27,16 @@ const COLUMNS: readonly Column<{ instance: Instance; stats: Partial<Stats> }>[] 
   ["Actions"],
 ];
 
-export type Ask = (verb: keyof typeof VERBS | "weight", instance: Instance) => void;
+export type OpenDialog = (verb: keyof typeof VERBS | "weight", instance: Instance) => void;
 
 interface InstancesTableProps {
   readonly instances: readonly Instance[];
   readonly endpoints: ServiceTraffic["endpoints"];
   readonly isLoading: boolean;
-  readonly ask: Ask;
+  readonly ask: OpenDialog;
 }
 
-/** The instances of a service, and what its clients see of each. */
+/** Lists a service's instances with the statistics that its clients report. */
 export function InstancesTable({ instances, endpoints, isLoading, ask }: InstancesTableProps) {
   if (isLoading) return h("p", { class: "quiet" }, "Loading…");
   if (instances.length === 0) {
@@ -40,7 +46,7 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }: Instanc
       "The service has no instances. Requests fail with 503 until an instance registers.",
     );
   }
-  const stats = new Map(endpoints.map((one) => [one.id, instanceAsSeen(one)]));
+  const stats = new Map(endpoints.map((one) => [one.id, instanceStats(one)]));
   return sortableTable({
     ...{ label: "Instances", columns: COLUMNS, kind: "instances" },
     rows: instances.map((instance) => ({ instance, stats: stats.get(instance.id) ?? {} })),
@@ -48,11 +54,7 @@ export function InstancesTable({ instances, endpoints, isLoading, ask }: Instanc
   });
 }
 
-interface InstanceRowProps {
-  readonly instance: Instance;
-  readonly stats: Partial<Stats> | undefined;
-  readonly ask: Ask;
-}
+type InstanceRowProps = { instance: Instance; stats: Partial<Stats> | undefined; ask: OpenDialog };
 
 function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
   const { id, state, effective, priority, leaseRemainingMs } = instance;
@@ -61,18 +63,18 @@ function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
   return h("tr", {}, [
     h("th", { scope: "row" }, [id, " ", h("span", { class: "address" }, addressText(instance))]),
     h("td", { class: "state" }, [
-      h(Mark, { urgency }),
+      h(StatusIcon, { urgency }),
       word,
       why !== "" && [" ", h("span", { class: "why" }, why)],
     ]),
     h(RateCell, { row: stats }),
-    h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
-    h(NumericCell, { label: "4xx", unit: " %" }, refused(stats)),
-    h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
+    h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
+    h(NumericCell, { label: "4xx", unit: " %" }, format4xxShare(stats)),
+    h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(stats.p99Ms)),
     h(
       NumericCell,
       { label: "In flight" },
-      stats.inFlight === undefined ? NONE : stats.inFlight.toFixed(1),
+      stats.inFlight === undefined ? NO_VALUE : stats.inFlight.toFixed(1),
     ),
     h(NumericCell, { label: "Weight" }, [
       h(
@@ -88,7 +90,7 @@ function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
       ),
       priority !== 0 && `, backup ${priority}`,
     ]),
-    h(NumericCell, { label: "Lease" }, seconds(leaseRemainingMs)),
+    h(NumericCell, { label: "Lease" }, formatSeconds(leaseRemainingMs)),
     h("td", { class: "labels" }, h(Labels, { labels: labelsOf(instance) })),
     h("td", { class: "actions" }, [
       h(Action, { verb: toggle, instance, ask }),
@@ -97,7 +99,7 @@ function InstanceRow({ instance, stats = {}, ask }: InstanceRowProps) {
   ]);
 }
 
-/** More would make the row too high. */
+/** Longer lists of labels are collapsed, to limit the height of the row. */
 const MAX_OPEN_LABELS = 3;
 
 function Labels({ labels }: { labels: readonly string[] }) {
@@ -115,11 +117,7 @@ function labelsOf({ metadata, locality }: Instance): string[] {
 
 const VERBS = { drain: "Drain", undrain: "Undrain", evict: "Evict" };
 
-interface ActionProps {
-  readonly verb: keyof typeof VERBS;
-  readonly instance: Instance;
-  readonly ask: Ask;
-}
+type ActionProps = { verb: keyof typeof VERBS; instance: Instance; ask: OpenDialog };
 
 function Action({ verb, instance, ask }: ActionProps) {
   const label = `${VERBS[verb]} ${instance.id}`;

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { type Status, shortName } from "../model/mesh.ts";
 
-/** What concerns the whole mesh. */
+/** Shows banners for mesh-wide conditions: a synchronizing or degraded server, and frozen lease expiry. */
 export function Notices({ status }: { status: Status }) {
   const { isSettled, frozen, degraded } = status;
   return h("div", { class: "notices" }, [

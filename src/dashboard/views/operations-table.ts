@@ -1,8 +1,8 @@
 import { h } from "preact";
-import { latency, percent, rate, success } from "../model/format-stats.ts";
-import { asSeen, type ServiceTraffic, type Stats } from "../model/mesh.ts";
-import { successOf } from "../model/sorting.ts";
-import { Mark, NumericCell } from "./parts.ts";
+import { formatLatency, formatPercent, formatRate, formatSuccess } from "../model/format-stats.ts";
+import { type ServiceTraffic, type Stats, withRequestStats } from "../model/mesh.ts";
+import { successShare } from "../model/sorting.ts";
+import { NumericCell, StatusIcon } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 
 type Operation = ServiceTraffic["operations"][number];
@@ -10,13 +10,13 @@ type Operation = ServiceTraffic["operations"][number];
 const COLUMNS: readonly Column<Operation & Partial<Stats>>[] = [
   ["Operation", false, ({ name }) => name],
   ["Requests/s", true, ({ perSecond }) => perSecond],
-  ["Success %", true, successOf],
+  ["Success %", true, successShare],
   ["p50 ms", true, ({ p50Ms }) => p50Ms],
   ["p99 ms", true, ({ p99Ms }) => p99Ms],
   ["Errors"],
 ];
 
-/** The methods and paths of a service that are called now, failing ones first. */
+/** Lists the methods and paths of a service that have current traffic, failing operations first. */
 export function Operations({ operations }: { operations: readonly Operation[] }) {
   if (operations.length === 0) return null;
   return h("section", { class: "operations" }, [
@@ -25,17 +25,17 @@ export function Operations({ operations }: { operations: readonly Operation[] })
       label: "Operations",
       columns: COLUMNS,
       kind: "neighbours",
-      rows: operations.map(asSeen),
+      rows: operations.map(withRequestStats),
       row: ({ name, requests, ...stats }) =>
         h("tr", { key: name }, [
           h("th", { scope: "row" }, name),
-          h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
-          h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
-          h(NumericCell, { label: "p50", unit: " ms" }, latency(stats.p50Ms)),
-          h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
+          h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(stats.perSecond)),
+          h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
+          h(NumericCell, { label: "p50", unit: " ms" }, formatLatency(stats.p50Ms)),
+          h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(stats.p99Ms)),
           h("td", { class: "trouble" }, [
-            (stats.failedShare ?? 0) > 0 && h(Mark, { urgency: "error" }),
-            requests?.causes.map(({ share, text }) => `${percent(share)} ${text}`).join(", "),
+            (stats.failedShare ?? 0) > 0 && h(StatusIcon, { urgency: "error" }),
+            requests?.causes.map(({ share, text }) => `${formatPercent(share)} ${text}`).join(", "),
           ]),
         ]),
     }),

@@ -1,33 +1,29 @@
 import { type ComponentChildren, h } from "preact";
-import { NONE } from "../model/format-stats.ts";
+import { NO_VALUE } from "../model/format-stats.ts";
 import type { Urgency } from "../model/trouble.ts";
 
-/** Shapes differ, so that colours say nothing alone. */
-const MARKS = {
+/** Each urgency has its own shape, so that colour is not the only indicator. */
+const ICONS = {
   error: "M8 1.5l7 13H1z",
   warning: "M8 1l7 7-7 7-7-7z",
   notice: "M3 3h10v10H3z",
   fine: "M8 3a5 5 0 110 10A5 5 0 018 3z",
 };
 
-/** How urgent something is; the words beside it say the same. */
-export function Mark({ urgency }: { urgency: Urgency }) {
+/** An icon for an urgency. Screen readers skip the icon, because the adjacent text has the same meaning. */
+export function StatusIcon({ urgency }: { urgency: Urgency }) {
   return h(
     "svg",
     { class: `mark ${urgency}`, viewBox: "0 0 16 16", "aria-hidden": "true" },
-    h("path", { d: MARKS[urgency] }),
+    h("path", { d: ICONS[urgency] }),
   );
 }
 
-interface NumericCellProps {
-  readonly children?: ComponentChildren;
-  readonly label: string;
-  readonly unit?: string;
-}
+type NumericCellProps = { children?: ComponentChildren; label: string; unit?: string };
 
-/** A figure, with its unit for narrow screens, where column titles are hidden. */
+/** A table cell for a number. Narrow screens hide the column titles and show `label` and `unit` instead. */
 export function NumericCell({ children, label, unit = "" }: NumericCellProps) {
-  const shownUnit = children === NONE ? "" : unit;
+  const shownUnit = children === NO_VALUE ? "" : unit;
   return h("td", { class: "figure", "data-label": label, "data-unit": shownUnit }, children);
 }
 
@@ -39,7 +35,7 @@ interface TableProps {
   readonly kind: string;
 }
 
-/** A table that scrolls by itself when the screen is too narrow. */
+/** A table with its own horizontal scrollbar when the screen is too narrow. */
 export function Table({ label, titles = [], heads, children, kind }: TableProps) {
   const plain = titles.map(([title, isNumeric = false]) =>
     h("th", { key: title, scope: "col", class: isNumeric ? "figure" : "" }, title),
@@ -88,7 +84,7 @@ export function Search({ id, label, value, onChange, onEnter, options }: SearchP
   ]);
 }
 
-/** Changes the address without a new entry in the browser's history. */
+/** Changes the URL fragment without adding an entry to the browser's history. */
 export function replaceAddress(address: string): void {
   history.replaceState(null, "", address);
   dispatchEvent(new HashChangeEvent("hashchange"));

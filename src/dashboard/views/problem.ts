@@ -1,15 +1,15 @@
 import { h } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Refusal } from "../server.ts";
+import type { RequestError } from "../server.ts";
 
-interface ProblemProps {
-  readonly problem: Refusal | undefined;
+interface ProblemBannerProps {
+  readonly problem: RequestError | undefined;
   readonly hasAnswer: boolean;
   readonly tokenGiven: (token: string) => void;
 }
 
-/** Why there is no newer answer, and what to do. */
-export function Problem({ problem, hasAnswer, tokenGiven }: ProblemProps) {
+/** Explains why the latest request failed and how to fix it. Shows the token form after a 401. */
+export function ProblemBanner({ problem, hasAnswer, tokenGiven }: ProblemBannerProps) {
   if (problem === undefined) return null;
   if (problem.status === 401) return h(TokenForm, { refusal: problem.message, tokenGiven });
   if (problem.status === 403) {
@@ -34,10 +34,7 @@ export function Problem({ problem, hasAnswer, tokenGiven }: ProblemProps) {
   ]);
 }
 
-interface TokenFormProps {
-  readonly refusal: string;
-  readonly tokenGiven: (token: string) => void;
-}
+type TokenFormProps = { refusal: string; tokenGiven: (token: string) => void };
 
 function TokenForm({ refusal, tokenGiven }: TokenFormProps) {
   const [token, setToken] = useState("");

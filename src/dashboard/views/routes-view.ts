@@ -1,8 +1,8 @@
 import { h } from "preact";
-import { latency, rate, success } from "../model/format-stats.ts";
+import { formatLatency, formatRate, formatSuccess } from "../model/format-stats.ts";
 import type { Pages } from "../model/mesh.ts";
 import { usePolled } from "../polled.ts";
-import { Mark, NumericCell, Table } from "./parts.ts";
+import { NumericCell, StatusIcon, Table } from "./parts.ts";
 
 const REFRESH_MS = 2_000;
 
@@ -24,7 +24,7 @@ const VERSION_TITLES = [
 
 type Page = Pages["routes?"];
 
-/** A service's rollout, and its traffic by rule and backend. Nothing for a service with neither. */
+/** Shows a service's rollout, and its traffic by rule and backend. Renders nothing if neither exists. */
 export function Routes({ query }: { query: string }) {
   const {
     rollout,
@@ -43,9 +43,9 @@ export function Routes({ query }: { query: string }) {
             h("tr", { key: `${rule} ${backend}` }, [
               h("th", { scope: "row" }, rule),
               h("td", {}, backend),
-              h(NumericCell, { label: "Requests", unit: "/s" }, rate(stats.perSecond)),
-              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
-              h(NumericCell, { label: "Mean", unit: " ms" }, latency(stats.meanMs)),
+              h(NumericCell, { label: "Requests", unit: "/s" }, formatRate(stats.perSecond)),
+              h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
+              h(NumericCell, { label: "Mean", unit: " ms" }, formatLatency(stats.meanMs)),
             ]),
           ),
         ),
@@ -63,7 +63,7 @@ function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
   return h("section", { class: "routes" }, [
     h("h2", {}, ["Rollout to ", h("code", {}, to)]),
     h("p", {}, [
-      isTrouble && h(Mark, { urgency: "warning" }),
+      isTrouble && h(StatusIcon, { urgency: "warning" }),
       h("strong", {}, state.replaceAll("-", " ")),
       `: ${detail}.`,
     ]),
@@ -81,8 +81,8 @@ function Rollout({ rollout }: { rollout: NonNullable<Page["rollout"]> }) {
             h("th", { scope: "row" }, name),
             h(NumericCell, { label: "Requests" }, stats?.requests),
             h(NumericCell, { label: "Failed" }, stats?.failed),
-            h(NumericCell, { label: "p50", unit: " ms" }, latency(stats?.p50Ms || null)),
-            h(NumericCell, { label: "p90", unit: " ms" }, latency(stats?.p90Ms || null)),
+            h(NumericCell, { label: "p50", unit: " ms" }, formatLatency(stats?.p50Ms || null)),
+            h(NumericCell, { label: "p90", unit: " ms" }, formatLatency(stats?.p90Ms || null)),
           ]),
         ),
       ),

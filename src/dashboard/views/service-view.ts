@@ -2,13 +2,20 @@ import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.ts";
 import type { Change } from "../model/command-line.ts";
-import { counted, latency, rate, statusClasses, success } from "../model/format-stats.ts";
+import {
+  formatCount,
+  formatLatency,
+  formatRate,
+  formatStatusClasses,
+  formatSuccess,
+} from "../model/format-stats.ts";
 import {
   type Instance,
-  keyOf,
   type Service,
+  type ServiceName,
   type ServiceTraffic,
   type Stats,
+  serviceKey,
   shortName,
 } from "../model/mesh.ts";
 import { troubleOf } from "../model/trouble.ts";
@@ -16,9 +23,9 @@ import { usePolled } from "../polled.ts";
 import { Balancing } from "./balancing.ts";
 import { ChangeDialog } from "./change-dialog.ts";
 import { ConnectionsTable, RateCell } from "./connections-table.ts";
-import { type Ask, InstancesTable } from "./instances-table.ts";
+import { InstancesTable, type OpenDialog } from "./instances-table.ts";
 import { Operations } from "./operations-table.ts";
-import { Mark, NumericCell, Table } from "./parts.ts";
+import { NumericCell, StatusIcon, Table } from "./parts.ts";
 import { Routes } from "./routes-view.ts";
 import { TrafficChart } from "./traffic-chart.ts";
 
@@ -39,15 +46,9 @@ const LATENCIES = [
   { label: "p99", colour: "second", dash: [6, 3] },
 ];
 
-interface ServiceViewProps {
-  readonly namespace: string;
-  readonly name: string;
-  readonly period: keyof typeof PERIODS;
-  readonly services: readonly Service[];
-  readonly server: string;
-}
+type ServiceViewProps = ServiceName & Omit<KnownServiceProps, "service">;
 
-/** One service: its traffic, its instances, and what it talks to. */
+/** Shows one service's traffic, instances, callers and callees. */
 export function ServiceView({ namespace, name, ...props }: ServiceViewProps) {
   const service = props.services.find((one) => one.namespace === namespace && one.name === name);
   if (service === undefined) return h(UnknownService, { namespace, name });
@@ -76,21 +77,21 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
         namespace !== "default" && h("span", { class: "namespace" }, `${namespace}/`),
         name,
       ]),
-      trouble.text !== "" && h("p", { class: "trouble" }, [h(Mark, trouble), trouble.text]),
+      trouble.text !== "" && h("p", { class: "trouble" }, [h(StatusIcon, trouble), trouble.text]),
       h("a", { href: addressOf(["services", namespace, name, "requests"]) }, "Live requests"),
       h(Periods, { service, period }),
     ]),
     h(
       "p",
       { class: "summary classes" },
-      statusClasses(service).map((text) => h("span", {}, text)),
+      formatStatusClasses(service).map((text) => h("span", {}, text)),
     ),
     h(ConnectionsTable, { endpoints: traffic.answer?.endpoints ?? [] }),
     h(Charts, { traffic: traffic.answer, period }),
     h(Operations, { operations: traffic.answer?.operations ?? [] }),
     h(Routes, { query }),
     h("section", {}, [
-      h("h2", {}, counted(service.instances, "instance")),
+      h("h2", {}, formatCount(service.instances, "instance")),
       h(InstancesTable, {
         instances: instances.answer ?? [],
         endpoints: traffic.answer?.endpoints ?? [],
@@ -116,7 +117,7 @@ function KnownService({ service, period, services, server }: KnownServiceProps) 
 }
 
 function changeOf(
-  verb: Parameters<Ask>[0],
+  verb: Parameters<OpenDialog>[0],
   { namespace, service, id, registrationId, effective }: Instance,
 ): Change {
   const name = { namespace, service, instance: id };
@@ -134,10 +135,7 @@ function Periods({ service, period }: { service: Service; period: keyof typeof P
   return h("nav", { class: "choice", "aria-label": "Time range of the charts" }, links);
 }
 
-interface ChartsProps {
-  readonly traffic: ServiceTraffic | undefined;
-  readonly period: keyof typeof PERIODS;
-}
+type ChartsProps = { traffic: ServiceTraffic | undefined; period: keyof typeof PERIODS };
 
 function Charts({ traffic, period }: ChartsProps) {
   const { seconds, rows } = PERIODS[period];
@@ -158,7 +156,7 @@ function Charts({ traffic, period }: ChartsProps) {
       unit: "/s",
       lines: RATES,
       columns: columns.rates,
-      format: (value) => rate(value ?? undefined),
+      format: (value) => formatRate(value ?? undefined),
     }),
     h(TrafficChart, {
       ...common,
@@ -166,7 +164,7 @@ function Charts({ traffic, period }: ChartsProps) {
       unit: "ms",
       lines: LATENCIES,
       columns: columns.latencies,
-      format: latency,
+      format: formatLatency,
     }),
   ]);
 }
@@ -180,8 +178,8 @@ function callersOf({ callers }: Service): Calls[] {
 function calleesOf(service: Service, services: readonly Service[]): Calls[] {
   return services.flatMap((one) =>
     one.callers
-      .filter(({ source }) => source === keyOf(service))
-      .map(({ source: _, ...stats }) => ({ key: keyOf(one), ...stats })),
+      .filter(({ source }) => source === serviceKey(service))
+      .map(({ source: _, ...stats }) => ({ key: serviceKey(one), ...stats })),
   );
 }
 
@@ -192,11 +190,7 @@ const NEIGHBOUR_TITLES = [
   ["p99 ms", true],
 ] as const;
 
-interface NeighboursProps {
-  readonly title: string;
-  readonly none: string;
-  readonly calls: readonly Calls[];
-}
+type NeighboursProps = { title: string; none: string; calls: readonly Calls[] };
 
 function Neighbours({ title, none, calls }: NeighboursProps) {
   const rows = [...calls].sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -217,8 +211,8 @@ function Neighbours({ title, none, calls }: NeighboursProps) {
                   : h("a", { href: addressOf(["services", ...key.split("/")]) }, shortName(key)),
               ),
               h(RateCell, { row: stats }),
-              h(NumericCell, { label: "Success", unit: " %" }, success(stats)),
-              h(NumericCell, { label: "p99", unit: " ms" }, latency(stats.p99Ms)),
+              h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(stats)),
+              h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(stats.p99Ms)),
             ]),
           ),
         ),

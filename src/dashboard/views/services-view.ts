@@ -1,24 +1,30 @@
 import { h } from "preact";
 import { useMemo } from "preact/hooks";
 import { addressOf, serviceAddress } from "../model/address.ts";
-import { counted, latency, rate, refused, success } from "../model/format-stats.ts";
-import { keyOf, type Service, type Trends } from "../model/mesh.ts";
-import { successOf } from "../model/sorting.ts";
-import { byTrouble, type Trouble } from "../model/trouble.ts";
+import {
+  format4xxShare,
+  formatCount,
+  formatLatency,
+  formatRate,
+  formatSuccess,
+} from "../model/format-stats.ts";
+import { type Service, serviceKey, type Trends } from "../model/mesh.ts";
+import { successShare } from "../model/sorting.ts";
+import { sortByTrouble, type Trouble } from "../model/trouble.ts";
 import { usePolled } from "../polled.ts";
 import { RateCell } from "./connections-table.ts";
-import { Mark, NumericCell, replaceAddress, Search } from "./parts.ts";
+import { NumericCell, replaceAddress, Search, StatusIcon } from "./parts.ts";
 import { type Column, sortableTable } from "./sortable-table.ts";
 import { SparkLine } from "./spark-line.ts";
 
-/** A minute is the smallest step of a trend. */
+/** The polling interval for trends, which have a resolution of one minute. */
 const TRENDS_MS = 20_000;
 
-const COLUMNS: readonly Column<ReturnType<typeof byTrouble>[number]>[] = [
+const COLUMNS: readonly Column<ReturnType<typeof sortByTrouble>[number]>[] = [
   ["Service", false, ({ service }) => `${service.name} ${service.namespace}`],
   ["Last hour"],
   ["Requests/s", true, ({ service }) => service.perSecond],
-  ["Success %", true, ({ service }) => successOf(service)],
+  ["Success %", true, ({ service }) => successShare(service)],
   ["4xx %", true, ({ service }) => service.refusedShare],
   ["p50 ms", true, ({ service }) => service.p50Ms],
   ["p99 ms", true, ({ service }) => service.p99Ms],
@@ -26,16 +32,15 @@ const COLUMNS: readonly Column<ReturnType<typeof byTrouble>[number]>[] = [
   ["Problems"],
 ];
 
-interface ServicesViewProps {
-  readonly services: readonly Service[];
-  readonly search: string;
-}
+type ServicesViewProps = { services: readonly Service[]; search: string };
 
-/** All services, troubled ones first. */
+/** Lists all services, starting with those that have problems. */
 export function ServicesView({ services, search }: ServicesViewProps) {
   const trends = usePolled("trends", TRENDS_MS).answer;
-  const all = useMemo(() => byTrouble(services), [services]);
-  const shown = all.filter(({ service }) => keyOf(service).includes(search.trim().toLowerCase()));
+  const all = useMemo(() => sortByTrouble(services), [services]);
+  const shown = all.filter(({ service }) =>
+    serviceKey(service).includes(search.trim().toLowerCase()),
+  );
   return [
     h("div", { class: "bar" }, [
       h("h1", {}, "Services"),
@@ -59,32 +64,28 @@ export function ServicesView({ services, search }: ServicesViewProps) {
         rows: shown,
         row: ({ service, trouble }) =>
           h(ServiceRow, {
-            key: keyOf(service),
+            key: serviceKey(service),
             service,
             trouble,
-            minutes: trends?.[keyOf(service)],
+            minutes: trends?.[serviceKey(service)],
           }),
       }),
   ];
 }
 
-function Summary({ all }: { all: ReturnType<typeof byTrouble> }) {
+function Summary({ all }: { all: ReturnType<typeof sortByTrouble> }) {
   const instances = all.reduce((sum, { service }) => sum + service.instances, 0);
   const perSecond = all.reduce((sum, { service }) => sum + (service.perSecond ?? 0), 0);
   const troubled = all.filter(({ trouble }) => ["error", "warning"].includes(trouble.urgency));
   return h("p", { class: "summary" }, [
-    h("span", {}, counted(all.length, "service")),
-    h("span", {}, counted(instances, "instance")),
-    h("span", {}, `${rate(perSecond)} requests/s`),
+    h("span", {}, formatCount(all.length, "service")),
+    h("span", {}, formatCount(instances, "instance")),
+    h("span", {}, `${formatRate(perSecond)} requests/s`),
     h("span", {}, troubled.length === 0 ? "no problems" : `${troubled.length} with problems`),
   ]);
 }
 
-interface ServiceRowProps {
-  readonly service: Service;
-  readonly trouble: Trouble;
-  readonly minutes: Trends[string] | undefined;
-}
+type ServiceRowProps = { service: Service; trouble: Trouble; minutes: Trends[string] | undefined };
 
 function ServiceRow({ service, trouble, minutes }: ServiceRowProps) {
   const { namespace, name, healthy, instances, p50Ms, p99Ms } = service;
@@ -95,12 +96,12 @@ function ServiceRow({ service, trouble, minutes }: ServiceRowProps) {
     ]),
     h("td", { class: "trend", "data-label": "Last hour" }, h(SparkLine, { minutes })),
     h(RateCell, { row: service }),
-    h(NumericCell, { label: "Success", unit: " %" }, success(service)),
-    h(NumericCell, { label: "4xx", unit: " %" }, refused(service)),
-    h(NumericCell, { label: "p50", unit: " ms" }, latency(p50Ms)),
-    h(NumericCell, { label: "p99", unit: " ms" }, latency(p99Ms)),
+    h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(service)),
+    h(NumericCell, { label: "4xx", unit: " %" }, format4xxShare(service)),
+    h(NumericCell, { label: "p50", unit: " ms" }, formatLatency(p50Ms)),
+    h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(p99Ms)),
     h(NumericCell, { label: "Healthy" }, `${healthy} of ${instances}`),
-    h("td", { class: "trouble" }, trouble.text !== "" && [h(Mark, trouble), trouble.text]),
+    h("td", { class: "trouble" }, trouble.text !== "" && [h(StatusIcon, trouble), trouble.text]),
   ]);
 }
 

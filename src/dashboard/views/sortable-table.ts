@@ -13,12 +13,12 @@ interface Props<Row> {
   readonly label: string;
   readonly kind: string;
   readonly columns: readonly Column<Row>[];
-  /** in their default order */
+  /** The rows in their default order. */
   readonly rows: readonly Row[];
   readonly row: (row: Row) => ComponentChild;
 }
 
-/** A click on a title sorts by its column, a second one reverses the order, and a third restores the default. */
+/** A click on a column title sorts the table, a second click reverses the order, and a third resets it. */
 export function sortableTable<Row>(props: Props<Row>) {
   return h(SortableTable as FunctionComponent<Props<Row>>, props);
 }
@@ -27,7 +27,7 @@ function SortableTable<Row>({ label, kind, columns, rows, row }: Props<Row>) {
   const [{ chosen, clicks }, setOrder] = useState({ chosen: "", clicks: 0 });
   const [, isNumeric = false, value] =
     (clicks > 0 && columns.find(([title]) => title === chosen)) || [];
-  // The largest figure first, but names from A.
+  // The first click sorts numbers in descending order and text in ascending order.
   const isDescending = isNumeric === (clicks === 1);
   const heads = columns.map(([title, isNumericColumn, sortsBy]) => {
     const direction = isDescending ? "descending" : "ascending";

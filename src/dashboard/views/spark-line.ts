@@ -1,25 +1,25 @@
 import { h } from "preact";
-import { rate } from "../model/format-stats.ts";
+import { formatRate } from "../model/format-stats.ts";
 import type { Trends } from "../model/mesh.ts";
 
 const MINUTES = 60;
 
-/** Of a minute, and of the space between two. */
+/** The width of one minute's bar, and the distance from the start of one bar to the next. */
 const BAR = 1.4;
 const STEP = 2;
 
-/** Where bars stand; minutes with failures are marked below. */
+/** The y coordinate of the bars' baseline. Minutes with failures are marked below the baseline. */
 const GROUND = 18;
 const HEIGHT = 22;
 
-/** From here on, a minute is marked. */
+/** The failure share from which a minute is marked as failing. */
 const SOME_FAIL = 0.01;
 
-/** The minutes of the last hour as bars, the newest to the right. */
+/** Draws the last hour's request rate as one bar per minute, with the newest on the right. */
 export function SparkLine({ minutes = [] }: { minutes: Trends[string] | undefined }) {
   const shown = minutes.slice(-MINUTES);
   const most = Math.max(0, ...shown.map(([perSecond]) => perSecond));
-  const label = most === 0 ? "no requests" : `up to ${rate(most)} requests per second`;
+  const label = most === 0 ? "no requests" : `up to ${formatRate(most)} requests per second`;
   const x = (i: number) => (MINUTES - shown.length + i) * STEP;
   const bars = shown.map(([perSecond], i) => {
     const height = perSecond === 0 ? 0 : 1 + (perSecond / most) * (GROUND - 3);

@@ -1,11 +1,17 @@
 import { h } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type Address, addressOf, serviceAddress } from "../model/address.ts";
-import { counted, latency, NONE } from "../model/format-stats.ts";
+import { formatCount, formatLatency, NO_VALUE } from "../model/format-stats.ts";
 import { shortName } from "../model/mesh.ts";
-import { type Batch, NO_REQUESTS, notesOf, type Tapped, withBatch } from "../model/tapped.ts";
+import {
+  EMPTY_TAP,
+  requestNotes,
+  type TapBatch,
+  type TapState,
+  withBatch,
+} from "../model/tapped.ts";
 import { poll } from "../polled.ts";
-import { Mark, NumericCell, replaceAddress, Table } from "./parts.ts";
+import { NumericCell, replaceAddress, StatusIcon, Table } from "./parts.ts";
 
 const POLL_MS = 500;
 
@@ -19,13 +25,9 @@ const TITLES = [
   ["Notes"],
 ] as const;
 
-interface TapViewProps {
-  readonly namespace: string;
-  readonly name: string;
-  readonly query: Address["query"];
-}
+type TapViewProps = { namespace: string; name: string; query: Address["query"] };
 
-/** The requests to one service as they pass the agents, newest first. */
+/** Shows the live requests to one service that pass through agents, newest first. */
 export function TapView({ namespace, name, query }: TapViewProps) {
   const { only = "", agent = "" } = query;
   const [isPaused, setPaused] = useState(false);
@@ -74,21 +76,21 @@ export function TapView({ namespace, name, query }: TapViewProps) {
   ];
 }
 
-/** @param filter another one starts an empty list */
+/** Polls the live requests that match `filter`. Changing the filter clears the list. */
 function useTap(filter: string, isPaused: boolean) {
   const empty = useMemo(
-    () => ({ filter, tapped: NO_REQUESTS, problem: undefined as string | undefined }),
+    () => ({ filter, tapped: EMPTY_TAP, problem: undefined as string | undefined }),
     [filter],
   );
   const [state, setState] = useState(empty);
   useEffect(() => {
     if (isPaused) return;
     const gone = new AbortController();
-    // `crypto.randomUUID` needs HTTPS.
+    // The id uses `Math.random`, because `crypto.randomUUID` needs HTTPS.
     const path = `tap?${filter}&id=page-${Math.random().toString(36).slice(2)}`;
     void poll(path, POLL_MS, gone.signal, (answer, refusal) => {
-      const batch = answer as Batch | undefined;
-      // Each further look would be another refusal in the audit log.
+      const batch = answer as TapBatch | undefined;
+      // Polling stops after a 403, because each further poll would add a denial to the audit log.
       if (refusal?.status === 403) gone.abort();
       setState((former) => {
         const { tapped } = former.filter === filter ? former : empty;
@@ -101,11 +103,7 @@ function useTap(filter: string, isPaused: boolean) {
   return state.filter === filter ? state : empty;
 }
 
-interface AgentChoiceProps {
-  readonly agent: string;
-  readonly ids: readonly string[];
-  readonly choose: (agent: string) => void;
-}
+type AgentChoiceProps = { agent: string; ids: readonly string[]; choose: (agent: string) => void };
 
 function AgentChoice({ agent, ids, choose }: AgentChoiceProps) {
   const options = [...new Set(["", agent, ...ids])].sort();
@@ -121,13 +119,9 @@ function AgentChoice({ agent, ids, choose }: AgentChoiceProps) {
   );
 }
 
-interface CoverageProps {
-  readonly tapped: Tapped;
-  readonly problem: string | undefined;
-  readonly isPaused: boolean;
-}
+type CoverageProps = { tapped: TapState; problem: string | undefined; isPaused: boolean };
 
-/** Whose requests are shown, and whose are not. */
+/** Shows how many agents are tapped, and warns about requests that may be missing. */
 function Coverage({ tapped, problem, isPaused }: CoverageProps) {
   const warnings = problem === undefined ? tapped.gaps : [`Cannot show live requests: ${problem}`];
   return h("div", { class: "coverage" }, [
@@ -135,13 +129,13 @@ function Coverage({ tapped, problem, isPaused }: CoverageProps) {
     h(
       "div",
       { role: "status" },
-      warnings.map((text) => h("p", { key: text }, [h(Mark, { urgency: "warning" }), text])),
+      warnings.map((text) => h("p", { key: text }, [h(StatusIcon, { urgency: "warning" }), text])),
     ),
   ]);
 }
 
 function summaryOf(
-  { agentIds, rows, leftOut, atMs, missedUntilMs }: Tapped,
+  { agentIds, rows, leftOut, atMs, missedUntilMs }: TapState,
   isPaused: boolean,
 ): string {
   if (isPaused) return "Paused: requests are not recorded.";
@@ -149,29 +143,29 @@ function summaryOf(
   return [
     agentIds.length === 0
       ? "No reachable agent calls or serves this service."
-      : `Tapping ${counted(agentIds.length, "agent")}.`,
+      : `Tapping ${formatCount(agentIds.length, "agent")}.`,
     rows.length === 0 && "No requests yet.",
-    leftOut > 0 && `${counted(leftOut, "more request")} arrived too quickly to be shown.`,
+    leftOut > 0 && `${formatCount(leftOut, "more request")} arrived too quickly to be shown.`,
     missedUntilMs !== undefined && `Requests before ${timeOf(missedUntilMs)} may be missing.`,
   ]
     .filter(Boolean)
     .join(" ");
 }
 
-function Row({ row }: { row: Tapped["rows"][number] }) {
+function Row({ row }: { row: TapState["rows"][number] }) {
   const { atMs, isFailed, status, method, path, durationMs, endpoint, agent, direction } = row;
   return h("tr", {}, [
     h("td", { class: "time" }, h("time", { dateTime: new Date(atMs).toISOString() }, timeOf(atMs))),
     h("td", { class: "state" }, [
-      h(Mark, { urgency: isFailed ? "error" : "fine" }),
-      status || NONE,
+      h(StatusIcon, { urgency: isFailed ? "error" : "fine" }),
+      status || NO_VALUE,
       isFailed && " failed",
     ]),
     h("td", { class: "request" }, h("code", {}, `${method} ${path}`)),
-    h(NumericCell, { label: "Duration", unit: " ms" }, latency(durationMs)),
-    h("td", {}, endpoint || NONE),
+    h(NumericCell, { label: "Duration", unit: " ms" }, formatLatency(durationMs)),
+    h("td", {}, endpoint || NO_VALUE),
     h("td", {}, `${agent} (${direction})`),
-    h("td", {}, notesOf(row)),
+    h("td", {}, requestNotes(row)),
   ]);
 }
 

@@ -1,21 +1,21 @@
 import { h } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { addressOf } from "../model/address.ts";
-import { counted, latency, success } from "../model/format-stats.ts";
+import { formatCount, formatLatency, formatSuccess } from "../model/format-stats.ts";
 import {
-  byNamespace,
   type CallGraph,
   callGraph,
   type Edge,
   edgeKey,
-  nameOf,
+  groupByNamespace,
+  layOutGraph,
   namespacesOf,
   needsGroups,
-  OTHERS,
-  placed,
+  nodeName,
+  OTHER_CLIENTS,
 } from "../model/graph.ts";
-import { keyOf, type Service, shortName } from "../model/mesh.ts";
-import { successOf } from "../model/sorting.ts";
+import { type Service, serviceKey, shortName } from "../model/mesh.ts";
+import { successShare } from "../model/sorting.ts";
 import { usePolled } from "../polled.ts";
 import { CallMap } from "./call-map.ts";
 import { RateCell } from "./connections-table.ts";
@@ -25,10 +25,10 @@ import { type Column, sortableTable } from "./sortable-table.ts";
 const GATEWAYS_MS = 5_000;
 
 const COLUMNS: readonly Column<Edge>[] = [
-  ["From", false, ({ from }) => nameOf(from)],
-  ["To", false, ({ to }) => nameOf(to)],
+  ["From", false, ({ from }) => nodeName(from)],
+  ["To", false, ({ to }) => nodeName(to)],
   ["Requests/s", true, ({ perSecond }) => perSecond],
-  ["Success %", true, successOf],
+  ["Success %", true, successShare],
   ["p99 ms", true, ({ p99Ms }) => p99Ms],
 ];
 
@@ -36,24 +36,24 @@ interface TopologyViewProps {
   readonly services: readonly Service[];
   readonly focus: string;
   readonly namespace: string;
-  /** `namespace` or `service`; by default it depends on the size of the map */
+  /** The grouping: `namespace`, `service`, or `""` to choose by the size of the map. */
   readonly group: string;
 }
 
-/** Which services call which. */
+/** Shows the calls between services as a map and as a table. */
 export function TopologyView({ services, focus, namespace, group }: TopologyViewProps) {
-  /** What is typed, until it names a service. */
+  /** The text in the search field, until it matches a service name. */
   const [typed, setTyped] = useState<string | undefined>(undefined);
   const gateways = usePolled("gateways", GATEWAYS_MS).answer?.gateways ?? [];
-  const keys = services.map(keyOf);
+  const keys = services.map(serviceKey);
   const calls = callGraph(services, focus);
   const wantsGroups =
     namespace !== "" || (group === "" ? needsGroups(calls) : group === "namespace");
   const isGrouped = focus === "" && wantsGroups;
-  const graph = isGrouped ? byNamespace(calls, namespace) : calls;
-  // Places depend on what calls what, not on how often: nothing moves while figures change.
+  const graph = isGrouped ? groupByNamespace(calls, namespace) : calls;
+  // The layout depends only on the nodes and edges, so that nothing moves when the rates change.
   const shape = [graph.keys.join("|"), ...graph.edges.map(edgeKey).sort()].join("\n");
-  const places = useMemo(() => placed(graph), [shape]);
+  const places = useMemo(() => layOutGraph(graph), [shape]);
   const show = (key: string | undefined) => {
     if (key === undefined) return;
     setTyped(undefined);
@@ -84,7 +84,7 @@ export function TopologyView({ services, focus, namespace, group }: TopologyView
     graph.edges.length === 0 && h(NoCalls, { focus }),
     graph.edges.length > 0 && h(CallMap, { services, graph, places, gateways, focus }),
     graph.edges.length > 0 && h(Calls, { graph, isOpen: focus !== "" }),
-    focus === "" && silent.length > 0 && graph.edges.length > 0 && h(Silent, { silent }),
+    focus === "" && silent.length > 0 && graph.edges.length > 0 && h(IdleServices, { silent }),
   ];
 }
 
@@ -92,11 +92,7 @@ function focusOn(key: string): void {
   replaceAddress(addressOf(["topology"], { service: key }));
 }
 
-interface ScopeProps {
-  readonly calls: CallGraph;
-  readonly namespace: string;
-  readonly isGrouped: boolean;
-}
+type ScopeProps = { calls: CallGraph; namespace: string; isGrouped: boolean };
 
 function Scope({ calls, namespace, isGrouped }: ScopeProps) {
   const link = (group: string, text: string) =>
@@ -107,8 +103,8 @@ function Scope({ calls, namespace, isGrouped }: ScopeProps) {
       link("namespace", "all namespaces"),
     ];
   return [
-    h("span", {}, counted(calls.keys.filter((key) => key !== OTHERS).length, "service")),
-    h("span", {}, counted(calls.edges.length, "connection")),
+    h("span", {}, formatCount(calls.keys.filter((key) => key !== OTHER_CLIENTS).length, "service")),
+    h("span", {}, formatCount(calls.edges.length, "connection")),
     isGrouped
       ? link("service", "show all services")
       : namespacesOf(calls.keys).length > 1 && link("namespace", "group by namespace"),
@@ -134,7 +130,7 @@ function NoCalls({ focus }: { focus: string }) {
   ]);
 }
 
-/** The same as the map, for people who read rather than look. */
+/** Lists the map's edges in a table, as a text alternative to the map. */
 function Calls({ graph, isOpen }: { graph: CallGraph; isOpen: boolean }) {
   const rows = [...graph.edges].sort((a, b) => (edgeKey(a) < edgeKey(b) ? -1 : 1));
   return h("details", { open: isOpen }, [
@@ -146,19 +142,19 @@ function Calls({ graph, isOpen }: { graph: CallGraph; isOpen: boolean }) {
       rows,
       row: (edge) =>
         h("tr", { key: edgeKey(edge) }, [
-          h("th", { scope: "row" }, nameOf(edge.from)),
-          h("td", {}, `${nameOf(edge.to)}${edge.isEncrypted ? " (encrypted)" : ""}`),
+          h("th", { scope: "row" }, nodeName(edge.from)),
+          h("td", {}, `${nodeName(edge.to)}${edge.isEncrypted ? " (encrypted)" : ""}`),
           h(RateCell, { row: edge }),
-          h(NumericCell, { label: "Success", unit: " %" }, success(edge)),
-          h(NumericCell, { label: "p99", unit: " ms" }, latency(edge.p99Ms)),
+          h(NumericCell, { label: "Success", unit: " %" }, formatSuccess(edge)),
+          h(NumericCell, { label: "p99", unit: " ms" }, formatLatency(edge.p99Ms)),
         ]),
     }),
   ]);
 }
 
-function Silent({ silent }: { silent: readonly string[] }) {
+function IdleServices({ silent }: { silent: readonly string[] }) {
   return h("details", {}, [
-    h("summary", {}, `${counted(silent.length, "service")} without recent calls`),
+    h("summary", {}, `${formatCount(silent.length, "service")} without recent calls`),
     h(
       "ul",
       { class: "names" },

@@ -4,13 +4,13 @@ import uPlot from "uplot";
 
 const HEIGHT = 170;
 
-/** In pixels: some five seconds of two minutes. */
+/** Lines are drawn across gaps of up to this many pixels, about five seconds in a two-minute chart. */
 const SHORT_GAP = 24;
 
-/** Room for `10,000`, so that charts above each other are aligned. */
+/** A fixed width that fits `10,000`, so that stacked charts are aligned. */
 const AXIS_WIDTH = 56;
 
-/** A line of a chart. `colour` is the name of a property in style.css. */
+/** A line of a chart. `colour` is the name of a CSS custom property in page.css. */
 type Line = {
   readonly label: string;
   readonly colour: string;
@@ -21,15 +21,15 @@ type Line = {
 interface ChartProps {
   readonly title: string;
   readonly lines: readonly Line[];
-  /** the time in seconds, then each line; times rise */
+  /** The first column has ascending times in seconds. Each further column has the values of one line. */
   readonly columns: readonly (readonly (number | null)[])[];
-  /** how long a time is shown, whether or not there are values */
+  /** The length of the time axis, even if the values cover a shorter period. */
   readonly spanSeconds: number;
   readonly format: (value: number | null | undefined) => string;
   readonly unit: string;
 }
 
-/** A chart over time. Screen readers get its latest values. */
+/** A time series chart. Screen readers announce its latest values. */
 export function TrafficChart(props: ChartProps) {
   const { title, lines, columns, unit, format } = props;
   const place = useRef<HTMLDivElement>(null);
@@ -103,13 +103,13 @@ function newChart(element: HTMLElement, latest: { readonly current: ChartProps }
     {
       width: element.clientWidth,
       height: HEIGHT,
-      // To the right, half of the last time's label.
+      // The right padding fits half of the last time label.
       padding: [8, 28, 0, 0],
       legend: { show: false },
       cursor: { sync: { key: "traffic" }, drag: { x: false, y: false }, points: { size: 6 } },
       scales: {
         x: { range: () => timesOf(latest.current) },
-        // From 0, so that the height of a line says how much it is.
+        // The axis starts at 0, so that a line's height is proportional to its value.
         y: { range: (_chart, _least, most) => [0, Math.max(most * 1.1, 1)] },
       },
       axes: [
@@ -144,14 +144,14 @@ function newChart(element: HTMLElement, latest: { readonly current: ChartProps }
   );
 }
 
-/** Values between two gaps, which no line shows. */
+/** Returns the indexes of values between two gaps, which need a dot because no line reaches them. */
 function lonePoints({ data }: uPlot, series: number): number[] {
   const values = data[series] ?? [];
   const isEmpty = (i: number) => typeof values[i] !== "number";
   return Array.from(values.keys()).filter((i) => !isEmpty(i) && isEmpty(i - 1) && isEmpty(i + 1));
 }
 
-/** A second without a request is no gap: services with few requests have lines, too. */
+/** Ignores short gaps, so that a service with few requests still has a continuous line. */
 function longGaps(
   _chart: uPlot,
   _series: number,
@@ -167,17 +167,17 @@ function timesOf({ columns, spanSeconds }: ChartProps): [number, number] {
   return [end - spanSeconds, end];
 }
 
-/** Seconds only where they differ. */
+/** Formats an axis label. Omits the seconds if the chart spans more than ten minutes. */
 function timeOf(seconds: number, { spanSeconds }: ChartProps): string {
   return spanSeconds > 600 ? clock(seconds).slice(0, 5) : clock(seconds);
 }
 
-/** @param seconds since 1970 */
+/** Formats a Unix time in seconds as the local time of day. */
 function clock(seconds: number): string {
   return new Date(seconds * 1_000).toLocaleTimeString("en-GB");
 }
 
-/** Values at the cursor. */
+/** A uPlot plugin that shows the values at the cursor. */
 function tooltip(latest: { readonly current: ChartProps }): uPlot.Plugin {
   const box = document.createElement("div");
   box.className = "tooltip";
