@@ -3,12 +3,14 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readJoinToken } from "../../../src/core/identity/token-text.ts";
-import { callWith } from "../../../src/io/grpc/client/identity-client.ts";
+import { conditionDetail } from "../../../src/core/model/error-condition.ts";
+import { MeshError } from "../../../src/core/model/mesh-error.ts";
+import { callWith, GRPC_TRANSPORT } from "../../../src/io/grpc/client/identity-client.ts";
 import { newKey, publicKeyOf, signText } from "../../../src/io/identity/keys.ts";
 import { identityIn } from "../../../src/io/identity/peer-identity.ts";
 import { redeem } from "../../../src/io/member/enrol.ts";
 import { tokenCredential } from "../../../src/io/member/join-credential.ts";
-import { openIdentity } from "../../../src/io/member/open-identity.ts";
+import { loadIdentity, openIdentity } from "../../../src/io/member/open-identity.ts";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { apiAt, secureCluster } from "../../support/security/secure-cluster.ts";
 
@@ -115,8 +117,36 @@ test("a renewal keeps the identity, needs the former key, and ends with a revoca
   expect((await revoke(holder)).ids).toEqual(["spiffe://weir/ns/default/svc/orders"]);
   expect(await waiting).toContain("was revoked");
   await expect(api.registry.listServices({ namespace: "default" })).rejects.toThrow("was revoked");
-  await expect(member.renew()).rejects.toThrow(/was revoked; join again/);
+  await expect(member.renew()).rejects.toMatchObject({
+    message: expect.stringContaining("was revoked; join again"),
+    detail: { info: { condition: "HOLDER_REVOKED" } },
+  });
 });
+
+test.each([
+  ["a condition", "any words", conditionDetail("EXPIRED_BEYOND_RENEWAL")],
+  ["an older replica's message", "it expired more than 30 days ago", {}],
+])(
+  "a member joins again when %s says that its certificate expired long ago [full]",
+  async (_, message, detail) => {
+    const cluster = await secureCluster();
+    const renewCertificates = () =>
+      Promise.reject(new MeshError("UNAUTHENTICATED", message, detail));
+    const member = await loadIdentity({
+      ...cluster.deps,
+      folder: join(cluster.folder, "agent"),
+      join: await cluster.token("service", ORDERS, { uses: 2 }),
+      transport: {
+        ...GRPC_TRANSPORT,
+        callWith: (address, roots, call) =>
+          callWith(address, roots, (api) => call({ ...api, renewCertificates })),
+      },
+    });
+    await member.renew();
+    const { tokens } = await cluster.api().identity.getAuthority({});
+    expect(tokens).toMatchObject([{ used: 2 }]);
+  },
+);
 
 test("a running member renews by itself, follows the mode, and has a way back after expiry [full]", async () => {
   const cluster = await secureCluster({ leafLifeMs: 5_000 });
