@@ -23,10 +23,10 @@ const COLUMNS: readonly Column<Setting>[] = [
 
 const NAMES = ["server", "agent", "gateway", "kubernetes"] as const;
 
-/** These variables are common in an operator's shell, where they configure commands. */
+/** Variables that operators often set in their shell to configure commands, not programs. */
 const COMMAND_VARIABLES: readonly string[] = ["WEIR_IDENTITY", "WEIR_SERVER"];
 
-/** The program's systemd unit, unless the user asks about settings of their own. */
+/** Returns the settings of the program's systemd unit, unless the user passed flags or WEIR_ variables. */
 async function unitToShow(
   { env, systemd, terminal }: CliContext,
   name: string,

@@ -8,7 +8,7 @@ beforeEach(() => {
 });
 
 describe("access to the control plane", () => {
-  test("takes files by flag", async () => {
+  test("the CLI accepts credential files as flags", async () => {
     await cli.run(
       "services --ca ca.crt --cert me.crt --key me.key --server-name cp --token-file token --insecure",
     );
@@ -22,7 +22,7 @@ describe("access to the control plane", () => {
     });
   });
 
-  test("variables replace missing flags, and empty variables count as not set", async () => {
+  test("environment variables replace missing connection flags, and empty variables count as unset", async () => {
     Object.assign(cli.env, {
       WEIR_CA: "system",
       WEIR_CERT: "env.crt",
@@ -40,12 +40,12 @@ describe("access to the control plane", () => {
     });
   });
 
-  test("has no flag for the token itself, because ps would show it", async () => {
+  test("the CLI rejects a --token flag, because ps would show the token", async () => {
     expect(await cli.run("services --token secret-0123456789abcdef")).toBe(2);
     expect(cli.connected).toEqual([]);
   });
 
-  test("is plaintext without a token by default", async () => {
+  test("the CLI connects in plaintext without a token by default", async () => {
     await cli.run("services");
     expect(Object.values(cli.access).filter((value) => value !== undefined)).toEqual([]);
   });

@@ -18,7 +18,7 @@ export const GENERAL_OPTIONS = "General options:";
 /** The help heading of the flags with which a command reaches the control plane. */
 export const CONNECTION_OPTIONS = "Connection options:";
 
-/** How a verb reaches a control plane, and as which client. */
+/** The options that select a control plane and the credentials for connecting to it. */
 export interface AccessOptions {
   readonly server?: readonly string[];
   readonly namespace?: string;
@@ -31,7 +31,7 @@ export interface AccessOptions {
   readonly insecure?: boolean;
 }
 
-/** The options of every verb that prints what a control plane answers. */
+/** The options of commands that print a control plane response. */
 export interface ConnectionOptions extends AccessOptions {
   readonly output: "table" | "json";
 }
@@ -50,7 +50,7 @@ export function withOutput(command: Command): Command {
   );
 }
 
-/** The same without `--output`, for a program that runs until it is stopped. */
+/** Adds the connection options without `--output`, for long-running programs. */
 export function withControlPlane(command: Command): Command {
   return command
     .optionsGroup(CONNECTION_OPTIONS)
@@ -95,7 +95,7 @@ export function parseServers(text: string): string[] {
   return text.split(",").map((one) => parseHostPort(one.trim()));
 }
 
-/** The API of whichever replica responds. */
+/** Returns a control plane API that fails over between the replicas. */
 export async function connectAny(
   context: CliContext,
   options: AccessOptions,
@@ -106,7 +106,7 @@ export async function connectAny(
   return withElectionRetries(withFailover(replicas), context.clock);
 }
 
-/** Connects, runs `use`, and closes the connection also after a failure. */
+/** Connects, runs `use`, and closes the connection even if `use` fails. */
 export async function withApi<T>(
   context: CliContext,
   options: ConnectionOptions,
@@ -125,7 +125,7 @@ export function serversOf(context: CliContext, options: AccessOptions): readonly
   return namedServers(context, options) ?? [DEFAULT_SERVER];
 }
 
-/** The same without the default. @throws UsageError */
+/** The control plane addresses from a flag, variable or identity, without a default. @throws UsageError */
 export function namedServers(
   context: CliContext,
   options: AccessOptions,
@@ -164,7 +164,7 @@ export function accessOf({ env }: CliContext, options: AccessOptions): ControlPl
   };
 }
 
-/** Shells and compose files use an empty variable for "not set". */
+/** Treats an empty variable as unset, as shells and compose files do. */
 function nonEmpty(variable: string | undefined): string | undefined {
   return variable === "" ? undefined : variable;
 }
@@ -174,7 +174,7 @@ export function namespaceOf({ env }: CliContext, options: AccessOptions): string
   return options.namespace ?? (env["WEIR_NAMESPACE"] || undefined);
 }
 
-/** `orders`, or `shop/orders` for a service of another namespace. */
+/** Parses a service argument: `orders`, or `shop/orders` with a namespace. */
 export function serviceOf(
   context: CliContext,
   options: AccessOptions,

@@ -14,8 +14,8 @@ import type { LocalIdentity } from "./identity/ports/local-identity.ts";
 import type { Systemd } from "./systemd/ports/systemd.ts";
 
 /**
- * Everything that a verb needs from outside. Only main.ts creates a real one; tests run every verb
- * with a fake control plane and a fake terminal.
+ * The external dependencies of CLI commands. Only main.ts creates a real context; tests run commands with a fake
+ * control plane and a fake terminal.
  */
 export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -29,7 +29,7 @@ export interface CliContext {
   readonly commit: () => Promise<string>;
   /** @param address `host:port` of a control plane. */
   connect(address: string, access: ControlPlaneAccessSettings): Promise<ControlPlaneApi>;
-  /** For streams, which fail over by themselves. @param addresses `host:port` of replicas */
+  /** Creates a client for streams, which fail over automatically. @param addresses `host:port` of replicas */
   client(
     addresses: readonly string[],
     access: ControlPlaneAccessSettings,
@@ -42,19 +42,19 @@ export interface CliContext {
   ): Promise<MethodCaller>;
   /** For `weir check`: examines ports and certificates from outside. */
   checkProbe(): Promise<CheckProbe>;
-  /** For `weir check --kubernetes`. @throws MeshError INVALID_ARGUMENT when no cluster is named */
+  /** For `weir check --kubernetes`. @throws MeshError INVALID_ARGUMENT if no cluster is configured */
   kubernetes(choice: {
     readonly kubeconfig?: string;
     readonly context?: string;
   }): Promise<KubernetesApi>;
   network(): Promise<LocalNetwork>;
   localIdentity(): Promise<LocalIdentity>;
-  /** Loads the identity that the settings name, or the default one. `connect` and `client` do that themselves. @throws MeshError */
+  /** Loads the configured or default identity. `connect` and `client` load it automatically. @throws MeshError */
   withIdentity(
     addresses: readonly string[],
     access: ControlPlaneAccessSettings,
   ): Promise<ControlPlaneAccessSettings>;
-  /** The control plane of the identity that the settings name, if `weir join` made it. */
+  /** The control plane addresses that `weir join` stored with the configured identity, if any. */
   joinedServers(access: ControlPlaneAccessSettings): readonly string[];
   /** A unique id. */
   newId(): string;
@@ -62,12 +62,12 @@ export interface CliContext {
   testAlarms(path: string): Promise<ReadonlyMap<string, SendResult>>;
   /** Reads a text file. @throws MeshError INVALID_ARGUMENT when it cannot be read. */
   readText(path: string, maxMib?: number): Promise<string>;
-  /** A file, standard input for `-`, or the YAML and JSON files of a folder. @throws MeshError INVALID_ARGUMENT */
+  /** Reads a file, stdin for `-`, or a folder's YAML and JSON files. @throws MeshError INVALID_ARGUMENT */
   readDocuments(path: string, maxMib: number): Promise<{ path: string; text: string }[]>;
   /** The resources in a file of a server's state directory. @throws MeshError */
   readPolicies(path: string): Promise<readonly Pick<Revision, "key" | "spec">[]>;
   backupFolder(path: string): Promise<BackupFolder>;
-  /** Asks an agent's admin port for a page. @throws MeshError UNREACHABLE */
+  /** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
   agentPage(
     address: string,
     path: string,
@@ -79,14 +79,14 @@ export interface CliContext {
 export interface Terminal {
   /** Whether the output goes to a terminal with colours. */
   readonly hasColours: boolean;
-  /** In characters, as it is now; `undefined` when the output is no terminal that can move its cursor. */
+  /** The current size in characters; `undefined` unless the output is a terminal with cursor control. */
   size(): { readonly rows: number; readonly columns: number } | undefined;
   out(text: string): void;
   /** Prints one line for the user. @param level its priority in the systemd journal */
   say(line: string, level?: "warn" | "error"): void;
 }
 
-/** Signals of the process. Until a verb calls `stop`, they end the process as usual. */
+/** Process signals. They terminate the process as usual until a command calls `stop`. */
 export interface Signals {
   /** Resolves at the first of these signals, by default `STOP_SIGNALS`; a second one ends the process at once. */
   stop(signals?: readonly StopSignal[]): Promise<StopSignal>;

@@ -10,7 +10,7 @@ import { printJson } from "./output.ts";
 import { type Column, table } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 
-/** The same as the server's default: twice a usual request timeout. */
+/** Matches the server's default deadline, which is twice a typical request timeout. */
 const DEFAULT_DEADLINE_MS = 30_000;
 
 /** The server's maximum. */
@@ -27,7 +27,7 @@ const PENDING_COLUMNS: readonly Column<PendingDrain>[] = [
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-/** `weir drain SERVICE INSTANCE`: ends with SAFE when the process may be killed. */
+/** `weir drain SERVICE INSTANCE`: prints SAFE once the instance's process can be stopped. */
 export function defineDrain(command: Command, context: CliContext, verdict: Verdict): void {
   withInstance(command)
     .addOption(
@@ -76,7 +76,7 @@ export function defineEvict(command: Command, context: CliContext): void {
   });
 }
 
-/** Adds the arguments and options of every verb about one instance. */
+/** Adds the arguments and options shared by commands that act on one instance. */
 function withInstance(command: Command): Command {
   return withConnection(command)
     .argument("<service>", "service name, or NAMESPACE/NAME")
@@ -87,7 +87,7 @@ function withInstance(command: Command): Command {
     );
 }
 
-/** On the instance's own machine, the command needs no `--server`. */
+/** If `--server` is missing, looks up the instance's control plane through the agents on this machine. */
 async function withServer(
   context: CliContext,
   options: DrainOptions,

@@ -79,7 +79,7 @@ function addressOf({ instance }: InstanceListing): string {
   return formatAddress(instance.address, instance.ports[0]?.port ?? 0);
 }
 
-/** The stable fields for programs. */
+/** Converts a listing to the stable JSON output format. */
 function asJson(listing: InstanceListing): object {
   const { instance, registeredAtMs } = listing;
   return {

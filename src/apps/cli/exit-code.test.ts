@@ -15,11 +15,11 @@ test.each<[MeshErrorCode, number]>([
   ["TIMEOUT", 7],
   ["INTERNAL", 1],
   ["LIMIT_REACHED", 1],
-])("%s ends with %i", (code, exitCode) => {
+])("the error code %s maps to exit code %i", (code, exitCode) => {
   expect(exitCodeOf(new MeshError(code, "why"))).toBe(exitCode);
 });
 
-test("usage errors end with 2, and unexpected errors with 1", () => {
+test("usage errors exit with 2, and unexpected errors with 1", () => {
   expect(exitCodeOf(new UsageError("what?"))).toBe(2);
   expect(exitCodeOf(new TypeError("oops"))).toBe(1);
   expect(exitCodeOf("text")).toBe(1);

@@ -2,7 +2,7 @@ import { isForAnotherIdentity } from "../../core/identity/token-text.ts";
 import { LaterFormatError } from "../../core/model/later-format.ts";
 import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 
-/** Exit codes of `weir`. Its servers and agents end with `config` when their settings are wrong. Source: BSD sysexits. */
+/** Exit codes of `weir`. Servers and agents exit with `config` if their settings are invalid. Source: BSD sysexits. */
 export const EXIT = {
   ok: 0,
   failed: 1,
@@ -13,7 +13,7 @@ export const EXIT = {
   conflict: 6,
   timeout: 7,
   config: 64,
-  /** A restart cannot help, so the systemd units do not try one. */
+  /** A failure that a restart cannot fix. The systemd units do not restart on this code. */
   permanent: 78,
   /** 128 + SIGINT, as shells report a program that was ended with Ctrl-C. */
   interrupted: 130,
@@ -52,8 +52,8 @@ export function exitCodeOf(error: unknown): number {
 }
 
 /**
- * Whether a failed start needs an operator. Unknown errors count as temporary, because a busy port or a late network
- * interface must not stop a service for good.
+ * Whether a startup error needs an operator to fix it. Unknown errors count as temporary, because a busy port or a late
+ * network interface must not stop a service permanently.
  */
 export function isPermanent(error: unknown): boolean {
   if (!(error instanceof MeshError)) return false;

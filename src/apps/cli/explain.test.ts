@@ -58,7 +58,7 @@ const RESPONSE: ResponseOf<"discovery", "explain"> = {
   endpoints: [FIRST, SECOND].map(explained),
 };
 
-test("a control plane tells what an agent would do", async () => {
+test("`weir explain` prints the control plane's prediction of how an agent balances requests", async () => {
   cli.api.explanation = RESPONSE;
   expect(await cli.run("explain orders")).toBe(0);
   expect(cli.api.calls).toEqual(["explain default/orders "]);
@@ -71,7 +71,7 @@ test("a control plane tells what an agent would do", async () => {
   expect(cli.said).toContain("from replica one");
 });
 
-test("an agent tells its own figures, and how old they are", async () => {
+test("`weir explain --agent` prints the agent's measurements and their age", async () => {
   const measured = { inFlight: 3, responseMs: 12.4, responseAgeMs: 200, successRate: 0.9 };
   const report = { inFlight: 2.54, idleMs: 4, errorRate: 0, ageMs: 90, isUsed: true };
   const list = { source: "disk", replicaId: "", ageMs: 7_200_000, problem: "no answer" } as const;
@@ -98,7 +98,7 @@ test("an agent tells its own figures, and how old they are", async () => {
   expect(cli.said).toContain("measured by the agent at 10.0.0.1:15000");
 });
 
-test("a client of a hashing policy has one endpoint, which is named", async () => {
+test("`weir explain --client` names the endpoint that a hashing policy selects for the client", async () => {
   const endpoints = [
     { ...FIRST, probability: 1 },
     { ...SECOND, reason: null },
@@ -118,7 +118,7 @@ test("a client of a hashing policy has one endpoint, which is named", async () =
   expect(cli.said).toContain("--client");
 });
 
-test("programs get all of it", async () => {
+test("`weir explain -o json` prints the full explanation", async () => {
   cli.api.explanation = RESPONSE;
   expect(await cli.run("explain orders -o json")).toBe(0);
   expect(JSON.parse(cli.out)).toEqual({
@@ -140,7 +140,7 @@ test.each([
   { status: 400, body: "key: is empty", exit: 2, says: /key: is empty/ },
   { status: 200, body: "hello", exit: 1, says: /no agent of this version .*--agent/ },
   { status: 200, body: "{}", exit: 1, says: /no agent of this version/ },
-])("an agent that answers $status $body ends with $exit", async ({ exit, says, ...answer }) => {
+])("when the agent responds with $status $body, `weir explain` exits with $exit", async ({ exit, says, ...answer }) => {
   cli.agentAnswer = () => answer;
   expect(await cli.run("explain orders --agent 127.0.0.1:15000")).toBe(exit);
   expect(cli.said).toMatch(says);

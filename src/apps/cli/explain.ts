@@ -21,7 +21,7 @@ import {
 } from "./routes/explain-route.ts";
 
 interface ExplainOptions extends ConnectionOptions, RequestOptions {
-  /** Not `--key`: that is the file of a private key, as for every verb. */
+  /** The key for the hashing policy. Not named `--key`, which is the private key file in every command. */
   readonly client?: string;
   readonly agent?: string;
 }
@@ -71,7 +71,7 @@ const PAGE: z.ZodType<ServiceExplanation> = z.object({
   ),
 });
 
-/** `weir explain SERVICE`: where its next request goes, and why. */
+/** `weir explain SERVICE`: shows where the service's next request goes, and why. */
 export function defineExplain(command: Command, context: CliContext): void {
   withAgent(
     withRequest(withConnection(command)),
@@ -104,7 +104,7 @@ function print(
   route: ExplainRouteResponse | undefined,
 ): void {
   if (route !== undefined) terminal.out(routeText(route, terminal.hasColours));
-  // With rules, the shares of the whole service would mislead.
+  // // Routing rules decide this request, so the service-wide traffic shares would mislead.
   if (route?.steps.length && hasRequest(options)) return;
   if (route?.steps.length)
     terminal.out("\nwithout rules, the instances would share requests so:\n");
@@ -136,7 +136,7 @@ async function ask(
   return [await askAgent(context, options, agent, `/explain?${query}`, PAGE)];
 }
 
-/** A control plane's response in the form of an agent's page. */
+/** Converts a control plane response to the format of the agent's /explain page. */
 function explanationOf(
   service: string,
   response: ResponseOf<"discovery", "explain">,

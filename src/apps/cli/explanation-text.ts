@@ -30,7 +30,7 @@ const WEIGHT_SOURCE: ExplanationColumn = {
 
 const REASON: ExplanationColumn = { title: "WHY", text: reasonText };
 
-/** Its endpoints, with the agent's measurements if it has some. */
+/** Formats the service's endpoints as a table, with the agent's measurements if available. */
 export function explanationTable({ endpoints }: ServiceExplanation, hasColours: boolean): string {
   const isMeasured = endpoints.some(({ measured }) => measured !== null);
   const sources = endpoints.some(({ weightWhy }) => weightWhy) ? [WEIGHT_SOURCE] : [];
@@ -38,7 +38,7 @@ export function explanationTable({ endpoints }: ServiceExplanation, hasColours: 
   return table(columns, endpoints, hasColours);
 }
 
-/** Where the facts come from, and how old they are. */
+/** Returns the notes printed after the table, including the source and age of the data. */
 export function explanationNotes(
   { service, policy, hashOn, session, list, endpoints, weights }: ServiceExplanation,
   { client, agent }: { readonly client?: string; readonly agent?: string },
@@ -69,7 +69,7 @@ export function explanationNotes(
 function nextText({ probability, reason }: EndpointExplanation): string {
   if (probability > 0 && probability < 0.01) return "<1 %";
   if (probability > 0.99 && probability < 1) return ">99 %";
-  // A candidate that is too busy has 0 %; others have none.
+  // // An eligible but busy endpoint shows 0 %; an excluded endpoint shows no percentage.
   return probability === 0 && reason !== null ? "" : `${Math.round(probability * 100)} %`;
 }
 

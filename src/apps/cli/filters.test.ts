@@ -2,7 +2,7 @@ import { InvalidArgumentError } from "commander";
 import { expect, test } from "vitest";
 import { collectPair, formatPairs, hasPairs } from "./filters.ts";
 
-test("pairs of a repeated option are collected; a value may hold equals signs", () => {
+test("collectPair accumulates repeated pairs, and allows equals signs in a value", () => {
   const pairs = collectPair("query=a=b", collectPair("version=v2"));
   expect([...pairs]).toEqual([
     ["version", "v2"],
@@ -11,11 +11,11 @@ test("pairs of a repeated option are collected; a value may hold equals signs", 
   expect([...collectPair("empty=")]).toEqual([["empty", ""]]);
 });
 
-test.each(["version", "=v2", ""])("%j is no pair", (text) => {
+test.each(["version", "=v2", ""])("collectPair rejects %j", (text) => {
   expect(() => collectPair(text)).toThrow(InvalidArgumentError);
 });
 
-test("one key with two values is a mistake, not a choice", () => {
+test("collectPair rejects two different values for one key", () => {
   const once = collectPair("version=v1");
   expect(() => collectPair("version=v2", once)).toThrow("has two values");
   expect([...collectPair("version=v1", once)]).toEqual([["version", "v1"]]);
@@ -27,7 +27,7 @@ test.each([
   { pairs: ["version=v2", "zone=b"], matches: false, because: "every pair must match" },
   { pairs: ["version=v1"], matches: false, because: "the value differs" },
   { pairs: ["tier="], matches: false, because: "an empty value is not an absent one" },
-])("$pairs: $because", ({ pairs, matches }) => {
+])("hasPairs evaluates the filter $pairs: $because", ({ pairs, matches }) => {
   const metadata = new Map(Object.entries({ version: "v2", zone: "a" }));
   const wanted = pairs.reduce(
     (found, pair) => collectPair(pair, found),
@@ -36,7 +36,7 @@ test.each([
   expect(hasPairs(metadata, wanted)).toBe(matches);
 });
 
-test("labels are shown in the order of their keys", () => {
+test("formatPairs sorts labels by key", () => {
   expect(formatPairs(new Map(Object.entries({ zone: "a", version: "v2" })))).toBe(
     "version=v2,zone=a",
   );

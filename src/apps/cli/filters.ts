@@ -21,7 +21,7 @@ export function hasPairs(metadata: Metadata, pairs: Metadata): boolean {
   return [...pairs].every(([key, value]) => metadata.get(key) === value);
 }
 
-/** `version=v2,zone=a`, ordered by key. */
+/** Formats metadata as `version=v2,zone=a`, sorted by key. */
 export function formatPairs(metadata: Metadata): string {
   return [...metadata]
     .map(([key, value]) => `${key}=${value}`)

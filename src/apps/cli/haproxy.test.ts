@@ -3,7 +3,7 @@ import { FakeCli } from "../../../test/support/cli/fake-cli.ts";
 
 const settingsOf = (cli: FakeCli) => JSON.parse(String(cli.started[0]?.flags["settings"]));
 
-test("services get the backends of their names, or those that are named", async () => {
+test("`weir haproxy` maps each service to the backend of the same name, unless a backend is given", async () => {
   const cli = new FakeCli();
   const sockets = "--socket /run/haproxy/admin.sock --socket 127.0.0.1:9999";
   const server = "--server a:7400,b:7400";
@@ -26,7 +26,7 @@ test.each([
   { args: "--socket /a orders=x;y", says: "SERVICE=BACKEND" },
   { args: "--socket /a orders cart=orders", says: "one service only" },
   { args: "--socket /a orders --server-options check;quit", says: "one server" },
-])("`weir haproxy $args` is refused, and why is said", async ({ args, says }) => {
+])("`weir haproxy $args` is rejected with a reason", async ({ args, says }) => {
   const cli = new FakeCli();
   expect(await cli.run(`haproxy ${args}`)).toBe(2);
   expect(cli.said).toContain(says);

@@ -15,7 +15,7 @@ import { withLogFlags } from "./programs/program-flags.ts";
 import { type Programs, runProgram } from "./programs/programs.ts";
 import type { Verdict } from "./verdict.ts";
 
-/** What HAProxy allows in the name of a backend. */
+/** Matches a valid HAProxy backend name. */
 const BACKEND = /^[-\w.:]+$/;
 
 interface HaproxyFlags extends AccessOptions {
@@ -25,7 +25,7 @@ interface HaproxyFlags extends AccessOptions {
   readonly logFormat?: HaproxySettings["logFormat"];
 }
 
-/** `weir haproxy SERVICE...`: a data plane of its own, so drains wait until HAProxy sends nothing more. */
+/** `weir haproxy SERVICE...`: acts as a data plane, so drains wait until HAProxy stops sending requests. */
 export function defineHaproxy(
   command: Command,
   context: CliContext,
@@ -83,7 +83,7 @@ function parseSocket(text: string, former: readonly string[] = []): readonly str
   return [...former, text.includes("/") ? text : parseHostPort(text)];
 }
 
-/** Semicolons and line ends would begin another command. */
+/** Rejects semicolons and newlines, which would start another HAProxy command. */
 function parseOptions(text: string): string {
   if (/[;\n]/.test(text)) throw new InvalidArgumentError("Write the options of one server.");
   return text;

@@ -14,8 +14,8 @@ interface HealthOptions extends ConnectionOptions {
 }
 
 /**
- * `weir health`: the health check of containers. Fails when a part of this server is degraded. Problems with
- * NATS do not count, because restarting the server would not repair them.
+ * `weir health`: the container health check. Fails if any part of the server is degraded. NATS problems are ignored,
+ * because restarting the server would not fix them.
  */
 export function defineHealth(command: Command, context: CliContext, verdict: Verdict): void {
   withAgent(
@@ -35,7 +35,7 @@ async function agentHealth(
   options: HealthOptions,
   agent: string,
 ): Promise<boolean> {
-  // The page is open to all, so no token is sent.
+  // // /ready needs no authentication, so no token is sent.
   const access = { ...accessOf(context, options), token: undefined, tokenFile: undefined };
   const { status, body } = await context.agentPage(agent, "/ready", access);
   const isReady = status === 200;

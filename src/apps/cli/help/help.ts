@@ -2,7 +2,7 @@ import { type Command, Help, type HelpConfiguration, type Option } from "command
 import { CONNECTION_OPTIONS, GENERAL_OPTIONS } from "../connection.ts";
 import { EXAMPLES } from "./examples.ts";
 
-/** These groups follow a command's own flags. */
+/** The option groups that the help lists after a command's own flags. */
 const LAST_GROUPS = [GENERAL_OPTIONS, CONNECTION_OPTIONS];
 
 /** A longer flag gets a line of its own, which leaves room for descriptions in 80 columns. */

@@ -6,7 +6,7 @@ type Groups = Readonly<Record<string, readonly string[]>>;
 /** The first group of every program. */
 export const COMMON = "Common";
 
-/** Settings that only Weir itself passes. They work, but help and completion omit them. */
+/** The group of settings that only Weir itself passes. Help and completion omit these settings. */
 export const INTERNAL = "Internal";
 
 const SECURITY: Groups = {

@@ -25,7 +25,7 @@ export function withCaOptions(command: Command): Command {
     );
 }
 
-/** @throws InvalidArgumentError */
+/** Parses a lifetime in whole seconds, and returns milliseconds. @throws InvalidArgumentError */
 export function parseLife(text: string): number {
   const ms = parseDuration(text);
   if (ms === undefined || ms % 1_000 !== 0 || ms < 1_000 || ms > 1e12)
@@ -33,7 +33,7 @@ export function parseLife(text: string): number {
   return ms;
 }
 
-/** @throws UsageError, or MeshError for a file that cannot be read */
+/** Reads the files named by `--ca-cert` and `--ca-key`. @throws UsageError, or MeshError for an unreadable file */
 export async function caFilesOf(context: CliContext, options: CaOptions): Promise<CaFiles> {
   const { caCert, caKey, certificateTtl: leafLifeMs } = options;
   if (caCert === undefined && caKey === undefined) return { own: undefined, leafLifeMs };

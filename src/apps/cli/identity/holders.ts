@@ -18,12 +18,12 @@ export function defineHolders(command: Command, context: CliContext): void {
   });
 }
 
-/** For every answer that rests on the list of holders. */
+/** The warning that commands print when the list of holders is truncated. */
 export function unlistedText(count: number): string {
   return `warning: the list of holders lacks room for the oldest ${counted(count, "join")}; the audit log has them`;
 }
 
-/** As `weir token revoke` takes it. */
+/** Formats a SPIFFE id as `role/name`, the form that `weir token revoke` accepts. */
 function nameOf(id: string): string {
   const name = parseSpiffeId(id);
   return name === undefined ? id : `${name.role}/${name.name}`;
