@@ -26,13 +26,13 @@ import { REQUEST_GRACE_MS } from "../upstream/long-connections.ts";
 import type { ServiceEntry } from "../upstream/service-table.ts";
 import { SERVICE_WAIT_MS } from "./request-path.ts";
 
-/** Callers that are counted one by one between two reports. Further ones without an identity share a row. */
+/** The most callers counted individually between two reports. Further anonymous callers share one row. */
 const MAX_CALLERS = 1_000;
 
-/** Requests that wait for the rules. Each of them holds a caller's connection or stream. */
+/** The most requests that may wait for the access rules. Each holds a caller's connection or stream. */
 const MAX_WAITING = 10_000;
 
-/** A caller of TCP sees little of its refusal, and one in audit mode nothing, so they are logged, once in this time. */
+/** The minimum time between logged refusals. TCP callers get no reason, and audited callers notice nothing. */
 const WARNING_INTERVAL_MS = 10_000;
 
 export interface AccessGateDependencies {
@@ -41,14 +41,14 @@ export interface AccessGateDependencies {
   readonly identity: MeshIdentity;
 }
 
-/** A request that passed, for as long as it is open. */
+/** An open request that passed the access check. */
 export interface Admitted {
   readonly exchange: Exchange;
-  /** The path and query for the program. */
+  /** The path and query to send to the local program. */
   readonly target: string;
-  /** Among the open ones. */
+  /** The position in the gate's array of open requests. */
   index: number;
-  /** When it was first found to be no longer allowed. */
+  /** When a review first found that the request is not allowed. */
   refusedAtMs: number | undefined;
 }
 
@@ -56,18 +56,18 @@ interface CallerRow extends CallerTraffic {
   allowed: number;
   refused: number;
   audited: number;
-  /** The rules that name this caller; `undefined` after a change. */
+  /** The cached access rules that match this caller; `undefined` after the rules change. */
   rules: readonly AccessRule[] | undefined;
 }
 
-/** Judges the requests for the local instances of one service, when they arrive and for as long as they are open. */
+/** Enforces the access rules on requests to one service's local instances, on arrival and while they are open. */
 export class AccessGate {
   readonly service: ServiceKey;
   readonly #deps: AccessGateDependencies;
-  /** `undefined` until the service's record is known: no request passes before that. */
+  /** `undefined` until the service's record arrives. No request is admitted before then. */
   #spec: AccessSpec | undefined;
   #json: string | undefined;
-  /** By identity, or by address without one. */
+  /** Counters per caller, keyed by identity, or by address for anonymous callers. */
   #rows = new Map<string, CallerRow>();
   /** Not a Set: its discarded tables would keep ended requests alive until a full collection. */
   readonly #open: Admitted[] = [];
@@ -92,7 +92,7 @@ export class AccessGate {
     return (this.#spec?.mode ?? this.#deps.identity.trust().mode) === "strict";
   }
 
-  /** Takes the rules from the service's record. A service without instances has no record, and keeps the last ones. */
+  /** Loads the rules from the service's record. Keeps the previous rules if the service has no instances. */
   update({ resources, set }: ServiceEntry): void {
     if (set.endpoints().length === 0) return;
     const json = resources?.find(({ kind }) => kind === ACCESS_KIND)?.spec ?? "{}";
@@ -110,7 +110,7 @@ export class AccessGate {
     for (const resume of [...this.#waiting]) resume();
   }
 
-  /** Calls `resume` once, when the rules are known or have not come in time. */
+  /** Calls `resume` once, when the access rules arrive or the wait times out. */
   whenReady(resume: () => void): void {
     if (this.#waiting.size >= MAX_WAITING) {
       resume();
@@ -125,7 +125,7 @@ export class AccessGate {
     this.#waiting.add(once);
   }
 
-  /** Call it when `isReady`, and `ended` after a request that was admitted. */
+  /** Checks access. Requires `isReady`. Call `ended` when an admitted request ends. */
   admit(exchange: Exchange): Admitted | { readonly refusal: string } {
     const row = this.#rowOf(exchange);
     const target = this.#judge(exchange, row);
@@ -159,8 +159,8 @@ export class AccessGate {
   }
 
   /**
-   * Breaks off what is not allowed any more: tunnels at once, and requests that still run after a grace period.
-   * Call it when trust changes, and each second.
+   * Aborts open traffic that has lost access: tunnels immediately, and requests after a grace period. Call this method
+   * every second and whenever the trust configuration changes.
    */
   review(): void {
     const nowMs = this.#deps.clock.nowMs();
@@ -179,7 +179,7 @@ export class AccessGate {
     }
   }
 
-  /** The callers since the last call, and those with open requests. Call `review` first, which notes the latter. */
+  /** Returns and resets the counts per caller. Call `review` first to include callers with open requests. */
   take(): ServiceTraffic[] {
     const callers = Array.from(this.#rows.values(), ({ rules: _, ...counts }) => counts);
     if (callers.length === 0) return [];

@@ -14,7 +14,7 @@ interface KeySources {
 
 /** The keys by which hashing policies and sticky splits recognise a client. */
 export class AffinityKeys {
-  /** Stands for local callers, whose loopback address is the same on every machine. */
+  /** Replaces the loopback address of local callers, which is the same on every machine. */
   machineAddress = "127.0.0.1";
   readonly #sources: KeySources;
 
@@ -39,7 +39,7 @@ export function keyInRequest(request: Pick<Exchange, "header" | "path">, field: 
   return field === "path" ? withoutQuery(request.path) : fieldOf(request, field);
 }
 
-/** A request without a key gets a random hash, which spreads such requests by weight. */
+/** Hashes an affinity key. An empty key gets a random hash, which spreads such requests by weight. */
 export function hashOfKey(key: string, random: Random): number {
   return key === "" ? Math.floor(random() * 2 ** 32) : hash32(key);
 }

@@ -8,7 +8,7 @@ import type { RequestPath } from "./request-path.ts";
 
 const MESH_HOST = new RegExp(`\\.${MESH_DOMAIN}\\.?$`, "i");
 
-/** Sends the requests of each public port to the rules of one Route, and nowhere else. */
+/** Creates the handlers of public ports. Each port sends its requests only to the rules of one Route. */
 export function edgeOf(path: RequestPath): Edge {
   return {
     trusts: (address) => address !== "" && path.trustedProxies.trusts(address),
@@ -38,7 +38,7 @@ function decideAtEdge(
   if (traffic === "tcp" || isForAnyHost === true) return refusal(405, "This is no proxy.");
   if (MESH_HOST.test(host)) return { ...refusal(404, "Not found."), reason: "NR" };
   const sent = withoutQuery(target);
-  // Otherwise `/public/../admin` would match a rule for `/public`.
+  // Without normalization, `/public/../admin` would match a rule for `/public`.
   const normal = normalPathWithSlashes(sent);
   if (normal === undefined) return refusal(400, "Bad request: the path is ambiguous.");
   const path = normal + target.slice(sent.length);

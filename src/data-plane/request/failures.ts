@@ -4,17 +4,17 @@ import type { ReasonFlag } from "../../ports/exchange.ts";
 import { upstreamAdvice } from "./refusals.ts";
 
 /**
- * Attempts of one request whose connects all fail. Each of them ejects an endpoint, so that later requests skip it. A backup or
- * a fallback comes after all other endpoints, so the limit only bounds the work of one request.
+ * The most failed connect attempts per request. Each failure ejects an endpoint, which later requests skip. Backups and
+ * fallbacks are tried after all other endpoints, so the limit only bounds the work of one request.
  */
 export const MAX_CONNECT_ATTEMPTS = 100;
 
-/** An error message describes the first attempts of its request. */
+/** The most attempts that an error message describes. */
 export const MAX_DESCRIBED_ATTEMPTS = 11;
 
 /**
- * An endpoint that has requests and answers none for this long may be gone: on open connections, nothing else shows it
- * before the first request times out.
+ * An endpoint that answers none of its pending requests for this long may be down. On open connections there is no
+ * other sign of failure until the first request times out.
  */
 export const MAX_SILENCE_MS = 2_000;
 
@@ -28,7 +28,7 @@ export const IDEMPOTENT: ReadonlySet<string> = new Set([
   "DELETE",
 ]);
 
-/** Ends that guarantee that the endpoint has not started to process the request. */
+/** Attempt results that guarantee that the endpoint has not started to process the request. */
 export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
   "connect-failed",
   "pool-full",
@@ -36,7 +36,7 @@ export const NOT_PROCESSED: ReadonlySet<AttemptEnd> = new Set([
   "refused",
 ]);
 
-/** Ends after which the endpoint's machine may be gone, or only slower than the client's patience. */
+/** Attempt results that may mean the endpoint's machine is down, or merely slower than the client's timeout. */
 export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
   "connect-failed",
   "pool-full",
@@ -44,7 +44,7 @@ export const MAYBE_DEAD: ReadonlySet<AttemptEnd> = new Set([
   "client-gone",
 ]);
 
-/** Every end without a complete response. */
+/** Every way in which an attempt can end without a complete response. */
 export type FailedEnd = Exclude<AttemptEnd, "responded">;
 
 interface Failure {
@@ -55,7 +55,7 @@ interface Failure {
   readonly advice: string;
 }
 
-/** Error responses by the end of the last attempt. */
+/** Error responses, keyed by how the last attempt ended. */
 export const FAILURES: Readonly<Record<FailedEnd, Failure>> = {
   "connect-failed": {
     status: 502,
@@ -136,7 +136,7 @@ interface Story {
   readonly outside: string | undefined;
 }
 
-/** For a request whose last attempt ended so. */
+/** Builds the error message for a request whose last attempt failed with `end`. */
 export function messageOf(
   end: FailedEnd,
   { attempts, history, outside }: Story,
@@ -151,7 +151,7 @@ export function messageOf(
   return `${status}: ${what}${tried}: ${history}. ${advice}`;
 }
 
-/** A rule's timeout replaces that of the settings. */
+/** Returns troubleshooting advice. For a timeout, names the rule that overrode the service's timeout, if any. */
 export function adviceFor(end: FailedEnd, decision: Decision | undefined): string {
   if (end !== "timed-out" || decision === undefined) return FAILURES[end].advice;
   const { name, handling } = decision.rule;

@@ -56,14 +56,14 @@ test.each<{ end: AttemptEnd; rejection: unknown[] | undefined }>([
   { end: "protocol-error", rejection: [502, "UP", undefined] },
   { end: "client-gone", rejection: undefined },
   { end: "truncated", rejection: undefined },
-])("after $end the caller sees $rejection, and nothing is tried again", ({ end, rejection }) => {
+])("an inbound attempt that ends with $end is rejected with $rejection and is not retried", ({ end, rejection }) => {
   const { send } = anInboundPath();
   const request = send();
   request.end(end);
   expect(request.rejections).toEqual(rejection === undefined ? [] : [rejection]);
 });
 
-test("callers limit the time, and what they ask for is counted until it ends", () => {
+test("the inbound path sets no timeout, and counts each request as in flight until it ends", () => {
   const { clock, lines, path, send } = anInboundPath();
   const requests = [send(), send(), send()];
   expect(requests[0]?.asked.timeoutMs).toBe(Number.POSITIVE_INFINITY);
@@ -82,7 +82,7 @@ test("callers limit the time, and what they ask for is counted until it ends", (
   ]);
 });
 
-test("requests above the limit go elsewhere, until others have ended", () => {
+test("inbound requests above the in-flight limit are rejected as not sent until a slot is free", () => {
   const { send } = anInboundPath();
   const requests = Array.from({ length: DEFAULT_MAX_IN_FLIGHT }, () => send());
   expect(send().rejections).toEqual([[503, "UO", "not-sent"]]);

@@ -45,27 +45,27 @@ export interface InboundPathOptions {
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly connectTimeoutMs: number;
-  /** Default: there are none. */
+  /** Returns a service's limits. Default: no limits. */
   readonly limitsOf?: (service: ServiceKey) => ServiceLimits | undefined;
   /** Proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustedProxies?: () => TrustedProxies;
-  /** Receives the causes of invalid responses. Default: they are not logged. */
+  /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
-  /** Writes spans of requests. Default: none are written. */
+  /** Records request spans. Default: no tracing. */
   readonly tracing?: Tracer | undefined;
 }
 
-/** Long, because callers have timeouts of their own, which break off a request here as well. */
+/** The timeout is long because callers have their own timeouts, which also abort the inbound request. */
 const IDLE_TIMEOUT_MS = 3_600_000;
 
 /**
- * Above this rate, responses within that time carry the same report. Writing and reading one costs a tenth of a request's
- * way, and none would be fresher when it arrives.
+ * Above this request rate, responses within `SAME_REPORT_MS` share one load report. Encoding and parsing a report costs
+ * a tenth of proxying a request, and a new report would be no fresher on arrival.
  */
 const BUSY_PER_SECOND = 1_000;
 const SAME_REPORT_MS = 2;
 
-/** Failures after which a caller may ask another instance. */
+/** Failures after which a caller may retry on another instance. */
 const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
   "connect-failed": "not-sent",
   "pool-full": "not-sent",
@@ -74,11 +74,11 @@ const SEEN_AS: { readonly [End in AttemptEnd]?: SeenFailure } = {
   reset: "broken",
 };
 
-/** An ordinary response, because a caller ejects an instance whose agent reports that a request was not sent. */
+/** The response to a shed request. It is not marked "not sent", because callers would eject the instance. */
 const SHED: OwnResponse = {
   status: 503,
   reason: "UO",
-  // It may reach the visitor of a gateway.
+  // The message names no internals, because it may reach a gateway's public clients.
   message: "503: the instance is overloaded. Retry later.",
   headers: [[REFUSED_BY, "overload"]],
   by: "overload",
@@ -87,13 +87,13 @@ const SHED: OwnResponse = {
 interface InboundEnd extends Pick<OwnResponse, "status" | "by"> {
   readonly reason: ReasonFlag | undefined;
   readonly durationMs?: number;
-  /** Until the response began. */
+  /** The time until the response began. */
   readonly latencyMs?: number;
 }
 
 /**
- * Hands requests from other machines to the program of one local instance, and reports its load, which no single client
- * knows. Timeouts, retries and the choice of another instance are left to the callers' agents.
+ * Forwards requests from other machines to one local instance's program, and reports the instance's total load, which
+ * no single client knows. The callers' agents handle timeouts, retries and failover.
  */
 export class InboundPath implements ExchangeHandler {
   readonly program: InboundInstance;
@@ -101,7 +101,7 @@ export class InboundPath implements ExchangeHandler {
   readonly clock: Clock;
   readonly accessLog: AccessLog;
   readonly served: ServedLoad;
-  /** For the control plane. */
+  /** Traffic counters that are reported to the control plane. */
   readonly counter = new ServedCounter();
   readonly tracing: Tracer | undefined;
   readonly invalidResponses: InvalidResponses;
@@ -113,8 +113,8 @@ export class InboundPath implements ExchangeHandler {
   #reportedAtMs = 0;
 
   /**
-   * @param program with one port: the one on which the program itself listens
-   * @param gate judges the callers. Default: all are allowed.
+   * @param program the instance, with only the port on which its program listens
+   * @param gate enforces the access rules. Default: all callers are allowed.
    */
   constructor(program: InboundInstance, options: InboundPathOptions, gate?: AccessGate) {
     const { clock, accessLog, connectTimeoutMs, tracing } = options;
@@ -145,14 +145,14 @@ export class InboundPath implements ExchangeHandler {
     this.#targets = targetsOf(this.program, host);
   }
 
-  /** Applies to the requests that begin from now on. */
+  /** Sets the connect timeout for subsequent requests. */
   setConnectTimeout(connectTimeoutMs: number): void {
     this.limits = { ...this.limits, connectTimeoutMs };
   }
 
   handle(exchange: Exchange): void {
     const gate = this.#gate;
-    // Through a tunnel to a port of HTTP, a caller could claim any identity.
+    // A tunnel to an HTTP port would let a caller claim any identity.
     if (exchange.traffic === "tcp" && this.#targets.http.protocol !== "tcp")
       exchange.reject(405, "BR", `This is the port of ${this.program.key}, and no proxy.`);
     else if (exchange.isShed) this.#respond(exchange, SHED);
@@ -221,7 +221,7 @@ export class InboundPath implements ExchangeHandler {
     exchange.attempt(target, this.limits, route, Number.POSITIVE_INFINITY, request);
   }
 
-  /** No host is known here, so that tunnels are refused. */
+  /** Always resolves with `undefined`, so that the inbound path refuses tunnels. */
   protocolOf(): Promise<undefined> {
     return Promise.resolve(undefined);
   }
@@ -253,7 +253,7 @@ export class InboundPath implements ExchangeHandler {
     });
   }
 
-  /** Shared by all requests. */
+  /** Returns the load report to attach to a response. All requests share this function. */
   readonly report = (status: number): ServedReport => {
     const nowMs = this.clock.nowMs();
     const last = this.#lastReport;
@@ -273,7 +273,7 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   const target = {
     address: { kind: isIP(host) === 0 ? "hostname" : "ip", value: host },
     port: port.port,
-    // No namespace is empty, so this is no other endpoint's key.
+    // Namespaces are never empty, so this key cannot collide with another endpoint's key.
     key: `/inbound/${program.key}/${host}/${program.sourceAddress ?? ""}`,
     sourceAddress: program.sourceAddress,
   } as const;
@@ -284,7 +284,7 @@ function targetsOf(program: InboundInstance, host: string): ProgramTargets {
   };
 }
 
-/** One request on its way to the program. */
+/** One inbound request that is being forwarded to the local program. */
 class InboundRequest implements AttemptListener {
   readonly wantsReport = false;
   readonly ownReport: (status: number) => ServedReport;
@@ -317,7 +317,7 @@ class InboundRequest implements AttemptListener {
     this.#trace?.attemptBegan(this.#path.program.instance.id, target, this.#served.startedAtMs);
   }
 
-  /** The caller reads it. */
+  /** Does nothing: load reports are read by the caller's agent. */
   reported(): void {}
 
   responseBegan(): void {

@@ -4,7 +4,7 @@ import { NO_LOCALITY, NO_METADATA } from "../../core/model/instance.ts";
 import type { InstanceId, RegistrationId, ServiceKey } from "../../core/model/names.ts";
 import { type ServiceSettings, UpstreamService } from "../upstream/upstream-service.ts";
 
-/** Programs use few hosts. Beyond this the oldest entry is dropped, which loses only its statistics. */
+/** The cache size; programs use few hosts. Evicting the oldest entry loses only its statistics. */
 const MAX_HOSTS = 200;
 
 const HTTP_PORT = 80;

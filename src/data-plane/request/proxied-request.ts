@@ -56,9 +56,9 @@ export interface ProxiedRequestContext extends SentContext {
   readonly ejections: Ejections;
   readonly keys: AffinityKeys;
   readonly invalidResponses: InvalidResponses;
-  /** Keeps clients at their endpoints, if the service's policy says so. */
+  /** Session affinity, used if the service's policy enables it. */
   readonly sessions: Sessions | undefined;
-  /** Writes spans of requests; `undefined` while that is off. */
+  /** Records request spans; `undefined` if tracing is off. */
   readonly tracing: Tracer | undefined;
   /** Called exactly once per request, at its end. */
   ended(): void;
@@ -68,9 +68,9 @@ const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 /** One request through the agent, with all of its attempts. */
 export class ProxiedRequest implements AttemptListener {
-  /** Its client is outside the mesh, so errors do not name instances and their addresses. */
+  /** Whether the client is outside the mesh. If so, errors omit instance names and addresses. */
   isPublic = false;
-  /** The service that the client named, once it is known. Requests to hosts outside the mesh have none, and do not count. */
+  /** The service that the client addressed, once resolved. Unset for hosts outside the mesh, which are not counted. */
   called: UpstreamService | undefined;
   readonly #context: ProxiedRequestContext;
   readonly #exchange: Exchange;
@@ -79,9 +79,9 @@ export class ProxiedRequest implements AttemptListener {
   readonly #trace: RequestTrace | undefined;
   #service: UpstreamService | undefined;
   #routing: RequestRouting<Exchange> | undefined;
-  /** Among which endpoints the attempt's was picked; `undefined` for all. */
+  /** The candidate endpoints for the current attempt; `undefined` means all endpoints. */
   #choice: EndpointChoice | undefined;
-  /** Of the response that was dropped for a retry; 0 otherwise. */
+  /** The status of the response that was dropped for a retry, or 0. */
   #droppedStatus = 0;
   #deadlineAtMs = 0;
   #attemptEndsAtMs = 0;
@@ -92,7 +92,7 @@ export class ProxiedRequest implements AttemptListener {
   /** When the response began, for attempts that report it. */
   #respondedAtMs: number | undefined;
   #firstByteAtMs: number | undefined;
-  /** By the agent beside the attempt's endpoint. */
+  /** Set if the endpoint's agent refused the current attempt. */
   #refusal: RequestResult | undefined;
   #connection: MeteredConnection | undefined;
   /** The attempt has been counted as a failure of its endpoint, although it has not ended. */
@@ -117,13 +117,13 @@ export class ProxiedRequest implements AttemptListener {
     if (this.#trace && route) this.#trace.service = serviceKey(route.namespace, route.service);
   }
 
-  /** Takes the decision of the service's rules, which may end the request before `start`. */
+  /** Stores the routing decision of the service's rules, which may end the request before `start`. */
   routed(routing: RequestRouting<Exchange>): void {
     this.#routing = routing;
     this.#service = routing.service;
   }
 
-  /** Starts the first attempt. @param nowMs saves reading the clock, which costs more than a pick. */
+  /** Starts the first attempt. @param nowMs avoids a clock read, which costs more than picking an endpoint. */
   start(service: UpstreamService, nowMs: number, routing?: RequestRouting<Exchange>): void {
     this.#service = service;
     this.#routing = routing;
@@ -184,7 +184,7 @@ export class ProxiedRequest implements AttemptListener {
     this.#service.answered(this.#load, this.#attemptAtMs, this.#context.clock.nowMs());
   }
 
-  /** A hanging instance never closes its side, so the end of the attempt would come late or never. */
+  /** Checks for a silent endpoint when the client closes, because a hanging instance may never end the attempt. */
   clientEnded(): void {
     const [service, load] = [this.#service, this.#load];
     if (service === undefined || load === undefined) return;
@@ -220,7 +220,7 @@ export class ProxiedRequest implements AttemptListener {
     if (service === undefined || load === undefined) return;
     const nowMs = this.#context.clock.nowMs();
     this.#trace?.attemptEnded(end, status, nowMs);
-    // Recorded before a retry, so that its pick takes it into account.
+    // The outcome is recorded before a retry, so that the retry's endpoint pick reflects it.
     const { traffic } = this.#exchange;
     const outcome = this.#outcomeOf(end, status, nowMs);
     const verdict = this.#verdictOn(service, load, end, status, outcome, nowMs);
@@ -255,7 +255,7 @@ export class ProxiedRequest implements AttemptListener {
   /** Ends the request with the response of a rule. */
   respond(response: OwnResponse): void {
     const { status, reason, by } = response;
-    // It names a rule or a limit of the mesh.
+    // Public clients get a generic message, because the original names a rule or a limit of the mesh.
     const message = this.isPublic && by ? publicMessage(status, reason) : response.message;
     this.#chooseErrorPage(status, reason);
     this.#exchange.respond({ ...response, message });
@@ -304,7 +304,7 @@ export class ProxiedRequest implements AttemptListener {
 
   #countClose({ stats }: UpstreamService, load: EndpointLoad, nowMs: number): void {
     if (this.#connection === undefined) return;
-    // To a relay, a connection that this process cuts looks like a reset by the instance.
+    // The relay cannot distinguish a connection that this process closed from a reset by the instance.
     const reason = this.#wasCut
       ? "mesh"
       : closeReasonOf(this.#connection, nowMs - (this.#firstByteAtMs ?? nowMs));
@@ -323,7 +323,7 @@ export class ProxiedRequest implements AttemptListener {
     return this.#routing?.decision.handling;
   }
 
-  /** Begins an attempt. Faults are injected into each, so that they meet its timeout and its retries. */
+  /** Begins an attempt. Faults are injected per attempt, so that attempt timeouts and retries apply to them. */
   #begin(former: UpstreamService, nowMs: number): void {
     const service = (this.#tried && this.#routing?.again(former, this.#tried, nowMs)) ?? former;
     const handling = this.#handling;
@@ -371,7 +371,7 @@ export class ProxiedRequest implements AttemptListener {
       this.fail(503, "UH", `503: ${why}.`);
       return;
     }
-    // Counted before connecting, so that concurrent picks see it.
+    // The attempt is counted before connecting, so that concurrent picks see the added load.
     this.#load = load;
     this.#attemptAtMs = nowMs;
     this.#respondedAtMs = undefined;
@@ -380,7 +380,7 @@ export class ProxiedRequest implements AttemptListener {
     service.begin(load, nowMs);
     this.#trace?.attemptBegan(load.endpoint.id, target, nowMs);
     const { traffic } = this.#exchange;
-    // A TCP connection tests its endpoint by itself.
+    // TCP needs no extra check, because each new connection already tests the endpoint.
     if (nowMs - load.heardAtMs > MAX_SILENCE_MS && traffic !== "tcp") {
       this.#context.ejections.suspected({ service, load, traffic });
     }
@@ -431,12 +431,12 @@ export class ProxiedRequest implements AttemptListener {
       : target;
   }
 
-  /** Each attempt picks anew, because health and load change. */
+  /** Picks an endpoint. Runs for every attempt, because health and load change. */
   #choose(service: UpstreamService, nowMs: number): EndpointLoad | undefined {
     const instance = this.#route?.destination?.instance;
     if (instance !== undefined) {
       const only = usableInstance(service, instance);
-      // The attempt counts for the version that the instance has, and not for the one that a split has drawn.
+      // Count the attempt for the pinned instance's version, not the version that the traffic split chose.
       if (only !== undefined) this.#routing?.keeps(only, nowMs);
       return only;
     }
@@ -474,7 +474,7 @@ export class ProxiedRequest implements AttemptListener {
     };
   }
 
-  /** Reports an attempt that may have failed because the endpoint's machine is gone. */
+  /** Ejects or checks an endpoint after a failure that suggests its machine is down. */
   #judge(
     suspect: Suspect,
     end: FailedEnd,
@@ -497,10 +497,10 @@ export class ProxiedRequest implements AttemptListener {
     this.#history += `${this.#history === "" ? "" : "; "}${where}: ${detail}`;
   }
 
-  /** @param refusal by the agent beside the endpoint, which a TCP client sees as a failed connection */
+  /** @param refusal set if the endpoint's agent refused, which a TCP client sees as a failed connection */
   #giveUp(end: FailedEnd, status: number, nowMs: number, refusal?: RequestResult): void {
     const failure = FAILURES[end];
-    // A connection that this agent closed on purpose has worked until then.
+    // A connection that this agent closed on purpose counts as a success.
     const wasCut = this.#connection !== undefined && this.#wasCut;
     if (failure.status === 0)
       return void this.#finish(status, failure.reason, nowMs, wasCut ? SUCCESS : undefined);
@@ -514,7 +514,7 @@ export class ProxiedRequest implements AttemptListener {
     );
   }
 
-  /** @param known the result, where it does not follow from the status */
+  /** @param known the result, if it cannot be derived from the status */
   #finish(
     status: number,
     reason: ReasonFlag | undefined,

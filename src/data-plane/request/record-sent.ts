@@ -15,17 +15,17 @@ export interface SentContext {
   readonly accessLog: AccessLog;
   /** Proxies whose X-Forwarded-For is trusted. */
   readonly trustedProxies: TrustedProxies;
-  /** The service that this process calls others as; `""` when it is not known. */
+  /** Returns the service name under which this process makes calls, or `""` if unknown. */
   readonly caller: () => string;
 }
 
 interface SentRequest {
   readonly status: number;
   readonly reason: ReasonFlag | undefined;
-  /** The result, where it does not follow from the status. */
+  /** The result, if it cannot be derived from the status. */
   readonly known: RequestResult | undefined;
   readonly route: RouteMatch | undefined;
-  /** Without it, the request is logged and not counted. */
+  /** The service that the client addressed. If `undefined`, the request is logged but not counted. */
   readonly called: UpstreamService | undefined;
   readonly chosen: UpstreamService | undefined;
   readonly decision: Decision | undefined;
@@ -33,7 +33,7 @@ interface SentRequest {
   readonly attempts: number;
   readonly isPublic: boolean;
   readonly durationMs: number;
-  /** Until the response began. */
+  /** The time until the response began. */
   readonly latencyMs: number;
 }
 
@@ -46,7 +46,7 @@ export function recordSent(context: SentContext, exchange: Exchange, sent: SentR
     operationOf(exchange.traffic, exchange.method, (decision ?? route ?? exchange).path);
   if (called !== undefined)
     countRequest({ called, chosen, decision, operation, endpointId, result, latencyMs });
-  // Any visitor can ask a public port for an unknown host, and hosts outside the mesh have a chosen service.
+  // Count unrouted requests, except those on public ports (anyone can send an unknown host) and to outside hosts.
   else if (chosen === undefined && (route !== undefined || !sent.isPublic))
     context.accessLog.unroutedCount += 1;
   const reason = sent.reason ?? flagOfRefusal(result);
@@ -65,7 +65,7 @@ export function recordSent(context: SentContext, exchange: Exchange, sent: SentR
   });
 }
 
-/** For a refusal by the agent beside the instance. */
+/** Returns the access log flag for a request that the instance's agent refused. */
 function flagOfRefusal({ outcome, cause }: RequestResult): ReasonFlag | undefined {
   if (outcome !== "refused") return undefined;
   return cause === "access" ? "AD" : "RL";

@@ -6,7 +6,7 @@ import { hostName } from "../../core/routing/request-match.ts";
 import type { NamedService } from "../../core/routing/upstream.ts";
 import type { Exchange, OwnResponse, ReasonFlag } from "../../ports/exchange.ts";
 
-/** The message that the client of an inbound request gets, which may have come through a gateway. */
+/** Returns the error message for an inbound request. Requests that came through a gateway get a generic message. */
 export function messageFor(
   exchange: Exchange,
   { status, reason, message }: Pick<OwnResponse, "status" | "reason" | "message">,
@@ -21,13 +21,13 @@ export function unrouted(
   isAtLocalPort: boolean,
 ): [status: number, ReasonFlag, message: string] {
   const { host, path, isForAnyHost } = exchange;
-  // Not 404, which a program would take for the answer of the host that it asked.
+  // Not 404, which the program would mistake for a response from the requested host.
   if (isForAnyHost === true && !isAtLocalPort) return [502, "NR", outsideMesh(host)];
   if (isAtLocalPort || isRefusedHost(routes, host, path)) return [403, "BR", foreignHost(host)];
   return [404, "NR", noRoute(exchange)];
 }
 
-/** For a host outside the mesh that cannot be reached, and may have been meant as a service. */
+/** Returns advice for an unreachable host outside the mesh, in case the caller meant a service. */
 export function upstreamAdvice(host: string): string {
   const name = hostName(host);
   const address = `${name}:${portOf(host) ?? 80}`;
@@ -54,7 +54,7 @@ function noRoute({ host, path }: Exchange): string {
   );
 }
 
-/** Protects against web pages that point their own domain at this agent. */
+/** The error message for a disallowed Host, which guards against DNS rebinding by web pages. */
 function foreignHost(host: string): string {
   const name = withoutPort(host);
   return (
@@ -63,7 +63,7 @@ function foreignHost(host: string): string {
   );
 }
 
-/** The agent connects to instances only, so that its clients cannot reach the rest of the network through it. */
+/** The error message for a non-mesh host. The agent connects only to instances, so it is not an open proxy. */
 function outsideMesh(host: string): string {
   const name = withoutPort(host);
   return (
@@ -83,6 +83,6 @@ export function unknownService({ namespace, service }: NamedService, waitedMs: n
   );
 }
 
-/** For a request that admission control has shed. */
+/** The error message for a request that admission control has shed. */
 export const OVERLOADED =
   "503: this proxy is overloaded. Retry later, or give the proxy more CPU with --workers.";

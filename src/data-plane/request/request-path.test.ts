@@ -31,10 +31,10 @@ const SETTINGS: ServiceSettings = {
   maxConnectionsPerEndpoint: 4,
 };
 
-/** No endpoint that was ejected returns. */
+/** A prober that always fails, so ejected endpoints stay ejected. */
 const DEAD = { probe: async () => ({ ok: false, detail: "no answer" }) };
 
-/** Ends each attempt as scripted, and repeats the last end. */
+/** Ends each attempt with the next scripted result, and repeats the last result. */
 class ScriptedExchange implements Exchange {
   readonly traffic = "http";
   host = "orders.weir";
@@ -125,7 +125,7 @@ test.each<{ ends: AttemptEnd[]; method: string; attempts: number; status: number
   { ends: ["client-slow"], method: "POST", attempts: 1, status: 408 },
   { ends: ["client-gone"], method: "GET", attempts: 1, status: undefined },
   { ends: ["truncated"], method: "GET", attempts: 1, status: undefined },
-])("$method that ends $ends takes $attempts attempts and answers $status", (expected) => {
+])("a $method request with attempt results $ends makes $attempts attempts and gets error status $status", (expected) => {
   const { path, service } = pathTo(4);
   const exchange = new ScriptedExchange(expected.ends, expected.method);
   path.handle(exchange);
@@ -151,7 +151,7 @@ test("a request whose body cannot be replayed is not retried", () => {
   expect(exchange.targets).toHaveLength(1);
 });
 
-test("attempts share one deadline", () => {
+test("all attempts of a request share one deadline", () => {
   const { path, clock } = pathTo(4);
   const exchange = new ScriptedExchange(["connect-failed"]);
   exchange.onAttempt = () => clock.advance(600);
@@ -159,7 +159,7 @@ test("attempts share one deadline", () => {
   expect(exchange.timeouts).toEqual([1_000, 400]);
 });
 
-test("retries stop when the budget is used up", () => {
+test("retries stop when the retry budget is exhausted", () => {
   const retryBudget = { percent: 50, minPerSecond: 0, ttlMs: 10_000 };
   const { path, service } = pathTo(4, { retryBudget });
   for (let i = 0; i < 10; i++) path.handle(new ScriptedExchange(["reset"]));
@@ -176,7 +176,7 @@ test("a retry after a failed connect costs no budget", () => {
   expect(service.stats.retriesRefused).toBe(0);
 });
 
-test("a service without endpoints is a 503 that explains why", () => {
+test("a request to a service without endpoints gets a 503 that names the service", () => {
   const { path, service } = pathTo(0);
   const exchange = new ScriptedExchange([]);
   path.handle(exchange);
@@ -185,14 +185,14 @@ test("a service without endpoints is a 503 that explains why", () => {
   expect(service.stats.unavailable).toBe(1);
 });
 
-test("an unknown port name is a 503 that lists the existing ones", () => {
+test("a request for an unknown port name gets a 503 that lists the existing ports", () => {
   const { path } = pathTo(1, { port: "grpc" });
   const exchange = new ScriptedExchange([]);
   path.handle(exchange);
   expect(exchange.rejected?.message).toContain('no port "grpc", only: http');
 });
 
-test("a request waits for its service, and gets a 503 when no answer comes", async () => {
+test("a request waits for the service lookup, and gets a 503 if the lookup times out", async () => {
   const { build, service } = pathTo(1);
   const known = new ScriptedExchange(["responded"]);
   const never = new ScriptedExchange(["responded"]);
@@ -209,7 +209,7 @@ test.each([
   { hashOn: "header:X-User", trusted: [], differs: true },
   { hashOn: "cookie:session", trusted: [], differs: true },
   { hashOn: "cookie:other", trusted: [], differs: true },
-])("source_hash on $hashOn behind $trusted spreads requests: $differs", (expected) => {
+])("source_hash on $hashOn with trusted proxies $trusted spreads requests: $differs", (expected) => {
   const { build } = pathTo(16, { policy: "source_hash", hashOn: expected.hashOn });
   const path = build({ trustedProxies: new TrustedProxies(expected.trusted) });
   const targets = Array.from({ length: 20 }, (_, i) => {
@@ -225,7 +225,7 @@ test.each([
   expect(new Set(targets).size > 1).toBe(expected.differs);
 });
 
-test("source_hash takes a caller on loopback for its machine", () => {
+test("source_hash uses the machine's address for a loopback caller", () => {
   const path = pathTo(16, { policy: "source_hash" }).build({});
   const targetOf = (clientAddress: string) => {
     const exchange = Object.assign(new ScriptedExchange(["responded"]), { clientAddress });
@@ -245,7 +245,7 @@ class HangingExchange extends ScriptedExchange {
   }
 }
 
-test("a service that hangs takes half of the room, and leaves the rest to others", () => {
+test("a hanging service uses at most half of the in-flight limit, so other services stay reachable", () => {
   const hanging = new UpstreamService(serviceKey("default", "hangs"), SETTINGS);
   const healthy = new UpstreamService(serviceKey("default", "orders"), SETTINGS);
   for (const service of [hanging, healthy]) service.update([endpointAt("o-1", 80)]);
@@ -266,7 +266,7 @@ test("a service that hangs takes half of the room, and leaves the rest to others
   expect(path.inFlight).toBe(50);
 });
 
-test("an endpoint that answers none of its requests is checked, and gets no more when it is gone", async () => {
+test("an endpoint that answers no requests is probed, and ejected if the probe fails", async () => {
   const { path, service, clock } = pathTo(2);
   const hanging = new HangingExchange([]);
   path.handle(hanging);
@@ -340,7 +340,7 @@ test.each([
   },
 );
 
-test("a deadline that an overloaded caller misses spares the instance, but rollouts see a failed request", () => {
+test("a timeout caused by an overloaded caller does not count against the instance, but counts as a failure for rollouts", () => {
   const { path, service } = pathTo(1);
   path.handle(Object.assign(new ScriptedExchange(["timed-out"]), { isDelayed: true }));
   expect(service.stats).toMatchObject({ failed: 0, cancelled: 1 });

@@ -40,7 +40,7 @@ import type { UndeclaredNames } from "./undeclared-names.ts";
 
 /** Finds services by name. */
 export interface ServiceLookup extends RoutedServices {
-  /** Subscribes if needed. Resolves with `undefined` when no answer comes in time. */
+  /** Waits for a service's endpoints, subscribing if needed. Resolves with `undefined` on timeout. */
   waitFor(
     namespace: string,
     service: string,
@@ -63,21 +63,21 @@ export interface RequestPathOptions {
   readonly routes: RouteTable;
   readonly accessLog: AccessLog;
   readonly ejections: Ejections;
-  /** The service that this process calls others as, for rules that match by caller. Default: none. */
+  /** Returns the service name under which this process makes calls, for rules that match by caller. Default: none. */
   readonly caller?: () => string;
   /** Limit for the whole agent, including requests that wait. Default: 10,000. */
   readonly maxInFlight?: number;
   /** Proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustedProxies?: TrustedProxies;
-  /** Keeps clients at their endpoints. Default: policies with sessions balance without them. */
+  /** Session affinity. Default: policies balance without sessions. */
   readonly sessions?: Sessions | undefined;
-  /** Receives the causes of invalid responses. Default: they are not logged. */
+  /** Logs the causes of invalid responses. Default: no logging. */
   readonly log?: Log | undefined;
-  /** Writes spans of requests. Default: none are written. */
+  /** Records request spans. Default: no tracing. */
   readonly tracing?: Tracer | undefined;
   /** Forwards requests of local programs to hosts outside the mesh. Default: such requests are rejected. */
   readonly outside?: OutsideHosts | undefined;
-  /** Finds the services among such hosts. Default: none is one. */
+  /** Detects host names that are mesh services although no setting declares them. Default: no detection. */
   readonly undeclared?: UndeclaredNames | undefined;
   /** Default: no filters are applied, and guarded rules fail. */
   readonly filters?: FilterOptions | undefined;
@@ -87,8 +87,8 @@ export interface RequestPathOptions {
 const THIS_MACHINE = new TrustedProxies(["127.0.0.0/8", "::1/128"]);
 
 /**
- * Takes each request through the agent: finds its route and its service, and applies the limit of requests in
- * flight. `ProxiedRequest` does the rest: it picks an endpoint, sends, records the outcome and retries.
+ * The entry point for outbound requests: finds the route and service, and enforces the in-flight limit.
+ * `ProxiedRequest` then picks an endpoint, sends, records the outcome and retries.
  */
 export class RequestPath implements ExchangeHandler, ProxiedRequestContext, RuledContext {
   readonly clock: Clock;
@@ -127,7 +127,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     const stickyKey = (exchange: Exchange, field: string): string =>
       this.keys.keyOf(exchange, field as HashOn);
     const filters = options.filters && this.#filterChain(options.filters);
-    // A filter's own request meets none, so that no filter can wait for itself.
+    // Requests made by filters bypass filters, so that a filter cannot wait for itself.
     const appliesFilters = filters && (({ isOwn }: Exchange) => isOwn !== true);
     const takesCookies = ({ traffic, isOwn }: Exchange): boolean => traffic === "http" && !isOwn;
     const router = new Router({ table, random, caller, stickyKey, appliesFilters, takesCookies });
@@ -175,7 +175,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     else request.fail(...unrouted(this.#routes, exchange, isAtLocalPort));
   }
 
-  /** For a host that no setting names. */
+  /** Handles an unconfigured host: routes by name if the host is a service, or else forwards outside the mesh. */
   #leave(exchange: Exchange, isService: boolean): void {
     const { host, path } = exchange;
     const outside = isService ? undefined : this.#outside?.get(host);
@@ -190,12 +190,12 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     else request.fail(503, "UO", `Too many requests to ${host} are in flight: retry later.`);
   }
 
-  /** The Route of a public port, which also shapes the responses that a gateway gives before routing. */
+  /** Returns a public port's Route rules, which also apply to responses that a gateway sends before routing. */
   rulesOf({ namespace, service }: NamedService): UpstreamService["rules"] {
     return this.#table.lookup(namespace, service)?.rules;
   }
 
-  /** For a public port, whose requests go only where a rule of the route's service sends them. @param route or the response */
+  /** Handles a request on a public port, where only the Route's rules forward. @param route or a direct response */
   handleAtEdge(exchange: Exchange, route: RouteMatch | OwnResponse): void {
     const nowMs = this.clock.nowMs();
     this.#inFlight += 1;
@@ -211,10 +211,10 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   }
 
   #enter(request: ProxiedRequest, exchange: Exchange, route: RouteMatch, nowMs: number): void {
-    // Unknown services are subscribed to on their first request, so only that one waits.
+    // The first request to an unknown service subscribes to it, so later requests do not wait.
     const service = this.#table.lookup(route.namespace, route.service);
 
-    // Checked before waiting, because waiting requests use memory as well.
+    // The in-flight limit is checked before waiting, because waiting requests also use memory.
     const ownInFlight = service === undefined ? this.#waiting : service.stats.inFlight;
     if (exchange.isShed || !this.#hasRoom(ownInFlight)) {
       request.called = service;
@@ -277,7 +277,7 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
     return matchHost(this.#routes, host) === undefined && this.#undeclared?.hasLeft(host) === true;
   }
 
-  /** Checked before path prefixes, which apply to requests to the agent itself and not to those through it. */
+  /** Whether a request may leave the mesh. Precedes path prefixes, which do not apply to forward-proxy requests. */
   #mayLeave({ host, clientAddress }: Exchange): boolean {
     if (this.#outside === undefined || matchHost(this.#routes, host) !== undefined) return false;
     return THIS_MACHINE.trusts(clientAddress);
@@ -288,8 +288,8 @@ export class RequestPath implements ExchangeHandler, ProxiedRequestContext, Rule
   }
 
   /**
-   * A service may have as many requests in flight as the agent has free slots. So one that hangs takes at most
-   * half of them, the next one a quarter, and there is always room for others.
+   * A service may have as many requests in flight as the agent has free slots. A hanging service therefore uses at most
+   * half of the slots, a second uses a quarter, and other services always have room.
    * Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches, 1998.
    */
   #hasRoom(ownInFlight: number): boolean {

@@ -10,7 +10,7 @@ import { selectsWithoutRollout } from "../../core/routing/split.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 import type { Router } from "./router.ts";
 
-/** What the rules of a service decided for one request. Requests to services without rules have none. */
+/** The routing decision for one request. Exists only for requests to services that have rules. */
 export class RequestRouting<Request extends RouteRequest> {
   decision: Decision;
   readonly #router: Router<Request>;
