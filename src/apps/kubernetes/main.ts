@@ -11,7 +11,7 @@ import type { Injection } from "./injection/core/inject.ts";
 import { openWebhook } from "./injection/main.ts";
 import { startController } from "./start.ts";
 
-/** A controller is often installed together with its control plane. */
+/** How long to retry joining the mesh. The controller is often installed together with its control plane. */
 const JOIN_PATIENCE_MS = 60_000;
 
 export interface RunningController {
@@ -23,8 +23,8 @@ export interface RunningController {
 
 /**
  * Starts `weir kubernetes`.
- * @param whyUnusable judges the settings of the agents that it adds
- * @throws MeshError when files cannot be used, a port is taken, or the join fails
+ * @param whyUnusable validates the settings of injected agents
+ * @throws MeshError when files cannot be used, a port is in use, or the join fails
  */
 export async function runController(
   config: ControllerConfig,

@@ -6,12 +6,12 @@ import { startGateways } from "./gateways/start.ts";
 import { startServices } from "./services/start.ts";
 
 export interface Controller {
-  /** Of its admin port. */
+  /** The routes of the controller's admin port. */
   readonly pages: PlainRoutes;
   stop(): Promise<void>;
 }
 
-/** Starts the parts that the settings ask for. They connect by themselves, again and again. */
+/** Starts the configured parts of the controller. Each part connects and reconnects on its own. */
 export function startController(
   config: ControllerConfig,
   deps: ControllerDependencies,

@@ -12,7 +12,7 @@ import type { ControlPlaneOfPods } from "./core/pod-access.ts";
 import { startWebhook } from "./io/webhook.ts";
 import type { InjectionSettings } from "./settings.ts";
 
-/** For the reviews in flight; each takes a millisecond. */
+/** The time allowed at shutdown for admission reviews in flight. A review takes about 1 ms. */
 const STOP_GRACE_MS = 200;
 
 interface WebhookDependencies
@@ -22,7 +22,11 @@ interface WebhookDependencies
   readonly ofPods: () => ControlPlaneOfPods;
 }
 
-/** Opens the webhook, if the settings ask for it. @returns closes it. @throws MeshError */
+/**
+ * Starts the webhook if it is configured.
+ * @returns a function that stops the webhook
+ * @throws MeshError
+ */
 export async function openWebhook(
   settings: InjectionSettings,
   { ofPods, whyUnusable, ...deps }: WebhookDependencies,

@@ -13,7 +13,7 @@ const quantities = z.record(
   z.coerce.string().regex(QUANTITY, { error: "must be a quantity, like 100m or 128Mi" }),
 );
 
-/** A text that holds a map. */
+/** Parses container resource requests and limits from a YAML string. */
 const resources = z
   .string()
   .transform((text): unknown => {
@@ -22,7 +22,7 @@ const resources = z
   })
   .pipe(z.strictObject({ requests: quantities.optional(), limits: quantities.optional() }));
 
-/** What the webhook and `weir inject` are told about the agents that they add. */
+/** The settings for injected agents, shared by the webhook and `weir inject`. */
 export const agentShape = {
   agentResources: setting(
     resources.optional(),

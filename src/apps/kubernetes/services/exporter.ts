@@ -7,12 +7,12 @@ import { ServiceWriter } from "./service-writer.ts";
 import type { OwnSlice, Sides } from "./sides.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
-/** Gives selected Services the instances that run outside Kubernetes. */
+/** Adds instances that run outside Kubernetes to the endpoints of selected Services. */
 export class Exporter {
   readonly #sides: Sides;
   readonly #services: ServiceWriter;
   readonly #slices = new Map<ServiceKey, SliceWriter>();
-  /** Of selected services that a settled control plane has listed. */
+  /** The non-Kubernetes endpoints of each selected service, as listed by a settled control plane. */
   readonly #endpoints = new Map<ServiceKey, readonly Endpoint[]>();
   readonly #unresolved = new Map<ServiceKey, readonly string[]>();
   readonly #hosts: HostAddresses;
@@ -48,7 +48,7 @@ export class Exporter {
     return new Map(writers.flatMap(({ copy }) => [...copy.problems]));
   }
 
-  /** What keeps instances of selected services out of Kubernetes. */
+  /** Yields the reasons why instances of selected services are not exported. */
   *problems(): Generator<[service: string, problem: string]> {
     yield* this.#services.problems();
     for (const [key, { wanted }] of this.#slices)
@@ -80,7 +80,7 @@ export class Exporter {
     void this.#slices.get((slice ?? former)?.service as ServiceKey)?.copy.work();
   }
 
-  /** Compares everything, and does what is due. */
+  /** Compares all Services and slices with the desired state, and performs the writes that are due. */
   work(): void {
     void this.#services.copy.work();
     for (const [key, { copy, present }] of this.#slices) {
@@ -103,7 +103,7 @@ export class Exporter {
     return this.#exported(key) !== undefined || this.#services.selects(key);
   }
 
-  /** An old copy of either side is no reason to undo the work of another controller. */
+  /** Writes need current caches of Kubernetes and Weir: stale data could undo another controller's work. */
   #mayWrite(): boolean {
     const { cluster, mesh } = this.#sides;
     const isCurrent = !cluster.services.problem && !cluster.ownSlices.problem;
@@ -131,7 +131,7 @@ export class Exporter {
     const writer = this.#writerOf(key);
     if (endpoints === undefined) return;
     const wanted = exportedSlices(key, service, endpoints, (host) => hosts.get(host));
-    // DNS that is away must not empty a list either.
+    // A DNS outage must not remove all of the Service's endpoints.
     const isBlind = names.some((host) => hosts.get(host) === undefined);
     if (isBlind && wanted.slices.size === 0) this.#unresolved.set(key, wanted.problems);
     else writer.want(wanted);

@@ -12,20 +12,20 @@ import { contentOf, isTerminating } from "./core/imported-instance.ts";
 import type { KnownPod, KnownSlice } from "./core/objects.ts";
 import { FRESH_MS, type Sides } from "./sides.ts";
 
-/** Registers the endpoints of selected Services in Weir, and removes what controllers of this cluster registered for no reason. */
+/** Registers the endpoints of selected Services in Weir, and deregisters this cluster's obsolete instances. */
 export class Importer {
   readonly plan: ImportPlan;
   readonly #sides: Sides;
   readonly #copy: OneWayCopy;
-  /** What controllers of this cluster have registered: by service and id, and as contents by entry name. */
+  /** The instances that this cluster's controllers have registered, by service and id. */
   readonly #registered = new Map<ServiceKey, Map<string, Endpoint>>();
   readonly #contents = new Map<string, string>();
-  /** The lists that those were taken from. */
+  /** The last endpoint list processed for each service. */
   readonly #seen = new Map<ServiceKey, readonly Endpoint[]>();
   #required: ReadonlySet<string> | undefined;
   #isStopped = false;
 
-  /** @param required see `require`; until it is known, what is imported stays so */
+  /** @param required see `require`. While it is `undefined`, Services that are already imported stay imported. */
   constructor(sides: Sides, required: ReadonlySet<string> | undefined) {
     const { cluster, mesh, deps } = sides;
     this.#sides = sides;
@@ -57,7 +57,7 @@ export class Importer {
     return this.#copy.problems;
   }
 
-  /** Imports these Services although they lack the label. */
+  /** Imports these Services even without the import label. */
   require(services: ReadonlySet<string>): void {
     const former = new Set((this.#required ?? this.#registered).keys());
     this.#required = services;
@@ -89,17 +89,17 @@ export class Importer {
     void this.#copy.work("known");
   }
 
-  /** Registers again what the control plane has forgotten, even while Kubernetes is out of reach. */
+  /** Re-registers an instance that the control plane has lost, even while Kubernetes is unreachable. */
   restore({ namespace, service, instanceId }: LeaseName): Promise<void> {
     return this.#register(entryName(`${namespace}/${service}`, instanceId));
   }
 
-  /** Repeats at once what failed. */
+  /** Retries failed writes immediately. */
   retry(): void {
     this.#copy.retry();
   }
 
-  /** Compares everything, and does what is due. */
+  /** Compares all registered instances with the plan, and performs the writes that are due. */
   work(): void {
     this.plan.endWaits(this.#nowMs);
     void this.#copy.work();
@@ -113,7 +113,7 @@ export class Importer {
     return this.#sides.deps.clock.nowMs();
   }
 
-  /** An old copy of Kubernetes is no reason to undo the work of another controller. */
+  /** Writes need a current cache of Kubernetes: stale data could undo another controller's work. */
   #mayWrite(): boolean {
     const { cluster, mesh } = this.#sides;
     const isCurrent = !cluster.services.problem && !cluster.slices.problem;
@@ -155,7 +155,7 @@ export class Importer {
     const { api } = this.#sides.mesh;
     const former = this.#find(entry);
     const isSamePlace = former?.endpoint.address.value === instance.address.value;
-    // A pod with the name and address of one that ended inherits its registration, and must not inherit its drain.
+    // A pod that reuses a terminated pod's name and address inherits its registration, so clear the drain.
     if (isSamePlace && isTerminating(former.endpoint) && !isTerminating(instance))
       await api.registry.undrain({ lease: former.lease }).catch(unlessGone);
     const { registrationId } = await registerCopy(api, instance);

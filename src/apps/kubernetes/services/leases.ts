@@ -7,7 +7,7 @@ import { repeat } from "../../../timing/repeat.ts";
 import type { ControllerDependencies } from "../controller-part.ts";
 import type { MeshSide } from "./sides.ts";
 
-/** A fifth of the lease. */
+/** The renewal interval: a fifth of the lease duration. */
 const RENEW_MS = 60_000;
 
 export interface LeaseOptions {
@@ -32,19 +32,19 @@ export class Leases {
     this.#cancel = repeat(clock, RENEW_MS, () => this.expire());
   }
 
-  /** Makes every lease due: after a connection, the replica may have forgotten them. */
+  /** Marks all leases as due for renewal. After a reconnect, the replica may have lost them. */
   expire(): void {
     this.#renewed.clear();
   }
 
-  /** Renews the services that are due. One that fails stays due. */
+  /** Renews the leases that are due, service by service. A failed renewal is retried at the next call. */
   async work(): Promise<void> {
     const { mesh, restore } = this.#options;
     if (this.#isAtWork) return;
     this.#isAtWork = true;
     for (const { key, set, isComplete } of mesh.services.entries()) {
       if (this.#renewed.has(key) || !mesh.isConnected) continue;
-      // A controller that starts while the API server is away does not know its cluster yet, and keeps those of all.
+      // If the API server has been down since startup, the cluster name is unknown: renew all clusters' leases.
       const name = this.#options.clusterName();
       const own = set.endpoints().filter(({ metadata }) => {
         const cluster = metadata.get(CLUSTER_KEY);

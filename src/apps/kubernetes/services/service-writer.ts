@@ -7,7 +7,7 @@ import { createdPorts, createdService, isSelected } from "./core/created-service
 import { EXPORT_LABEL, type KnownService, type KubernetesPort } from "./core/objects.ts";
 import type { Sides } from "./sides.ts";
 
-/** Creates the Services that the setting `exportServices` asks for, and deletes created ones that it no longer names. */
+/** Creates the Services that `exportServices` selects, and deletes created Services that it does not select. */
 export class ServiceWriter {
   readonly copy: OneWayCopy;
   readonly #sides: Sides;
@@ -16,7 +16,7 @@ export class ServiceWriter {
   readonly #wanted = new Map<string, readonly KubernetesPort[]>();
   readonly #taken = new Set<string>();
 
-  /** @param mayWrite whether both copies are current */
+  /** @param mayWrite whether the caches of Kubernetes and Weir are both current */
   constructor(sides: Sides, patterns: readonly string[], mayWrite: () => boolean) {
     const { clock, log } = sides.deps;
     this.#sides = sides;
@@ -28,7 +28,7 @@ export class ServiceWriter {
       write: (key: string) => this.#write(key as ServiceKey),
       remove: (key: string) => this.#remove(key as ServiceKey),
     };
-    // Always patient: a deletion loses the cluster IP, and a controller with the former settings may still run.
+    // Always delay deletions: they lose the cluster IP, and a controller with old settings may still be running.
     this.copy = new OneWayCopy(target, new OneWayMirror(), clock, log);
   }
 
@@ -36,7 +36,7 @@ export class ServiceWriter {
     return isSelected(this.#patterns, key);
   }
 
-  /** After a change of the Service, or of the instances outside Kubernetes. */
+  /** Recomputes the desired Service after the Service or its non-Kubernetes instances have changed. */
   update(key: ServiceKey, endpoints: readonly Endpoint[]): void {
     const service = this.#service(key);
     if (service?.isCreated) this.#present.set(key, namesOf(service.ports));
@@ -61,7 +61,7 @@ export class ServiceWriter {
     return this.#sides.cluster.services.objects.get(key);
   }
 
-  /** Neither call can overwrite what this controller has not seen. */
+  /** Creates or patches the Service. Both requests fail if the Service was changed concurrently. */
   async #write(key: ServiceKey): Promise<void> {
     const { kubernetes } = this.#sides.deps;
     const [service, ports] = [this.#service(key), this.#wanted.get(key)];

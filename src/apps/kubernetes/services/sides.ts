@@ -23,7 +23,7 @@ import {
   type SliceObject,
 } from "./core/objects.ts";
 
-/** What the controller keeps of a slice that a controller wrote. */
+/** The cached fields of an EndpointSlice that a Weir controller wrote. */
 export interface OwnSlice {
   readonly service: ServiceKey;
   readonly name: string;
@@ -32,13 +32,13 @@ export interface OwnSlice {
 
 type Change<Kept> = (key: string, kept: Kept | undefined, former: Kept | undefined) => void;
 
-/** Changes in Kubernetes. */
+/** Receives changes to Kubernetes objects. */
 export interface ClusterListener {
   readonly service: Change<KnownService>;
   readonly pod: Change<KnownPod>;
   readonly slice: Change<KnownSlice>;
   readonly ownSlice: Change<OwnSlice>;
-  /** One kind has been listed: at the start, or after a gap. */
+  /** Called when a resource kind has been listed: at startup, or after a gap in the watch. */
   listed(): void;
 }
 
@@ -67,7 +67,7 @@ export class ClusterSide {
     });
   }
 
-  /** Each watch, with the kind that it follows. */
+  /** All watches, each with the plural name of its resource kind. */
   get watches(): readonly (readonly [plural: string, FollowedObjects<unknown>])[] {
     const { services, pods, slices, ownSlices } = this;
     const ofSlices = [slices, ownSlices].map((one) => [SLICE.plural, one] as const);
@@ -84,13 +84,13 @@ export class ClusterSide {
   }
 }
 
-/** Changes in Weir. */
+/** Receives changes to Weir services, and connection events. */
 export interface MeshListener {
   service(service: CachedService): void;
   connected(): void;
 }
 
-/** The controller's copy of all Weir services, and its way to change them. */
+/** The controller's cache of all Weir services, and the API client that changes them. */
 export class MeshSide {
   readonly services: EndpointCache;
   readonly watch: EndpointWatch;
@@ -116,7 +116,7 @@ export class MeshSide {
     return api;
   }
 
-  /** Makes sure that an update for this service comes, even if it does not exist. */
+  /** Ensures that an update arrives for this service, even if the service does not exist. */
   expect(key: ServiceKey): void {
     if (this.services.entry(key) !== undefined) return;
     this.services.expect(key);
@@ -129,7 +129,7 @@ export class MeshSide {
   }
 }
 
-/** What both directions work with, once Kubernetes has been listed. */
+/** The state shared by the importer and the exporter, available once Kubernetes has been listed. */
 export interface Sides {
   readonly clusterName: string;
   readonly cluster: ClusterSide;
@@ -137,7 +137,10 @@ export interface Sides {
   readonly deps: ControllerDependencies;
 }
 
-/** A watch is known to be dead after 25 s. For less than that after its start, a controller trusts its lists over leftovers. */
+/**
+ * How long after startup the controller trusts its lists enough to remove leftover objects without delay. Shorter than
+ * the 25 s needed to detect a dead watch.
+ */
 export const FRESH_MS = 10_000;
 
 function ownSlice(slice: SliceObject): OwnSlice {

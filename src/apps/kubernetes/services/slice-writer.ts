@@ -5,14 +5,14 @@ import { type ExportedSlices, sliceContent } from "./core/exported-slices.ts";
 import { SLICE } from "./core/objects.ts";
 import { FRESH_MS, type Sides } from "./sides.ts";
 
-/** Keeps the controller's slices of one Service as they should be. */
+/** Reconciles the EndpointSlices that the controller writes for one Service. */
 export class SliceWriter {
   /** The contents of the slices that exist, by name. */
   readonly present = new Map<string, string>();
   readonly copy: OneWayCopy;
   #wanted: ExportedSlices | undefined;
 
-  /** @param mayWrite whether both copies are current */
+  /** @param mayWrite whether the caches of Kubernetes and Weir are both current */
   constructor(key: ServiceKey, { deps }: Sides, mayWrite: () => boolean) {
     const { kubernetes, clock, log } = deps;
     const { namespace } = splitServiceKey(key);
@@ -23,7 +23,7 @@ export class SliceWriter {
     const remove = async (name: string): Promise<void> => {
       const wanted = [...(this.#wanted?.slices.keys() ?? [])];
       if (wanted.includes(name)) return;
-      // Its endpoints may be moving to the slice that failed.
+      // This slice's endpoints may be moving to a slice whose write failed.
       if (wanted.some((one) => this.copy.problems.has(one)))
         throw new Error("it stays until the other slices are written");
       await kubernetes.remove(SLICE, { namespace, name });
@@ -34,7 +34,7 @@ export class SliceWriter {
     this.copy = new OneWayCopy(target, mirror, clock, log);
   }
 
-  /** `undefined` until it is known; nothing is written or removed before. */
+  /** The desired slices, or `undefined` until they are known. Nothing is written or removed before then. */
   get wanted(): ExportedSlices | undefined {
     return this.#wanted;
   }

@@ -8,7 +8,7 @@ import { Importer } from "./importer.ts";
 import { Leases } from "./leases.ts";
 import { ClusterSide, MeshSide } from "./sides.ts";
 
-/** How often differences are looked for that no news explain, and failed writes are repeated. */
+/** The interval for detecting drift that no event reported, and for retrying failed writes. */
 const CHECK_MS = 1_000;
 
 /** The settings of `weir kubernetes` that concern services. */
@@ -18,13 +18,13 @@ export interface ServicesSettings {
   readonly exportServices: readonly string[];
 }
 
-/** The job of copying services in both directions. */
+/** The part of the controller that imports and exports services. */
 export interface ServicesPart extends ControllerPart {
-  /** Imports these Services (`NAMESPACE/NAME`) although they lack the label. Each call replaces the former. */
+  /** Imports these Services (`NAMESPACE/NAME`) even without the import label. Each call replaces the set. */
   require(services: ReadonlySet<string>): void;
 }
 
-/** @param awaitsRequired until the first call of `require`, a Service that is imported stays so */
+/** @param awaitsRequired keeps already imported Services imported until the first call of `require` */
 export function startServices(
   settings: ServicesSettings,
   deps: ControllerDependencies,
@@ -90,7 +90,7 @@ class Services implements ServicesPart {
     this.#importer?.require(this.#required);
   }
 
-  /** Only the start counts: a controller that left its Service during an outage would take the webhook with it. */
+  /** Checks only startup: becoming unready during an outage would also make the webhook unreachable. */
   whyNotReady(): readonly string[] {
     if (this.#importer !== undefined) return [];
     const unlisted = this.#cluster.watches.filter(([, { isListed }]) => !isListed);
@@ -157,7 +157,7 @@ class Services implements ServicesPart {
     this.#deps.log.info({ cluster: clusterName }, "copying services");
   }
 
-  /** Logs each problem when it begins. */
+  /** Logs each problem once, when it first appears. */
   #reportProblems(): void {
     const found = [
       ...(this.#importer?.plan.problems() ?? []),

@@ -29,7 +29,7 @@ const reviewSchema = z.object({
 type Admit = (pod: Pod, namespace: string) => Promise<Admission>;
 
 /**
- * Serves the mutating webhook for pods. It needs no credentials of its callers, since its responses hold no secret.
+ * Serves the mutating webhook for pods. Callers are not authenticated, since responses contain no secrets.
  * @throws MeshError LISTEN_FAILED
  */
 export async function startWebhook(

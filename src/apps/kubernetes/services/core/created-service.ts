@@ -18,8 +18,8 @@ export function isSelected(patterns: readonly string[], key: ServiceKey): boolea
 }
 
 /**
- * The ports of a created Service: those it has, which clients rely on, and one for each new name among the instances.
- * The first is 80 unless it carries TCP, because the instances' own numbers may differ and change.
+ * Returns a created Service's existing ports, which clients rely on, plus one for each new port name. The first port is
+ * 80 unless it is plain TCP, because the instances' port numbers may differ and change.
  */
 export function createdPorts(
   present: readonly KubernetesPort[],
@@ -34,7 +34,7 @@ export function createdPorts(
   return ports;
 }
 
-/** A Service without a selector, whose endpoints the controller writes. */
+/** Builds a Service without a selector. The controller writes its endpoints. */
 export function createdService(key: ServiceKey, ports: readonly KubernetesPort[]): ServiceObject {
   const { namespace, service: name } = splitServiceKey(key);
   const labels = { [EXPORT_LABEL]: "true", [CREATED_LABEL]: "true" };

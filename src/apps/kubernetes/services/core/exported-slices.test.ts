@@ -40,7 +40,7 @@ test("instances are grouped by address type and port numbers, and host names are
   ]);
 });
 
-test("only the instances that agents would use are ready", () => {
+test("an exported endpoint is ready only if agents would send traffic to its instance", () => {
   const [draining, backup] = [
     at("192.0.2.3", { state: "draining" }),
     at("192.0.2.4", { priority: 1 }),
@@ -58,13 +58,13 @@ test.each<[KubernetesPort[], Port[], string]>([
   [[{}], [http(1), http(2, "admin")], ":1"],
   [[{ name: "admin" }], [http(1), http(2, "admin")], "admin:2"],
   [[{ name: "http" }, { name: "admin" }, { name: "dns", protocol: "UDP" }], [http(1)], "http:1"],
-])("the Service's ports %j and the instance's %j give %s", (ofService, ports, expected) => {
+])("Service ports %j and instance ports %j are exported as %s", (ofService, ports, expected) => {
   expect(exported([at("192.0.2.1", { ports })], ofService).texts).toEqual([
     `IPv4 ${expected} 192.0.2.1`,
   ]);
 });
 
-test("an instance that Kubernetes cannot use is left out with a reason, and the others stay", () => {
+test("the export skips and reports instances that Kubernetes cannot use, and keeps the others", () => {
   const { texts, problems } = exported([
     ...["192.0.2.1", "127.0.0.1", "::1", "fe80::1", "gone.test"].map((value) => at(value)),
     at("", { address: { kind: "unix", value: "/run/billing.sock" } }),
@@ -74,7 +74,7 @@ test("an instance that Kubernetes cannot use is left out with a reason, and the 
   expect(problems.join()).toMatch(/loopback.*resolve gone\.test.*unix socket.*: a, b$/);
 });
 
-test("slices hold at most 100 endpoints, whatever their order, and one that leaves changes one slice", () => {
+test("slices hold at most 100 endpoints and ignore input order, and removing an endpoint changes one slice", () => {
   const all = Array.from({ length: 1_000 }, (_, i) => at(`2001:db8::${i + 1}`));
   const contents = (some: Endpoint[]) =>
     [...exported(some).slices].map(([name, slice]) => name + sliceContent(slice));
@@ -86,7 +86,7 @@ test("slices hold at most 100 endpoints, whatever their order, and one that leav
   expect(contents(all.slice(1)).filter((one) => !before.includes(one))).toHaveLength(1);
 });
 
-test("pods, and what came from this cluster, are not copied back", () => {
+test("pods and instances imported from this cluster are not exported back to it", () => {
   const marked = (key: string, value: string) =>
     at("192.0.2.1", { metadata: new Map([[key, value]]) });
   const foreign = marked("kubernetes.cluster", "west");
@@ -94,7 +94,7 @@ test("pods, and what came from this cluster, are not copied back", () => {
   expect(outsideEndpoints(all, "east")).toEqual([foreign]);
 });
 
-test("a created Service has its first HTTP port at 80, and keeps the numbers that it has", () => {
+test("a created Service uses port 80 for its first HTTP port, and keeps its existing port numbers", () => {
   const db: Port = { name: "db", port: 5432, protocol: "tcp" };
   const textOf = (ports: readonly KubernetesPort[] = []) =>
     ports.map(({ name, port, appProtocol }) => `${name}:${port} ${appProtocol}`);
@@ -105,7 +105,7 @@ test("a created Service has its first HTTP port at 80, and keeps the numbers tha
   expect(textOf(createdPorts([], later))).toEqual(["db:5432 tcp", "http:1 http"]);
 });
 
-test("a pattern names one service, or those of a namespace", () => {
+test("an export pattern matches one service or a whole namespace", () => {
   const patterns = ["default/billing", "default/*", "shop/*", "default/bill"];
   expect(patterns.map((one) => isSelected([one], KEY))).toEqual([true, true, false, false]);
 });

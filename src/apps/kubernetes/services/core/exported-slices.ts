@@ -14,10 +14,10 @@ import {
   type SliceObject,
 } from "./objects.ts";
 
-/** As Kubernetes' own slices: each change sends a whole slice to every node. */
+/** Matches the size of Kubernetes' own slices, because each change sends a whole slice to every node. */
 export const MAX_SLICE_ENDPOINTS = 100;
 
-/** Loopback, link-local and IPv4 inside IPv6. For one of these the API server refuses the whole slice. */
+/** Loopback, link-local and IPv4-mapped addresses. The API server rejects a slice that contains any of them. */
 const REFUSED = /^(127\.|169\.254\.|224\.0\.0\.|0\.0\.0\.0$|[0:]*:0*1?$|fe[89ab].:|ff.2:|::ffff:)/i;
 
 const HASH_BITS = 32;
@@ -28,13 +28,13 @@ const CONDITIONS = {
   idle: { ready: false, serving: false, terminating: false },
 };
 
-/** The addresses of a host name; `undefined` while none is known. */
+/** Returns the IP addresses of a host name, or `undefined` while the name is unresolved. */
 export type AddressesOf = (host: string) => readonly string[] | undefined;
 
 export interface ExportedSlices {
-  /** By name. */
+  /** Keyed by slice name. */
   readonly slices: ReadonlyMap<string, SliceObject>;
-  /** Why instances are missing from them; each reason once. */
+  /** The distinct reasons why instances were left out of the slices. */
   readonly problems: readonly string[];
 }
 
@@ -51,7 +51,7 @@ export function outsideEndpoints(endpoints: readonly Endpoint[], cluster: string
   );
 }
 
-/** The slices of a Service. They depend on nothing but the arguments, so two controllers write the same ones. */
+/** Computes a Service's EndpointSlices. The result is deterministic, so all controllers write the same slices. */
 export function exportedSlices(
   key: ServiceKey,
   service: KnownService,
@@ -79,7 +79,7 @@ export function exportedSlices(
   return { slices, problems: [...problems] };
 }
 
-/** Equal for a slice as it is written and as the API server returns it. */
+/** Serializes a slice for comparison, ignoring fields that the API server adds. */
 export function sliceContent({ metadata, ports, endpoints }: SliceObject): string {
   return JSON.stringify([
     metadata.ownerReferences?.[0]?.uid,
@@ -112,7 +112,10 @@ function ipsOf({ address }: Endpoint, addressesOf: AddressesOf): string[] {
   return all.filter((ip) => !REFUSED.test(ip));
 }
 
-/** Ports match by name. A Service's only port needs no match if it has no name, or if the instance has only one too. */
+/**
+ * Matches instance ports to Service ports by name. If the Service has a single port, and that port is unnamed or the
+ * instance also has a single port, the instance's first port is used.
+ */
 function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[] {
   const wanted = service.ports.filter(isTcp);
   return wanted.flatMap(({ name = "", appProtocol }) => {
@@ -123,11 +126,11 @@ function portsOf(ports: readonly Port[], service: KnownService): KubernetesPort[
   });
 }
 
-/** A slice has one address type and one set of port numbers. */
+/** Groups endpoints by address type and port numbers, which must be uniform within a slice. */
 function groupsOf(endpoints: readonly Endpoint[], service: KnownService, addressesOf: AddressesOf) {
   const groups = new Map<string, Group>();
   const ready = new Set(serving(endpoints));
-  // Ready ones last, so that of two instances at one address and port a ready one counts.
+  // Ready instances come last, so they overwrite unready instances with the same address and port.
   for (const endpoint of [...endpoints.filter((one) => !ready.has(one)), ...ready]) {
     const ports = portsOf(endpoint.ports, service);
     const otherwise = endpoint.state === "draining" ? "draining" : "idle";
@@ -146,7 +149,10 @@ function groupsOf(endpoints: readonly Endpoint[], service: KnownService, address
 
 type Entries = readonly (readonly [ip: string, endpoint: SliceEndpoint])[];
 
-/** Halves by the bits of a hash until each part fits, so an endpoint that comes or goes moves no other one to a slice that exists. */
+/**
+ * Splits entries by hash bits until each part fits in a slice. Adding or removing an endpoint therefore never moves
+ * other endpoints between existing slices.
+ */
 function split(entries: Entries, path: string): [path: string, entries: Entries][] {
   if (entries.length === 0) return [];
   if (entries.length <= MAX_SLICE_ENDPOINTS || path.length === HASH_BITS) return [[path, entries]];

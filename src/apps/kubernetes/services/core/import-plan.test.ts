@@ -67,7 +67,7 @@ class Cluster {
   }
 }
 
-test("a pod becomes an instance with its zone and labels, but without labels that Weir gives a meaning", () => {
+test("a pod is imported with its zone and labels, except labels that Weir reserves", () => {
   const labels = { version: "v2", "weir-tls": "mesh", "kubernetes.cluster": "west" };
   const { instances } = new Cluster().pod("p1", aPod("p1", labels)).slice(aSlice("shop-a", "p1?"));
   const instance = instances.get("default/shop/p1@east");
@@ -81,7 +81,7 @@ test("a pod becomes an instance with its zone and labels, but without labels tha
   });
 });
 
-test("servers at one address and different ports are instances of their own", () => {
+test("servers with the same address and different ports are imported as separate instances", () => {
   const endpoints = [{ addresses: ["192.0.2.9"] }];
   const at = (port: number) => ({
     ...aSlice(`shop-${port}`, ""),
@@ -112,12 +112,12 @@ test.each([
   [{ name: "grpc", appProtocol: "kubernetes.io/ws" }, "grpc http1"],
   [{ appProtocol: "postgresql" }, "tcp tcp"],
   [{ name: "dns", protocol: "UDP" }, ""],
-])("the port %j becomes %j", (port, expected) => {
+])("the Kubernetes port %j is imported as %j", (port, expected) => {
   const ports = importedPorts([port], [{ ...port, port: 1 }]);
   expect(ports.map(({ name, protocol }) => `${name} ${protocol}`).join()).toBe(expected);
 });
 
-test("ports are in the order of the Service, and come from all slices that list an address", () => {
+test("imported ports follow the Service's order, and are merged from all slices that list the address", () => {
   const cluster = new Cluster()
     .service(aService("shop", undefined, { ports: [{ name: "b" }, { name: "a" }] }))
     .slice(aSlice("shop-a", "p1", [{ name: "a", port: 1 }]))
@@ -128,7 +128,7 @@ test("ports are in the order of the Service, and come from all slices that list 
   ]);
 });
 
-test("a change concerns only its endpoint, and a pod that moves to another slice stays", () => {
+test("a slice change updates only the changed endpoint, and a pod that moves between slices stays imported", () => {
   const cluster = new Cluster().slice(aSlice("shop-a", "p1 p2"));
   cluster.changeCount = 0;
   cluster.slice(aSlice("shop-a", "p1 p2!"));
@@ -139,7 +139,7 @@ test("a change concerns only its endpoint, and a pod that moves to another slice
   expect([cluster.plan.serviceCount, cluster.plan.instanceCount]).toEqual([1, 1]);
 });
 
-test("a terminating pod is an instance only while it serves", () => {
+test("a terminating pod is imported only while it is serving", () => {
   const endpoints = [true, false].map((serving, i) => ({
     addresses: [`192.0.2.${i + 1}`],
     conditions: { ready: false, serving, terminating: true },
@@ -160,7 +160,7 @@ test("a pod with two addresses is one instance, at the address of the Service's 
   expect(cluster.list).toEqual(["p1@east 2001:db8::1:8080 ready"]);
 });
 
-test("a Service is imported while it has the label, or is required", () => {
+test("a Service is imported while it has the import label or is marked as required", () => {
   const endpoints = [{ addresses: ["192.0.2.9"] }];
   const cluster = new Cluster().slice({ ...aSlice("shop-a", ""), endpoints });
   expect(cluster.service(aService("shop", {})).list).toEqual([]);
@@ -170,7 +170,7 @@ test("a Service is imported while it has the label, or is required", () => {
   ]);
 });
 
-test("a pod that its agent registers is not imported, whichever watch is faster", () => {
+test("a pod with its own agent is not imported, even if its slice arrives before the pod", () => {
   const pod = aPod("p3", { "weir.mesh/agent": "true" }, { "weir.mesh/service": "shop" });
   const cluster = new Cluster().slice(aSlice("shop-a", "p3"));
   cluster.plan.endWaits(1_999);
@@ -187,7 +187,7 @@ test("an endpoint whose pod does not appear is imported after 2 s, and gets its 
   expect(cluster.instances.get("default/shop/p3@east")?.metadata.get("version")).toBe("v2");
 });
 
-test("what is not imported has a reason", () => {
+test("the import plan reports a reason for each skipped Service or endpoint", () => {
   const cluster = new Cluster()
     .service(aService("shop", undefined, { type: "ExternalName" }))
     .pod("p1", aPod("p1", { "weir.mesh/agent": "true" }, { "weir.mesh/service": "cart" }))
@@ -205,7 +205,7 @@ test("what is not imported has a reason", () => {
   );
 });
 
-test("an operator's drain or weight is no difference, but a missing drain of a terminating pod is", () => {
+test("an instance's hash ignores an operator's drain or weight, but detects a terminating pod that is not draining", () => {
   const { instances } = new Cluster().slice(aSlice("shop-a", "p1 p2!"));
   const alike = [...instances.values()].map((instance) =>
     (["healthy", "draining"] as const).map(

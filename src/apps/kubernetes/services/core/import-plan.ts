@@ -14,13 +14,13 @@ import type {
   KubernetesPort,
 } from "./objects.ts";
 
-/** Pods and slices come by separate watches. For this long an endpoint waits for its pod, which may have an agent. */
+/** How long an endpoint waits for its pod, which may have an agent. Pods and slices use separate watches. */
 const POD_WAIT_MS = 2_000;
 
-/** Of two slices that list one pod, as while a pod is replaced under its name, the better one counts. */
+/** If two slices list the same pod name, as during a pod replacement, the lower rank wins. */
 const RANKS = { ready: 0, "not-ready": 1, terminating: 2 };
 
-/** In the name of a further server at one address, and in that of no pod. */
+/** Separates address and port in the name of an additional server. Pod names never contain this character. */
 const PORT_MARK = "_";
 
 interface Listing {
@@ -33,26 +33,29 @@ export interface ImportSource {
   readonly cluster: string;
   readonly services: ReadonlyMap<string, KnownService>;
   readonly pods: ReadonlyMap<string, KnownPod>;
-  /** Whether a Service is imported although it lacks the label. */
+  /** Whether a Service must be imported even without the import label. */
   isRequired(service: ServiceKey): boolean;
-  /** Called for each instance that may have changed, by its `entryName`. `undefined`: there should be none. */
+  /** Called for each instance that may have changed. `instance` is `undefined` if it should not exist. */
   onChange(entry: string, instance: Instance | undefined): void;
 }
 
-/** Names an instance among those of all services. */
+/** Returns a key that identifies an instance across all services. */
 export function entryName(service: string, id: string): string {
   return `${service}/${id}`;
 }
 
-/** The instances that Weir should have for a cluster. A change costs what its slice holds, however large the Service is. */
+/**
+ * Computes the instances to register for a cluster. The cost of a change depends on the size of the changed slice, not
+ * of the Service.
+ */
 export class ImportPlan {
   readonly #source: ImportSource;
-  /** By Service, then by their own key. */
+  /** Keyed by Service, then by slice key. */
   readonly #slices = new Map<string, Map<string, KnownSlice>>();
-  /** The endpoints of imported Services, by name; also those that get no instance. */
+  /** The endpoints of imported Services by name, including endpoints that are not registered. */
   readonly #imported = new Map<ServiceKey, Map<string, ImportedEndpoint>>();
   readonly #wanted = new Map<string, ImportedEndpoint>();
-  /** By `entryName` of an address: the names of its further servers. */
+  /** The names of additional servers at an address, keyed by the address's `instanceEntryKey`. */
   readonly #further = new Map<string, readonly string[]>();
   readonly #waiting = new Map<string, { service: ServiceKey; name: string; untilMs: number }>();
 
@@ -68,13 +71,13 @@ export class ImportPlan {
     return this.#wanted.size;
   }
 
-  /** `undefined` when there should be none. */
+  /** Returns the instance to register, or `undefined` if the entry should not exist. */
   instance(entry: string): Instance | undefined {
     const wanted = this.#wanted.get(entry);
     return wanted && importedInstance(wanted);
   }
 
-  /** After a change of the Service, or of whether it is required. */
+  /** Updates the plan after a Service or its `isRequired` status has changed. */
   serviceChanged(service: ServiceKey, nowMs: number): void {
     const known = this.#source.services.get(service);
     const isImported =
@@ -134,7 +137,7 @@ export class ImportPlan {
     }
   }
 
-  /** What keeps selected Services, or some of their endpoints, out of Weir. */
+  /** Yields the reasons why selected Services, or some of their endpoints, are not imported. */
   *problems(): Generator<[service: string, problem: string]> {
     for (const [service, endpoints] of this.#imported) {
       if (this.#source.services.get(service)?.isExternalName)
@@ -179,7 +182,7 @@ export class ImportPlan {
       return;
     }
     const former = this.#imported.get(service)?.get(name);
-    // A deleted pod may leave its slice a moment later.
+    // A deleted pod may remain in its slice briefly, so fall back to the last known pod.
     const pod = pods.get(`${service.slice(0, service.indexOf("/"))}/${name}`) ?? former?.pod;
     const isMissing = endpoint.isPod && pod === undefined && former === undefined;
     if (isMissing && this.#waits(service, name, nowMs)) return;
@@ -233,7 +236,10 @@ export class ImportPlan {
   }
 }
 
-/** Slices that give a port of one address different numbers list different servers. The one with the lowest port comes first. */
+/**
+ * Groups the listings of one address by server, lowest port first. Listings belong to different servers if they map the
+ * same port name to different numbers.
+ */
 function byServer(listings: readonly Listing[]): Listing[][] {
   const differ = (one: Listing, other: Listing): boolean =>
     one.ports.some(({ name = "", port }) =>
@@ -250,7 +256,7 @@ function byServer(listings: readonly Listing[]): Listing[][] {
   return servers.sort((a, b) => lowest(a) - lowest(b));
 }
 
-/** kube-proxy ignores them, and the API server does not check where their names lead. */
+/** FQDN slices are skipped: kube-proxy ignores them, and the API server does not validate their targets. */
 function isOfHostNames({ addressType }: KnownSlice): boolean {
   return addressType === "FQDN";
 }

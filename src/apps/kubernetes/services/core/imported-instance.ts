@@ -29,21 +29,21 @@ const PROTOCOLS = new Map<string, Protocol>([
   ["tcp", "tcp"],
 ]);
 
-/** Weir gives such keys a meaning, as it does `weir-tls`, so a pod's labels must not set them. */
+/** Metadata keys that Weir interprets, such as `weir-tls`. A pod's labels must not set them. */
 const RESERVED_LABEL = /^(weir[.-]|mirrored-from$|kubernetes\.(pod|cluster|condition)$)/;
 
-/** One endpoint of a Service, with all that decides its instance. */
+/** One endpoint of a Service, with all data needed to build its Weir instance. */
 export interface ImportedEndpoint {
   readonly cluster: string;
   readonly service: ServiceKey;
-  /** Of the pod, or else the address. */
+  /** The pod's name, or the address if the endpoint is not a pod. */
   readonly name: string;
   readonly endpoint: KnownEndpoint;
   readonly ports: readonly Port[];
   readonly pod: KnownPod | undefined;
 }
 
-/** The TCP ports of slices as Weir's, in the order of the Service, since the first is the default. */
+/** Converts the slices' TCP ports to Weir ports. Keeps the Service's order, since the first port is the default. */
 export function importedPorts(
   ofService: readonly KubernetesPort[],
   ofSlices: readonly KubernetesPort[],
@@ -58,13 +58,13 @@ export function importedPorts(
   return [...ports.values()].slice(0, MAX_PORTS);
 }
 
-/** Two clusters may have pods of one name. */
+/** The id includes the cluster, because pods in different clusters may share a name. */
 export function importedId(cluster: string, name: string): InstanceId {
   const id = `${name}@${cluster}`;
   return (isInstanceId(id) ? id : `${hash64(name).toString(16)}@${cluster}`) as InstanceId;
 }
 
-/** What is registered for an endpoint. */
+/** Builds the Weir instance to register for a Kubernetes endpoint. */
 export function importedInstance(of: ImportedEndpoint): Instance {
   const { cluster, name, ports, pod } = of;
   const { address, condition, zone, isPod } = of.endpoint;
@@ -84,19 +84,22 @@ export function importedInstance(of: ImportedEndpoint): Instance {
       labels.filter(([key]) => !RESERVED_LABEL.test(key)),
     ),
     health: condition === "not-ready" ? "unhealthy" : "healthy",
-    // The control plane derives it from the rest, so all controllers register one process.
+    // The control plane derives this id from the other fields, so all controllers get the same registration.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: MAX_LEASE_MS,
   };
 }
 
-/** Whether its pod is ending. */
+/** Whether the instance's pod is terminating. */
 export function isTerminating({ metadata }: Pick<Endpoint, "metadata">): boolean {
   return metadata.get(CONDITION_KEY) === "terminating";
 }
 
-/** Equal for an instance and for the endpoint that it became; a terminating one must also drain by then. */
+/**
+ * Returns a hash that is equal for an instance and its registered endpoint. For a terminating instance, the hashes
+ * match only once the endpoint is draining.
+ */
 export function contentOf(one: Instance | Endpoint): string {
   const lacksDrain = "state" in one && one.state !== "draining" && isTerminating(one);
   const ports = one.ports.map(({ name, port, protocol }) => [name, port, protocol]);
@@ -104,7 +107,7 @@ export function contentOf(one: Instance | Endpoint): string {
   return hash64(JSON.stringify(parts)).toString(36);
 }
 
-/** What an unknown `appProtocol` speaks is passed on as bytes. Without one, a name such as `grpc` or `tcp-db` tells. */
+/** An unknown `appProtocol` is treated as TCP. Without `appProtocol`, a port name such as `tcp-db` decides. */
 export function declaredProtocol(appProtocol: string | undefined, name = ""): Protocol | undefined {
   if (appProtocol !== undefined) return PROTOCOLS.get(appProtocol.toLowerCase()) ?? "tcp";
   return PROTOCOLS.get(name.split("-")[0] ?? "");

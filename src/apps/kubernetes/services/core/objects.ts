@@ -7,19 +7,19 @@ export const SLICE: KubernetesKind = {
   plural: "endpointslices",
 };
 
-/** On a Service: `"true"` makes its endpoints instances of the Weir service of the same name. */
+/** A Service label. `"true"` registers the Service's endpoints with the Weir service of the same name. */
 export const IMPORT_LABEL = "weir.mesh/import";
 
-/** On a Service: `"true"` adds the instances of that Weir service to its endpoints. */
+/** A Service label. `"true"` adds the instances of the same-named Weir service to the Service's endpoints. */
 export const EXPORT_LABEL = "weir.mesh/export";
 
-/** On a Service that the controller created for the setting `exportServices`, and may change and delete. */
+/** Marks a Service that the controller created for `exportServices`, and may therefore change or delete. */
 export const CREATED_LABEL = "weir.mesh/created";
 
-/** On a slice: the name of its Service. */
+/** The EndpointSlice label that names the slice's Service. */
 export const SERVICE_NAME_LABEL = "kubernetes.io/service-name";
 
-/** On the slices that the controller writes. Kubernetes leaves those alone. */
+/** The label on slices that the controller writes. Kubernetes does not modify these slices. */
 export const MANAGED_BY = { key: "endpointslice.kubernetes.io/managed-by", value: "weir.mesh" };
 
 /** A port of a Service or of a slice. */
@@ -51,14 +51,14 @@ export interface SliceEndpoint {
   readonly targetRef?: { readonly kind?: string; readonly name?: string };
 }
 
-/** Empty lists are `null` or missing. */
+/** An EndpointSlice. The API server returns empty lists as `null` or omits them. */
 export interface SliceObject extends KubernetesObject {
   readonly addressType: string;
   readonly ports?: readonly KubernetesPort[] | null;
   readonly endpoints?: readonly SliceEndpoint[] | null;
 }
 
-/** What the controller keeps of a Service. */
+/** The fields of a Service that the controller caches. */
 export interface KnownService {
   readonly uid: string;
   readonly resourceVersion: string;
@@ -69,15 +69,15 @@ export interface KnownService {
   /** The address type that is imported for a pod with two addresses. */
   readonly family: string;
   readonly ports: readonly KubernetesPort[];
-  /** A label of ours whose value is neither `true` nor `false`. */
+  /** The name of a Weir label whose value is neither `true` nor `false`. */
   readonly badLabel: string | undefined;
 }
 
-/** What the controller keeps of a pod. */
+/** The fields of a pod that the controller caches. */
 export interface KnownPod {
-  /** Its labels as JSON, which takes less memory than a map and compares quickly. */
+  /** The pod's labels as JSON, which uses less memory than a map and compares quickly. */
   readonly labels: string;
-  /** The service that its own agent registers. */
+  /** The service that the pod's own agent registers, if any. */
   readonly agentService: string | undefined;
 }
 
@@ -90,17 +90,17 @@ export interface KnownEndpoint {
   readonly isPod: boolean;
 }
 
-/** What the controller keeps of a slice that others wrote. */
+/** The cached fields of an EndpointSlice that Weir did not write. */
 export interface KnownSlice {
-  /** `NAMESPACE/NAME` of its Service. */
+  /** `NAMESPACE/NAME` of the slice's Service. */
   readonly service: string;
   readonly addressType: string;
   readonly ports: readonly KubernetesPort[];
-  /** By the name of the pod, or else by address. */
+  /** Keyed by pod name, or by address if the endpoint is not a pod. */
   readonly endpoints: ReadonlyMap<string, KnownEndpoint>;
 }
 
-/** Reduces a Service to what is needed. */
+/** Extracts the fields of a Service that the controller caches. */
 export function knownService({ metadata, spec = {} }: ServiceObject): KnownService {
   const { uid = "", resourceVersion = "", labels = {} } = metadata;
   const isBad = (key: string): boolean => !["true", "false", undefined].includes(labels[key]);
@@ -114,7 +114,7 @@ export function knownService({ metadata, spec = {} }: ServiceObject): KnownServi
   };
 }
 
-/** Reduces a pod to what is needed. */
+/** Extracts the fields of a pod that the controller caches. */
 export function knownPod({ metadata }: KubernetesObject): KnownPod {
   const { labels = {}, annotations = {} } = metadata;
   const hasAgent = labels[AGENT_LABEL] === "true";
@@ -124,11 +124,11 @@ export function knownPod({ metadata }: KubernetesObject): KnownPod {
   };
 }
 
-/** Reduces a slice to what is needed. Kubernetes uses only the first address of an endpoint. */
+/** Extracts the cached fields of a slice. Kubernetes uses only the first address of an endpoint. */
 export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObject): KnownSlice {
   const known = new Map<string, KnownEndpoint>();
   for (const { addresses, conditions = {}, zone = "", targetRef } of endpoints ?? []) {
-    // A draining instance is still the last resort, which kube-proxy allows only for a pod that serves.
+    // Weir uses draining instances as a last resort, which kube-proxy allows only for pods that are serving.
     if (conditions.terminating === true && conditions.serving === false) continue;
     const [address = ""] = addresses;
     const pod = targetRef?.kind === "Pod" ? targetRef.name : undefined;
@@ -140,7 +140,7 @@ export function knownSlice({ metadata, addressType, ports, endpoints }: SliceObj
   return { service, addressType, ports: ports ?? [], endpoints: known };
 }
 
-/** Weir carries no UDP and no SCTP. */
+/** Weir does not support UDP or SCTP. */
 export function isTcp({ protocol = "TCP" }: KubernetesPort): boolean {
   return protocol === "TCP";
 }

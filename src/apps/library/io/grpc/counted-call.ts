@@ -13,9 +13,9 @@ import type {
   ChannelService,
 } from "../../../../ports/channel-balancing.ts";
 
-/** Counts a call once, with the status that its program gets after gRPC's retries. */
+/** Records a call once, with the status that the application receives after gRPC's retries. */
 export class CountedCall extends experimental.BaseFilter {
-  /** Of its last attempt. */
+  /** The endpoint of the call's last attempt. */
   endpointId = "";
   readonly request: CallRequest;
   readonly route: CallRoute | undefined;
@@ -54,11 +54,11 @@ export class CountedCall extends experimental.BaseFilter {
   }
 
   #resultOf({ code, metadata }: StatusObject): RequestResult {
-    // That is how a caller ends a stream.
+    // Cancelling after a message is the normal way for a caller to end a stream.
     if (code === Code.OK || (code === Code.CANCELLED && this.#hasMessage)) return SUCCESS;
     const refusal = refusalBy(String(metadata.get(REFUSED_BY)[0] ?? ""));
     if (refusal !== undefined) return refusal;
-    // A status that gRPC made up itself has no metadata.
+    // A status that the gRPC client generated locally has no metadata.
     const isOwn = metadata.get("content-type").length === 0 && this.#respondedAtMs === undefined;
     if (!isOwn || code !== Code.UNAVAILABLE) return resultOfCall(code);
     return this.endpointId === "" ? NO_INSTANCE : { outcome: "no_response", cause: "reset" };

@@ -5,17 +5,17 @@ import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
 import { secured } from "../secured.ts";
 
-/** gRPC shares a connection only between equal options, so each value of this one is another connection. */
+/** gRPC shares connections only between equal options, so a new value of this option forces a new connection. */
 const CONNECTION_OPTION = "weir.tls_connection";
 
 let connectionCount = 0;
 
 /**
- * Adds TLS to the connections of one endpoint. gRPC has credentials for a whole channel only, while the endpoints of
- * a service differ during a migration; so the connector of each subchannel is replaced.
+ * Adds TLS to the connections of one endpoint by replacing each subchannel's connector. gRPC supports credentials only
+ * per channel, but a service's endpoints differ in TLS during a migration.
  */
 export class LeafTls {
-  /** Called when the leaf must connect anew, with `options`. */
+  /** Called when the endpoint's leaf load balancer must reconnect with the new `options`. */
   onReplace: () => void = () => undefined;
   readonly helper: experimental.ChannelControlHelper;
   #connection = ++connectionCount;

@@ -5,7 +5,7 @@ import { AnswerHold, LONGEST_HOLD_MS } from "./mesh-answer.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** What the connection may say of a call, as short names, and what gRPC hears of it. */
+/** Returns a function that feeds response events to the hold, and returns the events passed on to gRPC. */
 function playing(answers = new AnswerHold(), method = "/a.B/C") {
   const heard: string[] = [];
   const listener = answers.hold(method, {
@@ -24,30 +24,30 @@ function playing(answers = new AnswerHold(), method = "/a.B/C") {
   return play;
 }
 
-test("an answer is heard when its end is there", () => {
+test("a response is held back until its status arrives", () => {
   const play = playing();
   expect(play("headers", "one")).toEqual([]);
   expect(play(Code.OK)).toEqual(["headers", "one", "status 0"]);
 });
 
-test("an answer whose end went missing was never heard", () => {
+test("a held response is discarded if the call ends with UNAVAILABLE", () => {
   expect(playing()("headers", "one", Code.UNAVAILABLE)).toEqual(["status 14"]);
   expect(playing()("headers", Code.UNAVAILABLE)).toEqual(["status 14"]);
 });
 
 test.each([Code.CANCELLED, Code.DEADLINE_EXCEEDED])(
-  "a caller that gave up, with status %i, hears nothing more",
+  "a held response is discarded if the caller aborts with status %i",
   (code) => {
     expect(playing()("headers", "one", code)).toEqual([`status ${code}`]);
   },
 );
 
-test("other failures are heard with what came before them", () => {
+test("a held response is delivered before a status such as INTERNAL", () => {
   expect(playing()("headers", "one", Code.INTERNAL)).toEqual(["headers", "one", "status 13"]);
   expect(playing()(Code.NOT_FOUND)).toEqual(["status 5"]);
 });
 
-test("a stream is heard from its second message on", () => {
+test("a streaming response is released when its second message arrives", () => {
   const play = playing();
   expect(play("headers", "one", "two")).toEqual(["headers", "one", "two"]);
   expect(play("three")).toEqual(["headers", "one", "two", "three"]);
