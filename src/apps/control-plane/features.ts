@@ -41,7 +41,7 @@ interface Feature {
   listen?(context: never): Promise<object>;
 }
 
-/** What every start-up step receives, in addition to the results of the earlier steps. */
+/** The context passed to every startup step, in addition to the results of the earlier steps. */
 export interface StartContext {
   readonly config: ServerConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -50,7 +50,7 @@ export interface StartContext {
 }
 
 interface OpenFeature {
-  /** For other protocols, as `access.NAME`. Each call first checks its caller's rights. */
+  /** The API exposed to other protocols as `access.NAME`. Each call first checks the caller's rights. */
   readonly api: unknown;
   grpc?(): readonly GrpcService[];
   readonly pages?: AdminRoutes;

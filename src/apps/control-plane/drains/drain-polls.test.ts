@@ -30,7 +30,7 @@ const OTHER: MemberView = {
   ...{ silentMs: 0, clockOffsetMs: 0 },
 };
 
-test("an answer from before this process was paused is not used", async () => {
+test("a peer's answer from before this process was paused is not used", async () => {
   const clock = new FakeClock();
   const pending = () => Promise.resolve(NO_AGENTS);
   const polls = new DrainPolls({ ...NO_PEERS, members: () => [OTHER], pending }, "self", clock);
@@ -46,7 +46,7 @@ test("an answer from before this process was paused is not used", async () => {
   expect(answers()).toEqual([NO_AGENTS]);
 });
 
-test("a replica that was not heard since the start counts as one that may have agents", () => {
+test("a replica that has sent nothing since startup is reported as dead, because it may have agents", () => {
   const unmet = () => [{ replicaId: "other", silentMs: 9_000 }];
   const polls = new DrainPolls({ ...NO_PEERS, unmet }, "self", new FakeClock());
   expect(polls.reports()).toMatchObject([{ replicaId: "other", state: "dead", silentMs: 9_000 }]);

@@ -9,8 +9,8 @@ import type { Peers } from "../peers.ts";
 const NOT_YET = "it has not answered yet";
 
 /**
- * An older answer says nothing about agents that have connected since. Live replicas are asked four times a
- * second and given a second to answer: answers get this old only while this process is paused.
+ * The maximum age of a peer's answer: an older answer may omit agents that have connected since. Live replicas are
+ * polled four times a second with a 1 s timeout, so answers only get this old while this process is paused.
  */
 export const ANSWER_AGE_MS = 2_000;
 
@@ -19,7 +19,7 @@ interface PeerAnswer {
   readonly askedAtMs: number;
 }
 
-/** The other replicas' answers about one drain. Each replica is asked again once it has answered. */
+/** Polls the other replicas about one drain, with at most one request in flight per replica. */
 export class DrainPolls {
   readonly #peers: Peers;
   readonly #replicaId: string;
@@ -27,7 +27,7 @@ export class DrainPolls {
   readonly #answers = new Map<string, PeerAnswer>();
   readonly #asked = new Set<string>();
 
-  /** @param replicaId of this replica */
+  /** @param replicaId the id of the local replica */
   constructor(peers: Peers, replicaId: string, clock: Clock) {
     this.#peers = peers;
     this.#replicaId = replicaId;
@@ -39,7 +39,7 @@ export class DrainPolls {
     return this.#live().every(({ origin }) => this.#answers.has(origin.replicaId));
   }
 
-  /** Asks every live replica that has no question pending. @param answered called after each answer */
+  /** Polls every live replica that has no request in flight. @param answered called after each answer */
   ask(question: PendingQuestion, answered: () => void): void {
     for (const { origin } of this.#live()) {
       const { replicaId } = origin;

@@ -21,10 +21,10 @@ import type { Peers } from "../peers.ts";
 import type { Delivery } from "../resources/delivery.ts";
 import { DrainPolls } from "./drain-polls.ts";
 
-/** Time between checks without an event: they notice "lost for 30 s" and "settled", and ask the other replicas. */
+/** The interval of the checks that poll peers and detect timed conditions (agent lost for 30 s, replica settled). */
 const RECHECK_MS = 250;
 
-/** Agents mostly let go within a few milliseconds: checks start with this pause and double it each time. */
+/** The first delay between checks; it doubles each time. Most agents release an instance within milliseconds. */
 const FIRST_RECHECK_MS = 10;
 
 interface Wait {
@@ -42,7 +42,7 @@ export interface DrainWaitsOptions {
   readonly delivery: Pick<Delivery, "pending">;
 }
 
-/** Calls that wait for agents, for a drain or for the delivery of a resource: this replica's own, and through its peers those of the others. */
+/** Waits until the agents of all replicas have completed a drain or received a resource. */
 export class DrainWaits {
   readonly #options: DrainWaitsOptions;
   readonly #waits = new Map<ServiceKey, Set<Wait>>();
@@ -54,7 +54,7 @@ export class DrainWaits {
     });
   }
 
-  /** This replica's part of a wait, at whichever replica it was requested. */
+  /** Reports which of this replica's agents a wait still depends on. Any replica may have started the wait. */
   answer(question: PendingQuestion): PendingAnswer {
     const { service, lostAgentIds } = question;
     const agents = this.#options.discovery.agentsOf(service);
@@ -121,7 +121,7 @@ export class DrainWaits {
   #undrained(question: DrainQuestion, agents: readonly ServiceAgent[]): PendingAgent[] {
     const { discovery, registry, replicaId } = this.#options;
     const { service, instanceId, registrationId } = question;
-    // A peer may ask about a service that no instance registered here: the question must not create it.
+    // A peer may ask about a service that is unknown here. The lookup must not create the service.
     const view = discovery.find(service);
     const hasEnded = registry.find(question) === undefined;
     const endedSince = view && hasEnded ? this.#endedSince(question, view.version) : undefined;
@@ -156,7 +156,7 @@ export class DrainWaits {
     return drainVerdict({ ...own, pending }, polls.reports());
   }
 
-  /** For an ended registration that the view has forgotten: agents at the newest version know that it ended. */
+  /** For an ended registration that the view has dropped, returns the newest version, which excludes it. */
   #endedSince(question: DrainQuestion, newestVersion: number): number | undefined {
     const { tombstones } = this.#options.registry;
     const { service, instanceId, registrationId } = question;

@@ -19,7 +19,7 @@ const settlePromises = async (): Promise<void> => {
   for (let i = 0; i < 10; i++) await Promise.resolve();
 };
 
-/** Starts a drain of `a`; the answer appears in the returned box. */
+/** Starts a drain of instance `a`. The returned object's `answer` is set when the drain finishes. */
 async function drain(deadlineMs = 10_000): Promise<{ answer: DrainResult | undefined }> {
   const box: { answer: DrainResult | undefined } = { answer: undefined };
   void plane.replica.drain(aLease("a"), deadlineMs, patience).then((answer) => {
@@ -41,11 +41,11 @@ beforeEach(() => {
 });
 
 describe("a drain", () => {
-  test("is safe at once when no agent watches", async () => {
+  test("a drain is safe immediately when no agent watches the service", async () => {
     expect((await drain()).answer).toMatchObject({ outcome: "safe", agentCount: 0 });
   });
 
-  test("stays safe when only the service's defaults change", async () => {
+  test("a drain stays safe when only the service's defaults change", async () => {
     const agent = new TestAgent(plane, "agent").watch();
     await drain(0);
     agent.ack();
@@ -56,7 +56,7 @@ describe("a drain", () => {
     expect((await drain(0)).answer).toMatchObject({ outcome: "safe", pending: [] });
   });
 
-  test("waits for the acknowledgement of every agent, and for each to be idle", async () => {
+  test("a drain waits until every agent has acknowledged it and is idle", async () => {
     const agents = ["x", "y"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain();
     for (const agent of agents) expect(agent.told.at(-1)).toContain("+a:draining");
@@ -71,7 +71,7 @@ describe("a drain", () => {
     expect(box.answer).toMatchObject({ outcome: "safe", pending: [], agentCount: 2 });
   });
 
-  test("waits for an agent that received the list but holds on to its former endpoints", async () => {
+  test("a drain waits for an agent that received the update but still uses its previous endpoints", async () => {
     const agent = new TestAgent(plane, "agent").watch();
     const box = await drain();
     agent.inFlight("a", "ra", 0);
@@ -83,7 +83,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("names at the deadline which agents hold it up, and why", async () => {
+  test("a drain that reaches its deadline lists the blocking agents and their reasons", async () => {
     const agents = ["deaf", "silent", "busy"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain(1_000);
     agents[1]?.ack();
@@ -99,7 +99,7 @@ describe("a drain", () => {
     ]);
   });
 
-  test("is not satisfied by the acknowledgement of an older version", async () => {
+  test("a drain ignores the acknowledgement of an older version", async () => {
     const agent = new TestAgent(plane, "agent").watch();
     agent.ack();
     const box = await drain();
@@ -110,12 +110,12 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("does not wait for observers", async () => {
+  test("a drain does not wait for observers", async () => {
     new TestAgent(plane, "watch-command", false).watch();
     expect((await drain()).answer?.outcome).toBe("safe");
   });
 
-  test("counts an agent that was lost until it is back or half a minute passed", async () => {
+  test("a drain waits for a disconnected agent, and is safe once the agent reconnects and is idle", async () => {
     const agent = new TestAgent(plane, "agent").watch();
     agent.session.closed(false);
     const box = await drain(60_000);
@@ -127,7 +127,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("counts an agent whose first answer waits for what it has seen elsewhere", async () => {
+  test("a drain waits for an agent whose first update is delayed until the replica catches up", async () => {
     plane = aControlPlane(clock, { whenCaughtUp: () => new Promise(() => undefined) });
     plane.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
     plane.replica.register(anInput({ id: "b", registrationId: "rb" as never }));
@@ -140,7 +140,7 @@ describe("a drain", () => {
     expect(reasons((await drain(0)).answer)).toEqual(["agent disconnected"]);
   });
 
-  test("lets a lost agent go after half a minute, and one that said goodbye at once", async () => {
+  test("a drain waits 30 s for a lost agent, and does not wait for an agent that closed cleanly", async () => {
     new TestAgent(plane, "polite").watch().session.closed(true);
     new TestAgent(plane, "lost").watch().session.closed(false);
     const box = await drain(60_000);
@@ -152,7 +152,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("is not safe while agents have no other endpoint", async () => {
+  test("a drain is not safe while agents have no other endpoint", async () => {
     await plane.replica.deregister(aLease("b"));
     const agent = new TestAgent(plane, "agent").watch();
     const box = await drain();
@@ -162,14 +162,14 @@ describe("a drain", () => {
     plane.replica.register(anInput({ id: "c", registrationId: "rc" as never }));
     clock.advance(300);
     await settlePromises();
-    // It has not received the new instance: it still has no other endpoint.
+    // The agent has not acknowledged the new instance, so it still has no other endpoint.
     expect(box.answer).toBeUndefined();
     agent.ack();
     await settlePromises();
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("of an instance that is evicted meanwhile waits for agents with a request there, not for idle ones", async () => {
+  test("if the instance is evicted during a drain, the drain waits only for agents with requests in flight", async () => {
     const [idle, busy] = ["idle", "busy"].map((id) => new TestAgent(plane, id).watch());
     const box = await drain();
     await plane.replica.evict(aLease("a"));
@@ -182,7 +182,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("forgets what agents reported during an earlier drain", async () => {
+  test("a drain ignores agents' reports from an earlier drain", async () => {
     const agent = new TestAgent(plane, "agent").watch();
     await drain(0);
     agent.inFlight("a", "ra", 0);
@@ -194,7 +194,7 @@ describe("a drain", () => {
     expect(again.answer?.outcome).toBe("deadline");
   });
 
-  test("is not safe before the server has settled", async () => {
+  test("a drain is not safe before the replica has settled", async () => {
     clock = new FakeClock();
     plane = aControlPlane(clock, { settleAfterMs: 30_000 });
     plane.replica.register(anInput({ id: "a", registrationId: "ra" as never }));
@@ -209,7 +209,7 @@ describe("a drain", () => {
     expect(box.answer?.outcome).toBe("safe");
   });
 
-  test("of an instance that does not exist is refused", async () => {
+  test("a drain of an unknown instance or a superseded registration is rejected", async () => {
     await expect(plane.replica.drain(aLease("zzz"), 0, patience)).rejects.toMatchObject({
       code: "INSTANCE_NOT_FOUND",
     });

@@ -4,7 +4,7 @@ import type { Peers } from "../peers.ts";
 import { findRecord } from "../registry/find-record.ts";
 import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 
-/** Operators' drains: written at whichever replica they are requested, for the registrations of all. */
+/** Records drains requested by operators. Any replica can record a drain for any registration. */
 export class OperatorDrains {
   readonly #registry: JournaledRegistry;
   readonly #peers: Peers;
@@ -14,7 +14,7 @@ export class OperatorDrains {
     this.#peers = peers;
   }
 
-  /** Resolves when the decision is on disk. @returns the drain to wait for @throws MeshError */
+  /** Starts or cancels a drain, and resolves once that is on disk. @returns the drain to wait for @throws MeshError */
   async set(lease: LeaseKey, isDraining: boolean): Promise<DrainQuestion> {
     const record = findRecord(this.#registry.records, lease, this.#peers.isSynced);
     const { service, id: instanceId, instance } = record;

@@ -5,7 +5,7 @@ import { aLease } from "../../../../test/support/registry/builders.ts";
 import type { RegistrationId } from "../../../core/model/names.ts";
 import { MeshEvents } from "./mesh-events.ts";
 
-test("each change of an instance's state is one event, and a renewal is none", async () => {
+test("each change of an instance's state produces one event, and a renewal produces none", async () => {
   const clock = new FakeClock();
   const { replica, admin } = aControlPlane(clock);
   const said = () => admin.events(100).map(({ instance, kind }) => `${instance} ${kind}`);
@@ -26,7 +26,7 @@ test("each change of an instance's state is one event, and a renewal is none", a
   expect(admin.events(1)[0]).toMatchObject({ service: "orders", address: "127.0.0.1:8080" });
 });
 
-test("expiry freezes and thaws once for each scope", () => {
+test("freezing and resuming lease expiry each produce one event per scope", () => {
   const events = new MeshEvents(new FakeClock());
   const fleet = { scope: "fleet", reason: "many are silent", sinceMs: 0 };
   const orders = { scope: "default/orders", reason: "all are silent", sinceMs: 0 };
@@ -41,7 +41,7 @@ test("expiry freezes and thaws once for each scope", () => {
   ]);
 });
 
-test("only the last thousand are kept, the newest first", () => {
+test("the event log keeps the last 1,000 events and lists the newest first", () => {
   const events = new MeshEvents(new FakeClock());
   for (let i = 0; i < 1_300; i++) {
     events.frozen(i % 2 === 0 ? [{ scope: "fleet", reason: "", sinceMs: 0 }] : []);

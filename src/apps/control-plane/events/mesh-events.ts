@@ -7,10 +7,10 @@ import type { FrozenScope } from "../../../core/registry/self-preservation.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { MeshEvent, MeshEventKind } from "../../../ports/mesh-event.ts";
 
-/** Enough for the deploy of some hundred instances: each makes two to four. */
+/** Enough for a deploy of a few hundred instances, each of which produces two to four events. */
 const MAX_EVENTS = 1_000;
 
-/** What became of an instance that changed, by its new state. */
+/** The event kind for an instance's transition into each state. */
 const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
   healthy: "healthy",
   unhealthy: "unhealthy",
@@ -18,7 +18,7 @@ const CHANGES: Readonly<Record<EndpointState, MeshEventKind>> = {
   draining: "draining",
 };
 
-/** An event as it is kept: its texts are made when it is read. */
+/** The stored form of an event. Its strings are formatted when the event is read. */
 interface Happened {
   readonly number: number;
   readonly atMs: number;
@@ -27,11 +27,11 @@ interface Happened {
   readonly scope?: Pick<FrozenScope, "scope" | "reason">;
 }
 
-/** The last things that happened to instances since this replica started, at whichever replica they happened. */
+/** A log of the recent instance events of all replicas, since this replica started. */
 export class MeshEvents implements RegistryObserver {
   readonly #clock: Clock;
   readonly #startedAtMs: number;
-  /** A ring: event `n` is at `n % MAX_EVENTS`. */
+  /** A ring buffer: event `n` is at index `n % MAX_EVENTS`. */
   readonly #events: Happened[] = [];
   #count = 0;
   #frozen: ReadonlyMap<string, FrozenScope> = new Map();
@@ -41,7 +41,7 @@ export class MeshEvents implements RegistryObserver {
     this.#startedAtMs = clock.wallMs();
   }
 
-  /** The last `count` that are kept, the newest first. */
+  /** Returns the last `count` events, newest first. */
   latest(count: number): MeshEvent[] {
     const next = this.#count % MAX_EVENTS;
     const ordered = [...this.#events.slice(next), ...this.#events.slice(0, next)];
@@ -51,7 +51,7 @@ export class MeshEvents implements RegistryObserver {
   upserted(record: InstanceRecord, former: EndpointState | undefined): void {
     const { state } = record.endpoint;
     if (former === undefined) {
-      // Others registered before this replica started, and only arrive now.
+      // Skip instances that registered before this replica started and were only just replicated.
       if (hlcWallMs(record.firstRegisteredHlc) >= this.#startedAtMs) this.#add("joined", record);
     } else if (former === "draining" && state !== "draining") this.#add("undrained", record);
     else if (former !== state) this.#add(CHANGES[state], record);
@@ -61,7 +61,7 @@ export class MeshEvents implements RegistryObserver {
     this.#add(reason, record);
   }
 
-  /** Expiry is frozen in these scopes now. */
+  /** Takes all scopes whose lease expiry is frozen, and logs an event for each scope that froze or thawed. */
   frozen(scopes: readonly FrozenScope[]): void {
     const present = new Map(scopes.map((one) => [one.scope, one]));
     for (const [name, scope] of present) {

@@ -16,12 +16,12 @@ test.each<[Hello, string[]]>([
   [{ gatewayRoute: "default/public", identity: "spiffe://weir/reader/ci" }, []],
   [{ gatewayRoute: "", identity: EDGE }, []],
   [{ gatewayRoute: "<b>/public" }, []],
-])("an agent that says %j is the gateway %j", (hello, names) => {
+])("an agent with the hello %j is listed under the gateway names %j", (hello, names) => {
   const options = { replicaId: "a", clock: new FakeClock(), watches: { hellos: () => [hello] } };
   expect(new GatewayNames(options).list()).toEqual(names);
 });
 
-test("every replica knows a gateway, until some minutes after it has left", () => {
+test("every replica lists a gateway until a few minutes after it disconnects", () => {
   const clock = new FakeClock();
   const network = new FakeBusNetwork({ clock, random: seededRandom(1) });
   const connected: Hello[] = [{ gatewayRoute: "default/edge" }];

@@ -8,10 +8,10 @@ import { Topic, type TopicPeers } from "../topic.ts";
 
 const SHARE_MS = 5_000;
 
-/** Longer than a caller that has left stays in the traffic figures. */
+/** How long a disconnected gateway stays listed: longer than the traffic figures retain its calls. */
 const KEEP_MS = 180_000;
 
-/** Agents choose the names, and a map with more of them cannot be read. */
+/** The cap on gateway names, which agents choose freely. A mesh map with more names would be unreadable. */
 const MAX_NAMES = 1_000;
 
 const schema = z.object({ names: z.array(z.string().max(127)).max(MAX_NAMES) });
@@ -23,7 +23,7 @@ export interface GatewayNamesOptions {
   readonly watches: { hellos(): readonly Pick<WatchHello, "gatewayRoute" | "identity">[] };
 }
 
-/** The gateways of all replicas, by the names that they have as callers. */
+/** Tracks the gateways of all replicas, under the names that identify them as callers. */
 export class GatewayNames {
   readonly #options: GatewayNamesOptions;
   readonly #seenAtMs = new Map<string, number>();
@@ -32,7 +32,7 @@ export class GatewayNames {
     this.#options = options;
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops sharing names with the other replicas */
   start(): () => void {
     const topic = new Topic("gateways", schema, this.#options);
     const unsubscribe = topic.subscribe(({ names }) => this.#note(names));
@@ -66,7 +66,7 @@ export class GatewayNames {
   }
 }
 
-/** One with an identity speaks only for that. */
+/** Returns the agent's gateway name, if any. An authenticated agent can only use its identity's name. */
 function namesOf({
   gatewayRoute = "",
   identity,

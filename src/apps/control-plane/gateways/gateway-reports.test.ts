@@ -29,7 +29,7 @@ function twoReplicas() {
   return { clock, a, b };
 }
 
-test("a note reaches the gateways of the same identity and Route at all replicas, and no other caller", () => {
+test("a gateway's note reaches only gateways with the same identity and Route, on all replicas", () => {
   const { clock, a, b } = twoReplicas();
   a.report(EDGE, aReport("one"));
   clock.advance(100);
@@ -39,7 +39,7 @@ test("a note reaches the gateways of the same identity and Route at all replicas
   expect(b.report(EDGE, aReport("two")).notes).toEqual([{ runId: "one", note: "one" }]);
 });
 
-test("a note ends when it is withdrawn, or not repeated", () => {
+test("a gateway's note is dropped when it is withdrawn or not refreshed", () => {
   const { clock, a, b } = twoReplicas();
   const heard = () => b.report(EDGE, aReport("me")).notes.map(({ runId }) => runId);
   for (const runId of ["leaves", "dies"]) a.report(EDGE, aReport(runId));
@@ -50,7 +50,7 @@ test("a note ends when it is withdrawn, or not repeated", () => {
   expect(heard()).toEqual([]);
 });
 
-test("reports have limits, and one identity does not use up those of another", () => {
+test("gateway reports are limited in size and number, with a separate quota per identity", () => {
   const { a } = twoReplicas();
   for (let i = 0; i < 64; i++) a.report("anonymous", aReport(`r${i}`));
   expect(() => a.report("anonymous", aReport("more"))).toThrow("64 gateways report as anonymous");
@@ -69,7 +69,7 @@ test.each([
   ["acme:a.example.com", 6, 2, []],
   ["acme:a.example.com", 6, 0.5, ["expires"]],
   ["acme:a.example.com", 0, undefined, ["unusable"]],
-])("%s for %d days with %s left raises %j, once for all gateways", (name, days, left, ids) => {
+])("certificate %s, valid for %d days with %s left, raises the findings %j once for all gateways", (name, days, left, ids) => {
   const { clock, a, b } = twoReplicas();
   const wallMs = clock.wallMs();
   const expiresAtMs = left === undefined ? 0 : wallMs + left * DAY_MS;

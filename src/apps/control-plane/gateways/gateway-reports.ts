@@ -14,13 +14,13 @@ import type { GatewayCertificateFacts } from "../../../diagnosis/facts.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 
-/** Each of them receives the notes of all others every second. */
+/** The maximum number of gateways per identity. Each gateway receives all the others' notes every second. */
 const MAX_OF_IDENTITY = 64;
 
-/** Of all reports, in characters; each counts with a kilobyte for itself. */
+/** The maximum total size of all reports, in characters. Each report counts 1 KiB of overhead. */
 const MAX_SIZE = 32 * 2 ** 20;
 
-/** The greatest time that a date can have. */
+/** A timestamp within the range of a JavaScript `Date`. */
 const time = z.number().min(-8.64e15).max(8.64e15);
 const name = z.string().refine(isName, "is not a name: 1..63 of a-z, 0-9 and -");
 
@@ -58,7 +58,7 @@ export interface GatewayReportsOptions {
   readonly replicaId: string;
   readonly clock: Clock;
   readonly peers?: TopicPeers | undefined;
-  /** Whether this replica would have heard of every gateway that runs. */
+  /** Whether this replica can be sure to know every running gateway. */
   readonly isComplete: () => boolean;
 }
 
@@ -85,7 +85,7 @@ export class GatewayReports {
     this.#topic = new Topic<Shared>("gateway-reports", sharedSchema, options);
   }
 
-  /** @returns how to stop */
+  /** @returns a function that unsubscribes from the other replicas' reports */
   start(): () => void {
     return this.#topic.subscribe(({ identity, report }) => this.#keep(identity, report));
   }
@@ -119,13 +119,13 @@ export class GatewayReports {
     );
   }
 
-  /** @returns why it has no room */
+  /** Stores a report. @returns the reason for rejection if a limit is reached */
   #keep(identity: string, report: GatewayReport): string | undefined {
     this.#sweep();
     const runs = this.#entries.get(identity) ?? new Map<string, Entry>();
     this.#size -= runs.get(report.runId)?.size ?? 0;
     runs.delete(report.runId);
-    // A gateway that stops says nothing.
+    // A stopping gateway sends an empty report, which removes its entry.
     if (report.note === "" && report.certificates.length === 0) return undefined;
     const size = 1_024 + JSON.stringify(report).length;
     if (runs.size >= MAX_OF_IDENTITY)

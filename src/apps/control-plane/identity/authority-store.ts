@@ -12,7 +12,7 @@ import type { Resources } from "../resources/resources.ts";
 import { AUTHORITY_KIND } from "./core/authority.ts";
 import type { AuthorityStore, SharedGuards } from "./ports/authority-store.ts";
 
-/** Its content is judged by its signature (`io/signed-authority.ts`). */
+/** The resource kind of the CA state. Its content is validated by signature (`io/signed-authority.ts`). */
 export const AUTHORITY: ResourceKind = {
   name: AUTHORITY_KIND,
   description: "The state of the cluster's certificate authority.",
@@ -23,10 +23,10 @@ export const AUTHORITY: ResourceKind = {
 
 const NAME = serviceKey("default", "mesh");
 
-/** The one resource of that kind. */
+/** The key of the only Authority resource. */
 export const AUTHORITY_KEY = resourceKey(AUTHORITY_KIND, NAME);
 
-/** The replicas that lack a capability; `undefined` when it is sure that none does. */
+/** Lists the replicas that lack a capability. Returns `undefined` if all replicas are known to have it. */
 export type Lacking = (capability: ReplicaCapability) => readonly string[] | undefined;
 
 async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Revision) {
@@ -34,14 +34,14 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
   await store
     .write({ key, spec, expected, changedBy, changeId: crypto.randomUUID() })
     .catch((error: MeshError) => {
-      // The change that came between is signed.
+      // A conflict is harmless: the concurrent write is already signed.
       if (error.code !== "ETAG_MISMATCH") throw error;
     });
 }
 
 function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lacking): SharedGuards {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
-  /** Asked each second, and a mesh may have thousands of resources. */
+  /** Counts guard changes. Cached, because it runs every second and a mesh may have thousands of resources. */
   const poll = (): typeof seen => {
     const { history } = store;
     const at = `${shared.identity} ${history.lastRevision}`;

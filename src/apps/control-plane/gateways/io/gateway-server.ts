@@ -6,7 +6,7 @@ import { unary } from "../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import type { GatewayService } from "../ports/gateway-service.ts";
 
-/** `weir.v1.GatewayService`. */
+/** Creates the gRPC handlers of `weir.v1.GatewayService`. */
 export function gatewayService(gateways: GatewayService): GrpcService {
   const handlers: GatewayServiceServer = {
     reportGateway: unary((request, { principal }) => {

@@ -1,7 +1,7 @@
 import type { GatewayNotes, GatewayReport } from "../../../../core/model/gateway-report.ts";
 import type { Principal } from "../../../../ports/authorizer.ts";
 
-/** `weir.v1.GatewayService`. */
+/** The transport-independent interface of `weir.v1.GatewayService`. */
 export interface GatewayService {
   /** @throws MeshError */
   report(caller: Principal, report: GatewayReport): GatewayNotes;

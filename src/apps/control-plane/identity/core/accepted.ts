@@ -2,7 +2,10 @@ import { type Authority, trustedRoots } from "./authority.ts";
 import { holdersOf } from "./holders.ts";
 import { isUsedUp } from "./tokens.ts";
 
-/** What a restore of this state lets in, whatever happened to it later: a line each. Machines of services are only counted. */
+/**
+ * Lists the callers and credentials accepted after restoring this state, one per line, even if later revoked. Service
+ * holders are only counted.
+ */
 export function acceptedBy(authority: Authority, nowMs: number): string[] {
   const holders = holdersOf(authority);
   const others = holders.filter(({ role }) => role !== "service");

@@ -11,7 +11,7 @@ const inPod = (namespace: string, name: string) => ({
   pod: { name: "server-0", uid: "1" },
 });
 
-it("reads the account of a review, and its pod if the token is bound to one", () => {
+it("accountOf returns a TokenReview's service account, and the pod if the token is bound to one", () => {
   const extra = {
     "authentication.kubernetes.io/pod-name": ["server-0"],
     "authentication.kubernetes.io/pod-uid": ["1"],
@@ -28,7 +28,7 @@ it.each([
   [{ authenticated: true, user: USER }, "not for the audience weir"],
   [{ ...REVIEWED, audiences: ["api"] }, "not for the audience weir"],
   [{ ...REVIEWED, user: { username: "alice" } }, "is no service account"],
-])("refuses the review %j", (status, message) => {
+])("accountOf rejects the TokenReview status %j", (status, message) => {
   expect(() => accountOf(status, "weir")).toThrow(message);
 });
 
@@ -37,7 +37,7 @@ it.each([
   [inPod("ci", "view"), "", { role: "service", names: ["ci/view"] }],
   [inPod("ci", "viewer"), "", { role: "reader", names: ["ci.viewer"] }],
   [inPod("weir", "server"), "server-0", { role: "replica", names: [] }],
-])("gives %j its role", (account, replicaId, grant) => {
+])("grantOf assigns the expected role to the account %j", (account, replicaId, grant) => {
   expect(grantOf(account, RULES, replicaId)).toEqual(grant);
 });
 
@@ -46,6 +46,6 @@ it.each([
   [inPod("weir", "server"), "server-1", "whose --replica-id is their pod's name"],
   [inPod("weir", "server"), "", "is for replicas"],
   [inPod("shop", "orders.v2"), "", "cannot name a service"],
-])("gives %j no identity as %j", (account, replicaId, message) => {
+])("grantOf rejects the account %j with the replica id %j", (account, replicaId, message) => {
   expect(() => grantOf(account, RULES, replicaId)).toThrow(message);
 });

@@ -4,7 +4,7 @@ import { isName } from "../../../../core/model/names.ts";
 import { echo } from "../../../../core/model/text.ts";
 import type { Token } from "./authority.ts";
 
-/** A service account of Kubernetes, as the API server confirmed it. */
+/** A Kubernetes service account, as confirmed by the API server. */
 export interface Account {
   readonly namespace: string;
   readonly name: string;
@@ -23,14 +23,14 @@ export interface ReviewStatus {
   };
 }
 
-/** `NAMESPACE/ACCOUNT=ROLE` */
+/** Matches a rule of the form `NAMESPACE/ACCOUNT=ROLE`. */
 export const ROLE_RULE = /^[a-z0-9-]+\/[a-z0-9.-]+=(operator|reader|replica|controller)$/;
 
 /** @throws MeshError UNAUTHENTICATED */
 export function accountOf(status: ReviewStatus, audience: string): Account {
   const { authenticated, audiences = [], error = "it gave no reason", user = {} } = status;
   if (authenticated !== true) throw refused(`Kubernetes refused the token: ${error}`);
-  // An authenticator that ignores audiences confirms any token of the API.
+  // An authenticator that ignores audiences would accept any Kubernetes API token.
   if (!audiences.includes(audience)) throw refused(`the token is not for the audience ${audience}`);
   const { username = "", extra = {} } = user;
   const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(username) ?? [];
@@ -41,7 +41,7 @@ export function accountOf(status: ReviewStatus, audience: string): Account {
   return { namespace, name, pod: pod && uid ? { name: pod, uid } : undefined };
 }
 
-/** What rules call the accounts with the role `controller`: readers, whose rights the rulebook replaces. */
+/** Returns the reader names of the accounts with the role `controller`. The rulebook replaces their rights. */
 export function controllerNames(rules: readonly string[]): string[] {
   return rules.flatMap((rule) => {
     const [account = "", role] = rule.split("=");
@@ -50,8 +50,8 @@ export function controllerNames(rules: readonly string[]): string[] {
 }
 
 /**
- * An account is the service of its name, unless a rule gives it another role.
- * @param replicaId `""` unless a replica joins
+ * Returns an account's role and names. By default, an account maps to the service of the same name.
+ * @param replicaId `""` unless the caller is a joining replica
  * @throws MeshError UNAUTHENTICATED
  */
 export function grantOf(

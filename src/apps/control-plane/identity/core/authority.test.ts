@@ -36,10 +36,10 @@ const holding = (...tokens: Token[]): Authority => ({ ...BASE, tokens });
 const tidied = (authority: Authority, nowMs: number) => tidiedBy(authority, nowMs, nowMs);
 const statesOf = ({ roots }: Authority) => roots.map(({ state }) => state);
 
-describe("roots", () => {
+describe("CA roots", () => {
   const rotated = withRoot(holding(aToken()), root("B"), 0, false);
 
-  test("a former root is trusted until its last leaf has expired, and renews for a month more", () => {
+  test("a previous root is trusted until its last leaf expires, and allows renewals for another month", () => {
     expect([trustOf(rotated).roots, chainOf(rotated)]).toEqual(["AB", "B-cross"]);
     expect(statesOf(tidied(rotated, DAY_MS))).toEqual(["trusted", "active"]);
     const retired = tidied(rotated, DAY_MS + 60_000);
@@ -48,19 +48,19 @@ describe("roots", () => {
     expect(statesOf(tidied(retired, 2 * DAY_MS + GRACE_MS))).toEqual(["dead", "active"]);
   });
 
-  test("a shorter life of leaves does not shorten the trust in those that were issued before", () => {
+  test("shortening the leaf lifetime does not shorten the trust in leaves issued earlier", () => {
     const shortened = withRoot(withNewGeneration(BASE, 0, HOUR_MS), root("B"), 0, false);
     expect(trustOf(tidied(shortened, DAY_MS)).roots).toBe("AB");
   });
 
-  test("one rotation runs at a time, and can be ended early", () => {
+  test("only one root rotation runs at a time, and a rotation can be finished early", () => {
     expect(() => withRoot(rotated, root("C"), 0, false)).toThrow("--finish");
     expect(() => withRotationFinished(BASE, 0)).toThrow("no rotation is under way");
     const next = withRoot(withRotationFinished(rotated, 0), root("C"), 0, false);
     expect(statesOf(next)).toEqual(["retired", "trusted", "active"]);
   });
 
-  test("a root that the former cannot vouch for certifies members once all know it", () => {
+  test("a root that is not cross-signed issues certificates only after all members have received it", () => {
     const waiting = withRootAnnounced(rotated, 0);
     const pinAt = (authority: Authority, nowMs: number) => issuingRoot(authority, nowMs).pin;
     expect([pinAt(waiting, DAY_MS - 1), pinAt(waiting, DAY_MS), chainOf(waiting)]).toEqual([
@@ -80,12 +80,12 @@ describe("roots", () => {
     expect(withRootAnnounced(rotated, Number.POSITIVE_INFINITY)).toBe(rotated);
   });
 
-  test("a compromise voids all roots and tokens at once", () => {
+  test("a rotation after a compromise invalidates all earlier roots and tokens immediately", () => {
     const next = withRoot(rotated, root("C"), 0, true);
     expect([statesOf(next), next.tokens]).toEqual([["dead", "dead", "active"], []]);
   });
 
-  test("members hear only of changes to what they trust", () => {
+  test("the trust version rises only when the members' trust data changes", () => {
     expect(numbered(holding(aToken()), BASE)).toMatchObject({ version: 2, trustVersion: 1 });
     expect(numbered(withNewGeneration(BASE, 0), BASE, 5)).toMatchObject({ trustVersion: 5 });
     expect(numbered(BASE, BASE, 0, 70)).toMatchObject({ version: 71, trustVersion: 71 });
@@ -94,20 +94,20 @@ describe("roots", () => {
 });
 
 describe("revocations", () => {
-  test("one lasts for as long as its holder could renew", () => {
+  test("a revocation lasts as long as the revoked holder could renew its certificate", () => {
     const revoked = withRevoked(withRevoked(holding(aToken()), "t", 0), "t", 0);
     expect([trustOf(revoked).revoked, revoked.tokens]).toEqual([["t"], []]);
     expect(tidied(revoked, DAY_MS + GRACE_MS).revoked).toHaveLength(1);
     expect(tidied(revoked, 3 * DAY_MS + GRACE_MS).revoked).toEqual([]);
   });
 
-  test("the last replica stays", () => {
+  test("the last replica cannot be revoked", () => {
     expect(() => withRevoked(BASE, "one.k", 0)).toThrow("no replica would be left");
     const two = withReplica(withReplica(BASE, replica("two")), replica("two"));
     expect(withRevoked(two, "one", 0).replicas).toEqual([replica("two")]);
   });
 
-  test("revocations and replicas have limits", () => {
+  test("the numbers of revocations and replicas are limited", () => {
     const revoked = Array.from({ length: MAX_REVOKED }, (_, i) => ({ name: `${i}`, untilMs: 1 }));
     expect(() => withRevoked({ ...BASE, revoked }, "t", 0)).toThrow("are the limit");
     expect(withRevoked({ ...BASE, revoked }, "t", 1).revoked).toHaveLength(MAX_REVOKED);
@@ -115,7 +115,7 @@ describe("revocations", () => {
     expect(() => withReplica({ ...BASE, replicas }, replica("more"))).toThrow("are the limit");
   });
 
-  test("a name is confirmed, refused, or not known", () => {
+  test("idsOfHolder returns a known holder's ids, rejects a wrong key id, and returns none if it cannot tell", () => {
     const known = holding({ ...aToken(), used: 1, lastKeys: ["k"] });
     const cart = ["spiffe://weir/ns/shop/svc/cart"];
     expect([idsOfHolder(known, "t"), idsOfHolder(known, "t.k")]).toEqual([cart, cart]);
@@ -128,7 +128,7 @@ describe("revocations", () => {
 });
 
 describe("tokens", () => {
-  test("a join token is for one machine and an hour, a bearer token for 30 days", () => {
+  test("by default a join token has one use and lasts an hour, and a bearer token lasts 30 days", () => {
     expect(aToken()).toMatchObject({ uses: 1, expiresAtMs: HOUR_MS });
     expect(aToken({ isBearer: true })).toMatchObject({ uses: 0, expiresAtMs: 30 * DAY_MS });
     expect(aToken({ role: "reader", names: ["ci", "ci"] }).names).toEqual(["ci"]);
@@ -149,11 +149,11 @@ describe("tokens", () => {
     [{ uses: 1_000_001 }, "1..1000000"],
     [{ ttlMs: 999 }, "366 days"],
     [{ ttlMs: 367 * DAY_MS }, "366 days"],
-  ])("%j is refused", (params, why) => {
+  ])("the token options %j are rejected", (params, why) => {
     expect(() => aToken(params)).toThrow(why);
   });
 
-  test("it is valid with its secret, as its own kind, until it expires", () => {
+  test("a token is valid only with the right id, secret and kind, and only until it expires", () => {
     const token = aToken();
     const judge = (change: object, nowMs = 0) =>
       validToken(tidied(holding(token), nowMs), { ...token, ...change }, nowMs);
@@ -167,7 +167,7 @@ describe("tokens", () => {
   test.each([
     [1, "once"],
     [2, "2 times"],
-  ])("with %i uses it admits as many keys, each of them again", (uses, times) => {
+  ])("a token with %i uses admits that many keys, and a repeated key is not counted again", (uses, times) => {
     let authority = holding(aToken({ uses }), aToken({}, "other"));
     const join = (key: string) => {
       authority = withTokenUsed(authority, authority.tokens[0] as Token, key);
@@ -178,7 +178,7 @@ describe("tokens", () => {
     expect(() => join("c")).toThrow(`already used ${times}`);
   });
 
-  test("tokens that have ended make room, and valid ones never do", () => {
+  test("at the token limit, used-up and expired tokens are dropped, but valid tokens never are", () => {
     const valid = Array.from({ length: MAX_TOKENS - 1 }, (_, i) => aToken({}, `${i}`));
     const full = withToken(holding(...valid, { ...aToken(), used: 1 }), aToken({}, "new"), 0);
     expect(full.tokens.map(({ id }) => id).slice(-2)).toEqual([`${MAX_TOKENS - 2}`, "new"]);

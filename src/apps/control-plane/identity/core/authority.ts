@@ -11,29 +11,29 @@ export const AUTHORITY_KIND = "Authority";
 
 export const DAY_MS = 86_400_000;
 
-/** A holder may renew a certificate for this long after it expired: a laptop in a drawer, a stopped machine. */
+/** How long after expiry a holder may still renew its certificate, for machines that were switched off. */
 export const GRACE_MS = 30 * DAY_MS;
 
 export const LEAF_LIFE = { minMs: 5_000, defaultMs: DAY_MS, maxMs: 30 * DAY_MS } as const;
 
-/** These limits keep the whole state within the size of one resource. */
+/** The limits on roots, replicas and revocations keep the CA state within the size limit of one resource. */
 export const MAX_ROOTS = 6;
 export const MAX_REPLICAS = 16;
 export const MAX_REVOKED = 1_000;
 
 export interface Root extends RootLink {
   readonly pin: string;
-  /** What leads from an issuer to `anchor`; `""` when `cert` is the anchor. */
+  /** The certificate chain from an issuer to `anchor`; `""` when `cert` is the anchor. */
   readonly chain: string;
-  /** `cert` as signed by the former root, with that one's chain: peers that know only the former one accept new leaves. */
+  /** `cert` cross-signed by the previous root, plus that root's chain, for peers that trust only the previous root. */
   readonly cross: string;
   readonly isOwn: boolean;
   readonly expiresAtMs: number;
-  /** `trusted` follows a rotation; holders of a `retired` root may still renew; a `dead` one only proves the succession. */
+  /** After a rotation a root is `trusted`, then `retired` (renewals only), then `dead` (only proves the succession). */
   readonly state: "active" | "trusted" | "retired" | "dead";
-  /** When `trusted` or `retired` ends. */
+  /** When the `trusted` or `retired` state ends. */
   readonly untilMs: number;
-  /** Until then members are certified under the former root, which cannot vouch for this one. */
+  /** Until this time the previous root issues members' certificates, because it cannot cross-sign this root. */
   readonly waitsUntilMs?: number;
 }
 
@@ -41,30 +41,30 @@ export interface Replica {
   readonly replicaId: string;
   readonly holder: string;
   readonly publicKey: string;
-  /** The secrets, which only this replica's key opens. */
+  /** The CA secrets, encrypted with this replica's public key. */
   readonly sealed: string;
-  /** In a cluster that runs its own NATS. */
+  /** Set only in a cluster that runs its own NATS. */
   readonly nats?: NatsMember;
 }
 
 /** A replica's NATS server. */
 export interface NatsMember {
-  /** Never used twice, because NATS remembers the servers that it has removed. `""` once a later join has taken its place. */
+  /** The server name; `""` once a later join has replaced it. Never reused, because NATS remembers removed servers. */
   readonly name: string;
-  /** SHA-256 of its public key, in hex. */
+  /** The SHA-256 hash of the server's public key, in hex. */
   readonly pin: string;
-  /** The replica's `host:port`, which the ports of NATS follow. */
+  /** The replica's `host:port`. The NATS ports are at fixed offsets from this port. */
   readonly address: string;
 }
 
-/** Of a cluster whose replicas run its NATS servers. */
+/** The NATS state of a cluster whose replicas run the NATS servers themselves. */
 export interface OwnNats {
   /** The cluster's name. */
   readonly cluster: string;
-  /** The NATS member that keeps the data until it has moved to three. */
+  /** The NATS server that stores the data until the data is replicated to three servers. */
   readonly founder: string;
   readonly hasMoved: boolean;
-  /** The present NATS members, and the last ones that have ended. */
+  /** The names of the current NATS servers and of the most recently removed servers. */
   readonly names: readonly string[];
 }
 
@@ -81,68 +81,71 @@ export interface Token {
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
   readonly createdBy: string;
-  /** The holder that made it, after those that made that one's token. */
+  /** The chain of holders that led to this token, ending with the holder that created it. */
   readonly makers?: readonly string[];
 }
 
-/** The record of a join. */
+/** The record of a machine that has joined the cluster. */
 export interface Holder extends Pick<Token, "role" | "names" | "createdBy" | "makers"> {
   readonly holder: string;
   readonly machine: string;
-  /** 0 when it is not known. */
+  /** The time of the join, or 0 if unknown. */
   readonly joinedAtMs: number;
-  /** The record stays as long as the revocation, so that what it has issued can still be ended by its name. */
+  /**
+   * Whether the holder was revoked. The record is kept during the revocation, so that its tokens can still be revoked
+   * by its name.
+   */
   readonly wasRevoked?: boolean;
 }
 
-/** A name that is refused, and when nothing of that name is valid any more. */
+/** A revoked or deleted name, and the time by which all credentials with that name have expired. */
 export interface Ended {
   readonly name: string;
   readonly untilMs: number;
 }
 
-/** How often Access, BackendTls and Rights were changed in a store. */
+/** The number of changes to a store's guard resources (Access, BackendTls and Rights). */
 export interface GuardCount {
-  /** The store's identity, which a repair raises. */
+  /** The store's identity number, which increases with each repair. */
   readonly store: number;
   readonly count: number;
 }
 
-/** All that the replicas of an initialised cluster share about its CA. Earlier releases carry the optional fields along. */
+/** The CA state shared by the replicas of an initialised cluster. Earlier releases preserve the optional fields. */
 export interface Authority {
-  /** The same for as long as the cluster exists. */
+  /** The cluster's id, which never changes. */
   readonly id: string;
   readonly trustDomain: string;
-  /** Rises with each change, at least to its time, so that a change after a restore overtakes those that were lost. */
+  /** Rises with each change, at least to the current time, so that changes after a restore outrank lost changes. */
   readonly version: number;
-  /** The `version` of the last change that members must know. */
+  /** The `version` of the last change that members must receive. */
   readonly trustVersion: number;
   /** Rises when issuers and leaves are to be replaced. */
   readonly generation: number;
   readonly mode: SecurityMode;
   readonly leafLifeMs: number;
-  /** Until when leaves of an earlier, longer life may be valid. */
+  /** The time until which leaves issued under an earlier, longer lifetime may be valid. */
   readonly longLeavesUntilMs: number;
-  /** Oldest first; the last one is active. */
+  /** The CA roots, oldest first. The last root is the active one. */
   readonly roots: readonly Root[];
   readonly replicas: readonly Replica[];
   readonly tokens: readonly Token[];
   readonly revoked: readonly Ended[];
-  /** Tokens that were deleted, so that no restore brings them back. */
+  /** Deleted tokens, recorded so that a restore cannot bring them back. */
   readonly deleted?: readonly Ended[];
-  /** When it last turned strict. It stays in permissive mode, where it shows that this turn is not news. */
+  /** When the cluster last became strict. Kept in permissive mode, so that the same switch is not applied again. */
   readonly strictSinceMs?: number;
-  /** A time that has surely come; see `RunningTime`. */
+  /** A lower bound on the current time that does not depend on the wall clock; see `RunningTime`. */
   readonly passedMs?: number;
   /** How far `passedMs` was behind the wall clock when the roots last changed. */
   readonly lagMs?: number;
-  /** The latest end of a token or revocation that has surely come; see `leastNowMs`. */
+  /** The latest expiry of a token or revocation that has certainly passed; see `leastNowMs`. */
   readonly endedMs?: number;
-  /** Lets a replica without a copy of the resources tell that the store lacks none of their guards. */
+  /** Lets a replica without a local copy of the resources verify that the store has all guard resources. */
   readonly guards?: GuardCount;
-  /** Oldest first. */
+  /** The join records, oldest first. */
   readonly holders?: readonly Holder[];
-  /** Holders that were dropped for lack of room. */
+  /** The number of holder records dropped because of the size limit. */
   readonly unlistedCount?: number;
   readonly nats?: OwnNats;
   /** When the cluster was last rebuilt from one replica. Each rebuild increases the value, even if the clock is behind. */
@@ -153,7 +156,7 @@ export function activeRoot({ roots }: Authority): Root {
   return roots.at(-1) as Root;
 }
 
-/** Ends the name of each issuer below a root. */
+/** Returns the suffix of the names of all issuers under a root. */
 export function markOf({ pin }: Root): string {
   return ` of ${pin.slice(0, 12)}`;
 }
@@ -169,21 +172,21 @@ export function trustOf(authority: Authority): MemberTrust {
   return { trustDomain, version, roots, mode, revoked, generation, pin: activeRoot(authority).pin };
 }
 
-/** The root that certifies members now. */
+/** Returns the root that currently issues members' certificates. */
 export function issuingRoot(authority: Authority, nowMs: number): Root {
   const active = activeRoot(authority);
   return nowMs < (active.waitsUntilMs ?? 0) ? (trustedRoots(authority)[0] ?? active) : active;
 }
 
-/** What follows an issuer in the chain of a leaf. */
+/** Returns the certificates that follow the issuer in a leaf's chain. */
 export function chainOf(authority: Authority, { chain, cross } = activeRoot(authority)): string {
   return trustedRoots(authority).length > 1 ? chain + cross : chain;
 }
 
 /**
- * Numbers a changed state.
- * @param least the lowest version that it may get
- * @param knownTrust the highest version of trust that a member is known to have
+ * Assigns `version` and `trustVersion` to a changed state.
+ * @param least the minimum for the new version
+ * @param knownTrust the highest trust version that any member is known to have
  */
 export function numbered(next: Authority, former: Authority, least = 0, knownTrust = 0): Authority {
   const version = Math.max(former.version + 1, knownTrust + 1, Math.floor(least));
@@ -194,34 +197,34 @@ export function numbered(next: Authority, former: Authority, least = 0, knownTru
   return { ...next, ...lag, version, trustVersion: isSameTrust ? former.trustVersion : version };
 }
 
-/** What the deadlines of a change count from: by a clock that is behind, they would be over at once. */
+/** Returns the base time for a change's deadlines. With a wall clock that is behind, they would expire immediately. */
 export function changeTimeMs({ passedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, passedMs);
 }
 
-/** When the last leaf that was issued until now expires. */
+/** Returns the time by which all leaves issued so far have expired. */
 export function leavesEndMs({ leafLifeMs, longLeavesUntilMs }: Authority, nowMs: number): number {
   return Math.max(nowMs + leafLifeMs, longLeavesUntilMs);
 }
 
-/** The time by which credentials are judged: a clock that is behind brings back none that has ended. */
+/** Returns the time for expiry checks, bounded below so that a slow clock cannot revive expired credentials. */
 export function leastNowMs({ endedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, endedMs);
 }
 
-/** Only a repair lowers the count. @returns `authority` itself when that is no news */
+/** Updates the guard count, which only a store repair can lower. @returns `authority` itself if unchanged */
 export function withGuardCount(authority: Authority, guards: GuardCount | undefined): Authority {
   const { store = 0, count = 0 } = authority.guards ?? {};
   if (guards === undefined || guards.count === count || guards.store < store) return authority;
   return guards.count > count || guards.store > store ? { ...authority, guards } : authority;
 }
 
-/** Its holders may still renew. */
+/** Returns the root in the `retired` state, in which its holders may still renew. */
 export function retired(root: Root): Root {
   return { ...root, state: "retired", untilMs: root.untilMs + GRACE_MS };
 }
 
-/** Also ends the token of that id, and drops the replicas among its holders. @throws MeshError */
+/** Revokes a holder or token id, and removes the matching token and replicas. @throws MeshError */
 export function withRevoked(authority: Authority, name: string, nowMs: number): Authority {
   const others = authority.revoked.filter((one) => one.name !== name);
   const over = others.length >= MAX_REVOKED && others.find(({ untilMs }) => untilMs <= nowMs);
@@ -246,7 +249,7 @@ export function withRevoked(authority: Authority, name: string, nowMs: number): 
   };
 }
 
-/** A replica of the same key is replaced. @throws MeshError LIMIT_REACHED */
+/** Adds a replica, replacing any replica with the same key. @throws MeshError LIMIT_REACHED */
 export function withReplica(authority: Authority, replica: Replica): Authority {
   const others = authority.replicas.filter(({ publicKey }) => publicKey !== replica.publicKey);
   if (others.length >= MAX_REPLICAS) {
@@ -257,9 +260,9 @@ export function withReplica(authority: Authority, replica: Replica): Authority {
 }
 
 /**
- * Drops what has ended. A rotation ends by the wall clock, but not before replicas have run for as long as it was to last.
- * @param passedMs a time that has surely come
- * @returns `authority` itself when nothing has
+ * Drops expired entries. A rotation ends by the wall clock, but only after replicas have run for its full duration.
+ * @param passedMs a lower bound on the current time
+ * @returns `authority` itself if nothing has expired
  */
 export function tidied(authority: Authority, nowMs: number, passedMs: number): Authority {
   const isCurrent = ({ untilMs }: Ended) => untilMs > passedMs;
@@ -270,7 +273,7 @@ export function tidied(authority: Authority, nowMs: number, passedMs: number): A
       const isOver = root.state === "retired" && root.untilMs <= passedMs;
       return isOver ? { ...root, state: "dead" } : root;
     }),
-    // An expired token stays for a while, so that its refusal can say so.
+    // An expired token is kept for a day, so that the error can say that it expired.
     tokens: authority.tokens.filter(({ expiresAtMs }) => expiresAtMs + DAY_MS > passedMs),
     revoked: authority.revoked.filter(isCurrent),
     deleted: (authority.deleted ?? []).filter(isCurrent),

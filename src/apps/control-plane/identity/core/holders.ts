@@ -1,13 +1,13 @@
 import { isRevoked } from "../../../../core/identity/trust.ts";
 import { type Authority, type Holder, trustOf } from "./authority.ts";
 
-/** Of the records' JSON, about 450 of them; fewer when the whole state would not fit into one resource. */
+/** JSON size limits for the holder records (about 450 records) and for the state, which must fit in one resource. */
 const MAX_CHARACTERS = { holders: 96 * 1024, state: 200 * 1024 };
 
-/** Longer lines keep their beginning, and the last maker. */
+/** The maximum length of a token's creator chain. A longer chain keeps its start and its last creator. */
 const MAX_MAKERS = 8;
 
-/** Those that are not revoked, oldest first. */
+/** Returns the holders that are not revoked, oldest first. */
 export function holdersOf(authority: Authority): Holder[] {
   const revoked = new Set(revokedHoldersOf(authority));
   const recorded = (authority.holders ?? []).filter((one) => !revoked.has(one));
@@ -19,30 +19,30 @@ export function holdersOf(authority: Authority): Holder[] {
   return all.sort((a, b) => a.joinedAtMs - b.joinedAtMs);
 }
 
-/** Those that are revoked, while their records last. */
+/** Returns the revoked holders whose records still exist. */
 export function revokedHoldersOf(authority: Authority): Holder[] {
   const trust = trustOf(authority);
   return (authority.holders ?? []).filter((one) => one.wasRevoked || isRevoked(trust, one.holder));
 }
 
-/** Of a holder that is first seen after its join. */
+/** Placeholder join details for a holder whose join was not recorded. */
 export const UNKNOWN_JOIN = { machine: "", joinedAtMs: 0, createdBy: "" } as const;
 
-/** @returns `authority` itself when it has that record */
+/** Adds a holder record. @returns `authority` itself if the holder is already recorded */
 export function withHolder(authority: Authority, holder: Holder): Authority {
   const { holders = [] } = authority;
   const isKnown = holders.some((one) => one.holder === holder.holder);
   return isKnown ? authority : { ...authority, holders: [...holders, holder] };
 }
 
-/** For a token that `holder` makes. */
+/** Returns the creator chain for a new token that `holder` creates. */
 export function makersAfter({ holders = [], tokens }: Authority, holder: string): string[] {
   const own = holders.find((one) => one.holder === holder);
   const { makers = [] } = own ?? tokens.find(({ id }) => id === holder.split(".")[0]) ?? {};
   return [...makers.slice(0, MAX_MAKERS - 1), holder];
 }
 
-/** Drops the oldest records, first of the revoked and then of services, until the rest fit: no change fails for their sake. */
+/** Drops the oldest holder records (revoked first, then services) so that the size limit never fails a change. */
 export function fitted(authority: Authority): Authority {
   if (authority.holders === undefined) return authority;
   const trust = trustOf(authority);

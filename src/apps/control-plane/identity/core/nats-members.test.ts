@@ -32,7 +32,7 @@ const without = (authority: Authority, id: string): Authority => ({
   replicas: authority.replicas.filter(({ replicaId }) => replicaId !== id),
 });
 
-test("the ports of NATS follow the replica's", () => {
+test("the NATS ports are at fixed offsets from the replica's port", () => {
   expect(natsAddress("[::1]:7400", "clients")).toBe("[::1]:7402");
   expect(natsAddress("cp-1:7400", "routes")).toBe("cp-1:7403");
 });
@@ -44,11 +44,11 @@ test.each([
   ['a"b:7400', /is not HOST:PORT/],
   ["0.0.0.0:7400", /names no machine/],
   ["[::]:7400", /names no machine/],
-])("advertising %s", (address, why) => {
+])("whyNotAdvertised validates the address %s", (address, why) => {
   expect(whyNotAdvertised(address)).toMatch(why);
 });
 
-test("a replica that joins again ends its former seat, and the last 32 ended ones are remembered", () => {
+test("a rejoining replica replaces its NATS member, and the last 32 removed names are kept", () => {
   let authority = joined(cluster(["a", "b"], true), "b", "b0");
   expect(natsReplicas(authority).map(({ nats }) => nats.name)).toEqual(["a", "b0"]);
   expect(endedNames(authority)).toEqual(["b"]);
@@ -56,7 +56,7 @@ test("a replica that joins again ends its former seat, and the last 32 ended one
   expect(endedNames(authority)).toEqual(Array.from({ length: 32 }, (_, i) => `b${i + 8}`));
 });
 
-test("a cluster with another's NATS has no seats", () => {
+test("a cluster with external NATS has no NATS members, and a join must match the cluster's NATS mode", () => {
   const me = { replicaId: "x", publicKey: "x" };
   expect(natsReplicas(joined({ ...BASE, replicas: [] }, "x"))).toEqual([]);
   expect(() => checkNatsMember(BASE, me, undefined)).not.toThrow();
@@ -74,14 +74,14 @@ test.each([
   ["a", "a:7400", false, "keeps the cluster's data"],
   ["b", "x:7400", true, "choose another --replica-id, or if it is gone for good"],
   ["x", "b:7400", true, "choose another --listen, or if it is gone for good"],
-])("a join as %s at %s, data moved: %s", (replicaId, address, hasMoved, why) => {
+])("checkNatsMember validates a join as %s at %s (data moved: %s)", (replicaId, address, hasMoved, why) => {
   const me = { replicaId, publicKey: "new" };
   const check = () => checkNatsMember(cluster(["a", "b"], hasMoved), me, { pin: PIN, address });
   if (why === "") expect(check).not.toThrow();
   else expect(check).toThrow(why);
 });
 
-test("a revocation must leave the data and a running majority", () => {
+test("a revocation is rejected if it would lose the NATS data or the running majority", () => {
   const revoke = (before: Authority, id: string, alive: string[]) => () =>
     checkNatsMembersLeft(before, without(before, id), alive);
   const [young, moved] = [cluster(["a", "b"], false), cluster(["a", "b", "c"], true)];

@@ -8,17 +8,17 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { echo } from "../../../../core/model/text.ts";
 import type { Authority, NatsMember, OwnNats, Replica } from "./authority.ts";
 
-/** The ports of a replica's NATS server, counted from its gRPC port. */
+/** The offsets of a replica's NATS ports from its gRPC port. */
 const PORT_OFFSETS = { clients: 2, routes: 3 } as const;
 
-/** An ended NATS member leaves NATS within seconds, so few need to be remembered. */
+/** The number of removed NATS server names to keep. Few are needed, because removal takes only seconds. */
 const MAX_ENDED_NAMES = 32;
 
 const PIN = /^[0-9a-f]{64}$/;
 
 export type NatsReplica = Replica & { readonly nats: NatsMember };
 
-/** What a replica says of its NATS server. */
+/** The description of its NATS server that a joining replica sends. */
 export type NatsMemberRequest = Omit<NatsMember, "name">;
 
 export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): string {
@@ -26,7 +26,7 @@ export function natsAddress(address: string, kind: keyof typeof PORT_OFFSETS): s
   return joinHostPort(host, port + PORT_OFFSETS[kind]);
 }
 
-/** Why a replica's NATS server cannot use this address; `""` when it can. */
+/** Returns why a replica's NATS server cannot use this address, or `""` if it can. */
 export function whyNoNatsMemberAddress(address: string): string {
   const { host = "", port = 0 } = parseHostPort(address) ?? {};
   if (!/^[\w.:-]+$/.test(host)) return `${echo(address)} is not HOST:PORT`;
@@ -36,7 +36,7 @@ export function whyNoNatsMemberAddress(address: string): string {
     : `needs a port of 1..${most}, because the replica's NATS server uses the second and third after it`;
 }
 
-/** As `whyNoNatsMemberAddress`, for the address that others dial. */
+/** Like `whyNoNatsMemberAddress`, but also rejects a wildcard address, which peers cannot dial. */
 export function whyNotAdvertised(address: string): string {
   return isWildcard(address)
     ? `${address} names no machine; give an address that the other replicas reach`
@@ -48,13 +48,13 @@ export function natsReplicas({ replicas }: Authority): NatsReplica[] {
   return replicas.filter((one): one is NatsReplica => Boolean(one.nats?.name));
 }
 
-/** The servers that NATS should no longer count. */
+/** Returns the names of former members, which NATS should remove from its cluster. */
 export function endedNames(authority: Authority): string[] {
   const present = natsReplicas(authority).map(({ nats }) => nats.name);
   return (authority.nats?.names ?? []).filter((name) => !present.includes(name));
 }
 
-/** Gives the replica of that key its NATS member. It takes the place of an earlier replica of its id. */
+/** Assigns a NATS member to the replica with this key, replacing the member of any earlier replica with its id. */
 export function withNatsMember(
   authority: Authority,
   publicKey: string,
@@ -74,7 +74,10 @@ export function withNatsMember(
   return { ...next, nats: { ...nats, names } };
 }
 
-/** Before a replica's token is used. @param requested `undefined` from one that has `--nats`. @throws MeshError INVALID_ARGUMENT */
+/**
+ * Validates a join before its token is used. @param requested `undefined` if the replica uses `--nats` @throws
+ * MeshError INVALID_ARGUMENT
+ */
 export function checkNatsMember(
   authority: Authority,
   { replicaId, publicKey }: Pick<Replica, "replicaId" | "publicKey">,
@@ -95,7 +98,7 @@ export function checkNatsMember(
     checkBeside(other, { replicaId, address: requested.address }, nats);
 }
 
-/** A replica with the id and the address of another is that one, after it lost its disk. */
+/** Rejects a join that conflicts with `other`. The same id and address mean that `other` rejoins after losing its disk. */
 function checkBeside(
   other: NatsReplica,
   { replicaId, address }: { readonly replicaId: string; readonly address: string },
@@ -113,8 +116,8 @@ function checkBeside(
 }
 
 /**
- * Refuses a revocation after which nothing could be changed or joined any more.
- * @param aliveIds the replicas that are heard
+ * Rejects a revocation that would leave the cluster unable to accept changes or joins.
+ * @param aliveIds the ids of the reachable replicas
  * @throws MeshError INVALID_ARGUMENT
  */
 export function checkNatsMembersLeft(

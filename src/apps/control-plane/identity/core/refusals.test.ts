@@ -17,7 +17,7 @@ const LOST: Authority = {
   ...{ mode: "strict", strictSinceMs: 5, generation: 3 },
 };
 
-test("a restored state refuses again all that the lost one did, once", () => {
+test("a restored CA state regains the refusals of the lost state, idempotently", () => {
   const healed = withRefusals(BACKUP, refusalsOf(LOST));
   expect(healed).toEqual(LOST);
   expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
@@ -26,19 +26,19 @@ test("a restored state refuses again all that the lost one did, once", () => {
   expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas).toHaveLength(1);
 });
 
-test("an old receipt undoes no return to permissive, and brings back nothing that is over", () => {
+test("old refusals neither undo a return to permissive mode nor restore expired entries", () => {
   const passedMs = 99 * DAY_MS;
   const later = tidied({ ...LOST, mode: "permissive", passedMs }, passedMs, passedMs);
   expect(withRefusals(later, refusalsOf(LOST))).toBe(later);
 });
 
-test("a revocation lasts, although the clock that made it was months behind", () => {
+test("a revocation stays in force even if it was made with a clock that was months behind", () => {
   const passedMs = 99 * DAY_MS;
   const revoked = withRevoked({ ...BASE, passedMs }, "t", 0);
   expect(tidied(revoked, passedMs, passedMs + 30 * DAY_MS).revoked).toHaveLength(1);
 });
 
-test("a full list of deleted tokens comes to rest, and still ends a token that is back", () => {
+test("merging into a full list of deleted tokens converges, and still removes a restored token", () => {
   const many = Array.from({ length: 300 }, (_, i) => ({ name: `${i}`, untilMs: 2 * DAY_MS }));
   const healed = withRefusals(withDeleted(BACKUP, many), refusalsOf(LOST));
   expect([healed.tokens.length, healed.deleted?.length]).toEqual([1, 200]);
