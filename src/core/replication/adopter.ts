@@ -1,10 +1,9 @@
 import { hash32, mix32 } from "../model/hash.ts";
 
 /**
- * The live replica that takes over a dead one's record, by rendezvous hashing: replicas that see the same
- * members agree without an election. A replica that joins or leaves moves only its own keys.
- *
- * @returns `undefined` without live replicas
+ * Chooses the live replica that takes over a dead replica's record. With rendezvous hashing, replicas that see the same
+ * members agree without an election, and a join or leave moves only that replica's keys.
+ * @returns `undefined` if there are no live replicas
  */
 export function adopterOf(key: string, replicaIds: Iterable<string>): string | undefined {
   const keyHash = hash32(key);

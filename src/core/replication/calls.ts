@@ -2,10 +2,10 @@ import type { PendingAnswer, PendingQuestion } from "../drains/drain-question.ts
 import type { Origin } from "../model/origin.ts";
 import type { LeaseKey } from "../registry/registry.ts";
 
-/** Leases per call: at most some 300 bytes each, far below the bus's message limit. */
+/** The maximum number of leases per call. At up to about 300 bytes each, they stay far below the bus's message limit. */
 export const MAX_RENEWED = 500;
 
-/** A call from one replica to another. The replica that the client called has authorized it. */
+/** A call from one replica to another. The replica that received the client's request has already authorized it. */
 export interface Call {
   readonly type: "call";
   /** The calling replica. */
@@ -24,9 +24,7 @@ export type Ask =
   | { readonly kind: "renew"; readonly leases: readonly LeaseKey[] }
   | { readonly kind: "pending"; readonly question: PendingQuestion };
 
-/**
- * The result for one lease. `done`: renewed. `not-owner`: another replica owns it now.
- */
+/** The result of renewing one lease. `done`: renewed. `not-owner`: another replica owns the lease. */
 export type LeaseOutcome = "done" | "not-found" | "superseded" | "not-owner";
 
 export type Answer =

@@ -4,10 +4,10 @@ import type { PullChunk, PullRequest, PullWant } from "./messages.ts";
 import { PullSession, type SessionState } from "./pull-session.ts";
 import type { PullSlots } from "./pull-slots.ts";
 
-/** Wait for a free slot when the replica has too many pulls. */
+/** The retry delay when this replica has reached its limit of concurrent pulls. */
 const SLOT_WAIT_MS = 50;
 
-/** What is fetched from one peer, one session at a time. */
+/** Schedules and runs the pulls of missing state from one peer, one session at a time. */
 export class CatchUp {
   /** Sessions opened since the start, by kind. */
   readonly counts: Record<PullWant["kind"], number> = { changes: 0, differences: 0 };
@@ -17,7 +17,7 @@ export class CatchUp {
   #need: { readonly kind: PullWant["kind"]; readonly dueMs: number } | undefined;
   #session: PullSession | undefined;
 
-  /** @param wake calls `tick` at that time */
+  /** @param wake schedules a call of `tick` at the given time */
   constructor(random: Random, slots: PullSlots, wake: (dueMs: number) => void) {
     this.#backoff = new Backoff(random);
     this.#slots = slots;
@@ -28,19 +28,19 @@ export class CatchUp {
     return this.#session !== undefined;
   }
 
-  /** The last request was not answered. */
+  /** Whether the last pull failed. */
   get isFailing(): boolean {
     return this.#backoff.failures > 0;
   }
 
-  /** Differences include the changes. During a session, the need is looked at after it. */
+  /** Schedules a pull; `differences` supersedes `changes`. If a session is running, the pull waits for its end. */
   want(kind: PullWant["kind"], dueMs: number): void {
     const isMore = this.#need?.kind === "changes" && kind === "differences";
     if (this.#need === undefined || isMore) this.#need = { kind, dueMs };
     this.#wake(this.#need.dueMs);
   }
 
-  /** Cancels everything: the peer has started anew, or is gone. */
+  /** Cancels the running and the scheduled pull, because the peer has restarted or left. */
   cancel(): void {
     this.#end();
     this.#need = undefined;
@@ -74,7 +74,7 @@ export class CatchUp {
     return requests;
   }
 
-  /** @returns the session when this chunk completed it */
+  /** @returns the session if this chunk completed it */
   accept(chunk: PullChunk, nowMs: number): PullSession | undefined {
     const session = this.#session;
     if (session === undefined || chunk.session !== session.request.session) return undefined;
@@ -89,7 +89,7 @@ export class CatchUp {
     return undefined;
   }
 
-  /** The session failed: it is repeated later, or more is asked for. */
+  /** Schedules a retry of the failed session. After `too-old`, the retry requests differences instead of changes. */
   failed(nowMs: number, state: SessionState = "broken"): void {
     const session = this.#session;
     if (session === undefined) return;

@@ -10,7 +10,7 @@ const entry = (id: string): StateEntry => ({
 });
 const ids = (entries: readonly StateEntry[] | undefined) => entries?.map(({ id }) => id).join(" ");
 
-test("numbers changes, and gives those after a number while it keeps them", () => {
+test("the change log numbers changes, and returns those after a sequence number while it retains them", () => {
   const log = new ChangeLog({ replicaId: "a", epoch: 1 });
   expect(log.append([entry("a"), entry("b")])).toMatchObject([{ prevSeq: 0, seq: 2 }]);
   log.append([entry("c")]);
@@ -22,7 +22,7 @@ test("numbers changes, and gives those after a number while it keeps them", () =
   expect(log.since(3)).toHaveLength(LOG_ENTRIES);
 });
 
-test("splits changes into batches by number and size, and sends a larger one alone", () => {
+test("the change log splits batches by count and size, and puts an oversized entry in its own batch", () => {
   const byNumber = new ChangeLog(
     { replicaId: "a", epoch: 1 },
     { maxEntries: 2, maxBytes: 1_000_000 },

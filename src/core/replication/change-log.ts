@@ -14,10 +14,10 @@ export interface BatchLimits {
 
 export const DEFAULT_BATCH_LIMITS: BatchLimits = { maxEntries: 512, maxBytes: 131_072 };
 
-/** The latest changes of this replica, numbered from 1, as it sent them. */
+/** This replica's most recently published changes, numbered from 1. */
 export class ChangeLog {
   readonly origin: Origin;
-  /** To be lowered when the bus has a lower limit; takes effect with the next batch. */
+  /** Lower these limits if the bus has a smaller message limit. A change applies from the next batch. */
   limits: BatchLimits;
   /** The entry of sequence s is at index s modulo `LOG_ENTRIES`. */
   readonly #ring: StateEntry[] = [];
@@ -33,7 +33,10 @@ export class ChangeLog {
     return this.#seq;
   }
 
-  /** Numbers the entries. @returns the batches to publish, at once and in this order */
+  /**
+   * Assigns sequence numbers to the entries.
+   * @returns the batches, which must be published immediately and in order
+   */
   append(entries: Iterable<StateEntry>): ChangeBatch[] {
     return cut(entries, this.limits).map((batch) => {
       const prevSeq = this.#seq;
@@ -42,7 +45,7 @@ export class ChangeLog {
     });
   }
 
-  /** The changes after a sequence; `undefined` when they are no longer kept, or the sequence is in the future. */
+  /** Returns the changes after `afterSeq`, or `undefined` if they were discarded or `afterSeq` is in the future. */
   since(afterSeq: number): StateEntry[] | undefined {
     const oldest = Math.max(0, this.#seq - LOG_ENTRIES);
     if (afterSeq < oldest || afterSeq > this.#seq) return undefined;
@@ -55,7 +58,7 @@ export class ChangeLog {
   }
 }
 
-/** Splits entries into messages within the limits. */
+/** Splits entries into batches that respect the limits. */
 export function cut(entries: Iterable<StateEntry>, limits: BatchLimits): StateEntry[][] {
   const batches: StateEntry[][] = [];
   let batch: StateEntry[] = [];

@@ -1,18 +1,18 @@
-/** No message takes this long: a clock that seems further behind is behind. */
+/** The longest plausible message delay. A larger apparent lag is attributed to the sender's clock. */
 const MAX_DELAY_MS = 60_000;
 
-/** What is added to this replica's monotonic clock to give another one's wall clock lies between these. */
+/** Bounds on the difference between a peer's wall clock and this replica's monotonic clock. */
 export interface ClockBounds {
-  /** If its heartbeat took no time. */
+  /** The lower bound, which assumes that the peer's heartbeat arrived instantly. */
   readonly leastMs: number;
-  /** If its heartbeat took the whole round trip; `undefined` without an echo. */
+  /** The upper bound, which assumes that the heartbeat took the whole round trip; `undefined` if that is unmeasured. */
   readonly mostMs: number | undefined;
 }
 
 /**
- * How far another replica's wall clock is ahead, as far as a delay cannot explain it: 0 for two right clocks, however
- * slow the bus is. Source: RFC 5905, 8, the correctness interval.
- * @param ownMs this replica's wall clock minus its monotonic one
+ * Returns the part of a peer's wall clock offset that message delay cannot explain. The result is 0 for two correct
+ * clocks, however slow the bus is. Source: RFC 5905, 8, the correctness interval.
+ * @param ownMs this replica's wall clock minus its monotonic clock
  */
 export function provenOffsetMs({ leastMs, mostMs }: ClockBounds, ownMs: number): number {
   const aheadMs = leastMs - ownMs;

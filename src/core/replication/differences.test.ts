@@ -12,13 +12,13 @@ const aTable = (...ids: string[]) => {
   return registry;
 };
 
-test("equal tables have equal sums, in whichever order they were filled", () => {
+test("registries with the same instances have equal checksums, regardless of insertion order", () => {
   const one = aTable("a", "b", "c");
   expect(one.digest.sums).toEqual(aTable("c", "a", "b").digest.sums);
   expect(differencesFrom(one, aTable("c", "a", "b").digest.sums)).toEqual([]);
 });
 
-test("what differs is found: a missing instance, a later state, an end", () => {
+test("comparing checksums finds a missing, an updated and a removed instance", () => {
   const ids = Array.from({ length: 50 }, (_, i) => `i${i}`);
   const here = aTable(...ids, "only-here");
   const there = aTable(...ids);
@@ -30,7 +30,7 @@ test("what differs is found: a missing instance, a later state, an end", () => {
   expect(found()).toEqual(expect.arrayContaining(["i7", "i9", "only-here"]));
 });
 
-test("what was forgotten leaves no trace", () => {
+test("an expired tombstone does not affect the checksums", () => {
   const registry = aTable("a", "b");
   registry.remove(registry.find(aLease("a")) as InstanceRecord, "evicted", WALL_MS);
   registry.forgetOld({ nowMs: 0, wallMs: WALL_MS + 2 * DEFAULT_RETENTION_MS });

@@ -2,7 +2,7 @@ import type { Registry } from "../registry/registry.ts";
 import { BUCKET_COUNT, bucketOf } from "../registry/table-digest.ts";
 import type { StateEntry } from "./messages.ts";
 
-/** The instances in all buckets whose sums another replica reports differently. */
+/** Returns the instances and tombstones of all buckets whose checksums differ from another replica's. */
 export function differencesFrom(
   { digest, services, tombstones }: Registry,
   theirs: Int32Array,

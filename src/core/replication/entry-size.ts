@@ -1,7 +1,7 @@
 import type { Attachment, ProcessState } from "../registry/instance-state.ts";
 import type { StateEntry } from "./messages.ts";
 
-/** Encoded sizes without their texts: of an attachment, a process, a port and a label. */
+/** The encoded sizes of an attachment, a process, a port and a label, excluding their strings. */
 const ATTACHMENT_BYTES = 128;
 const PROCESS_BYTES = 96;
 const PORT_BYTES = 16;

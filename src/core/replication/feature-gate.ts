@@ -2,22 +2,22 @@ import { REPLICA_FEATURES, type ReplicaCapability } from "../model/capabilities.
 import { isLive } from "../model/replica-state.ts";
 import type { MemberView } from "./member.ts";
 
-/** A replica that was stopped for its upgrade may return with the old release; after this long it counts as retired. */
+/** How long a replica must be offline to count as retired. Until then it may return with its old release. */
 export const RETIRED_AFTER_MS = 600_000;
 
-/** A feature that needs all replicas, and is not in force yet. */
+/** A feature that is disabled until all replicas support it. */
 export interface WaitingFeature {
   readonly capability: string;
-  /** Those that lack the capability; empty when this replica cannot tell. */
+  /** The replicas that lack the capability; empty if this replica cannot determine them. */
   readonly replicaIds: readonly string[];
-  /** For operators: what waits, and for what. */
+  /** Tells operators which feature is waiting, and why. */
   readonly message: string;
 }
 
 export interface GateFacts {
   /** The other replicas. */
   readonly members: readonly MemberView[];
-  /** False just after a start and while cut off: a replica that lacks the capability may be unheard. */
+  /** False just after startup and during a partition, when an unknown replica may lack the capability. */
   readonly isListComplete: boolean;
 }
 

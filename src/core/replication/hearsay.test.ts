@@ -5,7 +5,7 @@ import { knownReplicas } from "./hearsay.ts";
 import { Member } from "./member.ts";
 import type { ReceivedPosition } from "./messages.ts";
 
-/** A member last heard `silentMs` ago, and the replicas that it reports. */
+/** Builds a member whose last heartbeat is `silentMs` old. `hears` lists the peers that the member reports. */
 function member(
   replicaId: string,
   state: ReplicaState,
@@ -26,7 +26,7 @@ function member(
   return one.view(silentMs);
 }
 
-test("a replica that another one still reaches is silent only since then", () => {
+test("a replica's silence counts from its last contact with any live peer", () => {
   const members = [
     member("two", "alive", 300, { me: 0, three: 200 }),
     member("three", "dead", 90_000),
@@ -37,7 +37,7 @@ test("a replica that another one still reaches is silent only since then", () =>
   ]);
 });
 
-test("a replica that only another one reaches is known", () => {
+test("a replica that only a peer can reach is listed as known", () => {
   expect(knownReplicas([member("two", "alive", 100, { four: 50 })], "me")).toContainEqual({
     replicaId: "four",
     state: "unheard",
@@ -45,7 +45,7 @@ test("a replica that only another one reaches is known", () => {
   });
 });
 
-test("reports of dead replicas are ignored", () => {
+test("contact reports from dead replicas are ignored", () => {
   const members = [member("two", "dead", 40_000, { three: 0 }), member("three", "dead", 60_000)];
   expect(knownReplicas(members, "me").map(({ silentMs }) => silentMs)).toEqual([40_000, 60_000]);
 });

@@ -1,7 +1,7 @@
 import { isLive, type ReplicaState } from "../model/replica-state.ts";
 import type { MemberView } from "./member.ts";
 
-/** Another replica, by its own heartbeats or by the reports of others. */
+/** A peer that is known from its own heartbeats or from the reports of other replicas. */
 export interface KnownReplica {
   readonly replicaId: string;
   /** `unheard`: only other replicas receive its heartbeats. */
@@ -11,7 +11,7 @@ export interface KnownReplica {
 }
 
 /**
- * All other replicas, including those that only a third one can reach: an unreachable replica may still serve
+ * Lists all other replicas, including replicas that only a peer can reach. An unreachable replica may still serve
  * clients, so a drain must wait for it.
  */
 export function knownReplicas(members: readonly MemberView[], selfId: string): KnownReplica[] {

@@ -8,18 +8,18 @@ export interface MemberView {
   readonly origin: Origin;
   readonly state: ReplicaState;
   readonly seq: number;
-  /** How far it has received the records of others. */
+  /** The member's position in the change log of each other replica. */
   readonly received: readonly ReceivedPosition[];
   readonly address: string;
   readonly softwareVersion: string;
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
   readonly streams?: StreamCounts | undefined;
-  /** Time since its last heartbeat, or since its failure timer was reset. */
+  /** The time since the member's last heartbeat, or since its failure timer was reset. */
   readonly silentMs: number;
-  /** Its wall clock minus ours at its last heartbeat; includes the message's latency. */
+  /** The member's wall clock minus the local one at the last heartbeat; includes the message's latency. */
   readonly clockOffsetMs: number;
-  /** The same with the latency allowed for; `undefined` when its last heartbeat had no echo. */
+  /** The clock offset plus the round-trip time, an upper bound; `undefined` if the last heartbeat had no echo. */
   readonly mostClockOffsetMs?: number;
 }
 
@@ -29,7 +29,7 @@ export class Member {
   #heartbeat: Heartbeat;
   #heardMs: number;
   #clockOffsetMs: number;
-  /** From this replica's heartbeat to the one that echoed it, without the time between. */
+  /** The round-trip time of an echoed heartbeat, excluding the time that the member held it. */
   #roundTripMs: number | undefined;
 
   constructor(heartbeat: Heartbeat, nowMs: number, wallMs: number) {
@@ -50,7 +50,7 @@ export class Member {
     return nowMs - this.#heardMs;
   }
 
-  /** True when its heartbeat reports recent messages of this replica. */
+  /** Whether the member's heartbeat reports a message from the given replica within the last `withinMs`. */
   hears({ replicaId, epoch }: Origin, withinMs: number): boolean {
     return this.#heartbeat.received.some(
       (position) =>
@@ -60,7 +60,7 @@ export class Member {
     );
   }
 
-  /** To be called after a heartbeat was taken. */
+  /** Measures the round-trip time from the heartbeat's echo. Call this after `recordHeartbeat`. */
   timed(heartbeat: Heartbeat, { replicaId, epoch }: Origin, nowMs: number): void {
     if (heartbeat !== this.#heartbeat) return;
     const own = heartbeat.received.find(
@@ -69,7 +69,7 @@ export class Member {
     this.#roundTripMs = own?.echoMs === undefined ? undefined : Math.max(0, nowMs - own.echoMs);
   }
 
-  /** Resets its failure timer. */
+  /** Resets the member's failure timer. */
   rearm(nowMs: number): void {
     if (this.isLive) this.#heardMs = nowMs;
   }
@@ -83,7 +83,7 @@ export class Member {
     const { epoch } = this.#heartbeat.origin;
     if (heartbeat.origin.epoch < epoch) return undefined;
     const isRestart = heartbeat.origin.epoch > epoch;
-    // A late message from before its goodbye.
+    // // Ignore a delayed heartbeat that was sent before the member left.
     if (this.state === "left" && !isRestart) return undefined;
     const before = this.state;
     this.#heartbeat = heartbeat;
@@ -95,7 +95,7 @@ export class Member {
     return before === "suspect" ? "alive" : undefined;
   }
 
-  /** Handles a goodbye. @returns false when it is of an earlier epoch, or a repetition */
+  /** Marks the member as left. @returns false if the message is a duplicate or from an earlier epoch */
   leave(epoch: number): boolean {
     if (epoch < this.#heartbeat.origin.epoch || this.state === "left") return false;
     this.state = "left";

@@ -18,14 +18,14 @@ function take(changes: readonly MembershipChange[]): void {
   }
 }
 
-/** A heartbeat of a replica that receives ours. */
+/** Delivers a heartbeat from a peer that receives this replica's heartbeats. */
 function beat(replicaId: string, epoch = 1, of: Partial<Heartbeat> = {}): void {
   const received = [{ ...SELF, seq: 0, heardEpoch: SELF.epoch, silentMs: 100 }];
   const heartbeat = aHeartbeat(replicaId, epoch, { received, ...of });
   take(members.heard(heartbeat, nowMs, WALL));
 }
 
-/** Lets seconds pass, in which these replicas send heartbeats. */
+/** Advances the clock by `seconds`, during which the listed replicas send heartbeats. */
 function pass(seconds: number, ...heard: string[]): void {
   for (let i = 0; i < seconds; i++) {
     nowMs += 1_000;
@@ -46,7 +46,7 @@ beforeEach(() => {
 });
 
 describe("a silent replica", () => {
-  test("is suspect after 5 s and dead after 15 s", () => {
+  test("a silent replica is suspect after 5 s and dead after 15 s", () => {
     pass(4, "b", "c");
     expect(told).toEqual([]);
     pass(10, "b", "c");
@@ -56,7 +56,7 @@ describe("a silent replica", () => {
     expect(members.liveIds().sort()).toEqual(["a", "b", "c"]);
   });
 
-  test("is alive again after a heartbeat, and joins again when it was dead", () => {
+  test("a heartbeat revives a suspect replica, and makes a dead replica rejoin", () => {
     pass(6, "b", "c");
     beat("d");
     pass(15, "b", "c");
@@ -67,7 +67,7 @@ describe("a silent replica", () => {
     expect(told.at(-1)).toBe("restarted d");
   });
 
-  test("that said goodbye is gone at once, and late messages do not bring it back", () => {
+  test("a leave message takes effect immediately, and delayed heartbeats do not undo it", () => {
     take(members.left({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }));
     take(members.left({ type: "control", origin: { replicaId: "d", epoch: 1 }, kind: "leave" }));
     beat("d");
@@ -79,7 +79,7 @@ describe("a silent replica", () => {
     expect(stateOf("d")).toBe("alive");
   });
 
-  test("is forgotten after a day", () => {
+  test("a silent replica is forgotten after a day", () => {
     pass(16, "b", "c");
     nowMs += 25 * 3_600_000;
     take(members.tick(nowMs));
@@ -88,8 +88,8 @@ describe("a silent replica", () => {
   });
 });
 
-describe("a replica that may itself be in trouble", () => {
-  test("declares none dead when more than half vanish at once", () => {
+describe("a replica that may be unhealthy itself", () => {
+  test("no peer is declared dead when more than half of the peers fall silent at once", () => {
     pass(60, "b");
     expect(told).toEqual(["isolated", "suspect c", "suspect d"]);
     expect(members.isIsolated).toBe(true);
@@ -97,7 +97,7 @@ describe("a replica that may itself be in trouble", () => {
     expect(told.slice(3)).toEqual(["alive c", "connected", "dead d"]);
   });
 
-  test("declares none dead without the bus, and resets all timers when it returns", () => {
+  test("no peer is declared dead while the bus is down, and a reconnect resets all failure timers", () => {
     pass(4, "b", "c");
     take(members.busChanged(false, nowMs));
     pass(60);
@@ -111,7 +111,7 @@ describe("a replica that may itself be in trouble", () => {
     expect(told).toEqual(["alive b", "alive c", "dead d"]);
   });
 
-  test("declares none dead after a pause", () => {
+  test("no peer is declared dead after a pause of this process", () => {
     nowMs += 40_000;
     take(members.tick(nowMs));
     expect(told).toEqual(["paused"]);
@@ -119,7 +119,7 @@ describe("a replica that may itself be in trouble", () => {
     expect(told).toEqual(["paused"]);
   });
 
-  test("waits longer when its event loop is late or its heartbeats are not received", () => {
+  test("failure timeouts grow when the event loop lags or peers do not receive this replica's heartbeats", () => {
     pass(1, "b", "c");
     expect(members.health.score).toBe(0);
     const deaf = { received: [{ ...SELF, seq: 0, heardEpoch: SELF.epoch, silentMs: 60_000 }] };
@@ -138,7 +138,7 @@ describe("a replica that may itself be in trouble", () => {
     expect(members.health.patience).toBe(3);
   });
 
-  test("reports when it was isolated for longer than tombstones are kept", () => {
+  test("a replica reports stale state after being isolated for half the tombstone retention period", () => {
     take(members.busChanged(false, nowMs));
     pass(DEFAULT_RETENTION_MS / 2_000 + 1);
     expect(told).not.toContain("stale");
@@ -151,14 +151,14 @@ describe("a replica that may itself be in trouble", () => {
   });
 });
 
-test("of two processes with one id the lower epoch ends", () => {
+test("when two processes share a replica id, the one with the lower epoch is fenced", () => {
   beat("a", SELF.epoch);
   beat("a", SELF.epoch + 1);
   beat("a", SELF.epoch - 1);
   expect(told).toEqual(["fenced", "duplicate"]);
 });
 
-test("another process with our id counts while its heartbeats arrive", () => {
+test("a replica id conflict is reported only while the other process's heartbeats arrive", () => {
   expect(members.identity(nowMs)).toBe("sole");
   beat("a", SELF.epoch - 1);
   expect(members.identity(nowMs)).toBe("duplicate");
@@ -181,7 +181,7 @@ test("the number of members is bounded", () => {
 });
 
 describe("the adopter of a record", () => {
-  test("is a live replica, the same for all, and changes only when it leaves", () => {
+  test("all replicas choose the same live adopter, which changes only when that replica leaves", () => {
     const keys = Array.from({ length: 300 }, (_, i) => `default/orders/i${i}`);
     const of = (...ids: string[]) => keys.map((key) => adopterOf(key, ids));
     const before = of("a", "b", "c");
@@ -195,7 +195,7 @@ describe("the adopter of a record", () => {
     expect(adopterOf("x", [])).toBeUndefined();
   });
 
-  test("is this replica for its share of the keys", () => {
+  test("a replica adopts an even share of the keys", () => {
     pass(16, "b", "c");
     const mine = Array.from({ length: 300 }, (_, i) => `k${i}`).filter((key) =>
       members.isAdopter(key, "gone"),
@@ -204,7 +204,7 @@ describe("the adopter of a record", () => {
     expect(mine.length).toBeLessThan(140);
   });
 
-  test("is never the former owner", () => {
+  test("the former owner of a record never adopts it", () => {
     pass(16, "b", "c");
     const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
     const mine = (formerId: string) => keys.filter((key) => members.isAdopter(key, formerId));
@@ -218,7 +218,7 @@ describe("the adopter of a record", () => {
 });
 
 describe("the witness", () => {
-  test("keeps a minority isolated for as long as the quorum is elsewhere", () => {
+  test("a minority stays isolated while the JetStream quorum is elsewhere", () => {
     members.witness = "elsewhere";
     pass(900);
     expect(members.isIsolated).toBe(true);
@@ -227,13 +227,13 @@ describe("the witness", () => {
   test.each([
     ["here", false],
     ["unknown", true],
-  ] as const)("%s: half of the replicas are isolated after 25 s: %s", (witness, isIsolated) => {
+  ] as const)("with witness %s, an even split is isolated after 25 s: %s", (witness, isIsolated) => {
     members.witness = witness;
     pass(25, "b");
     expect(members.isIsolated).toBe(isIsolated);
   });
 
-  test("isolates a replica that has met no other one when the quorum turns out to be lost", () => {
+  test("a replica that has never seen a peer becomes isolated when the JetStream quorum is lost", () => {
     members = new Membership(SELF, 0);
     pass(2);
     expect(members.isIsolated).toBe(false);
@@ -242,7 +242,7 @@ describe("the witness", () => {
     expect(members.isIsolated).toBe(true);
   });
 
-  test("isolates a replica that starts without a quorum, until it has one or hears another replica", () => {
+  test("a replica that starts without a quorum is isolated until it gains one or receives a peer's heartbeat", () => {
     members = new Membership(SELF, 0);
     members.witness = "elsewhere";
     pass(600);

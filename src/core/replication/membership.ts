@@ -17,29 +17,29 @@ export const MEMBERSHIP_TICK_MS = 1_000;
 const PAUSED_AFTER_MS = 2 * MEMBERSHIP_TICK_MS;
 
 /**
- * When most other replicas fall silent at once, this one is probably cut off. When that lasts for five minutes
- * with a working bus, they are taken for dead, unless the witness knows better. In either case their instances end only by evidence.
+ * When most peers fall silent at once, this replica is probably partitioned. After this long with a working bus, the
+ * peers are declared dead, unless the JetStream quorum is elsewhere. Removing their instances still requires evidence.
  */
 const MAX_ISOLATION_MS = 5 * 60_000;
 
-/** Replicas that are gone for this long are dropped from the list. */
+/** Replicas that have been silent for this long are dropped from the member list. */
 export const FORGET_AFTER_MS = 24 * 3_600_000;
 
 /** Another process with our id counts as running until four of its heartbeats are missing. */
 const TWIN_AFTER_MS = 4_000;
 
-/** More replicas than any cluster has: further names are noise on the bus. */
+/** The limit on tracked replicas, above any real cluster size. Further replica ids are ignored as noise. */
 const MAX_MEMBERS = 1_000;
 
 /**
- * - `joined`: a new replica, or one that was dead. `restarted`: a known one with a new epoch.
- * - `suspect`: its heartbeats are overdue. `alive`: they arrive again.
- * - `dead`: silent for too long; its records are orphaned. `left`: it shut down in order.
+ * - `joined`: a new or previously dead replica appeared. `restarted`: a known replica has a new epoch.
+ * - `suspect`: a replica's heartbeats are overdue. `alive`: its heartbeats have resumed.
+ * - `dead`: a replica was silent for too long; its records are orphaned. `left`: it shut down gracefully.
  * - `fenced`: another process has our id and a higher epoch; stop serving at once.
- * - `duplicate`: another process has our id and a lower epoch; it will stop.
- * - `isolated`: too few replicas are reachable to declare others dead. `connected`: enough are again.
+ * - `duplicate`: another process has our id and a lower epoch; that process will stop.
+ * - `isolated`: too few replicas are reachable to declare others dead. `connected`: isolation has ended.
  * - `paused`: this process was paused; all failure timers must be reset.
- * - `stale`: isolated for so long that the records of others must be loaded again before they are served.
+ * - `stale`: isolation lasted so long that peers' records must be reloaded before they are served.
  */
 export type MembershipChange =
   | {
@@ -51,8 +51,8 @@ export type MembershipChange =
   | { readonly kind: "paused"; readonly forMs: number };
 
 /**
- * What JetStream's quorum says. `here`: the leader is this replica, or one that it hears. `elsewhere`: there is no quorum
- * on this side of NATS, or the leader is not heard. `unknown`: there is no leader, as without JetStream.
+ * The location of JetStream's quorum. `here`: the leader is this replica or a reachable peer. `elsewhere`: this side of
+ * NATS has no quorum, or the leader is unreachable. `unknown`: no leader exists, as without JetStream.
  */
 export type Witness = "here" | "elsewhere" | "unknown";
 
@@ -68,19 +68,19 @@ export class Membership {
   #isIsolated = false;
   /** Set before each `tick`. */
   witness: Witness = "unknown";
-  /** Likewise: replicas of the last run that may be serving. They count as silent until any replica is heard. */
+  /** Set before each `tick`: peers from the previous run, which count as silent until any peer sends a heartbeat. */
   unmetCount = 0;
-  /** Whether this run has heard another replica, or was on the side of the leader. */
+  /** Whether this run has ever received a peer's heartbeat, or been in the JetStream leader's partition. */
   #hasMetCluster = false;
-  /** When at least half of the others were last reachable. */
+  /** The last time at which at least half of the peers were reachable. */
   #majorityHeardMs = 0;
   #lastTickMs: number;
-  /** When this replica was last not isolated. */
+  /** The last time at which this replica was not isolated. */
   #contactMs: number;
   /** Another process with our id, and the time of its last heartbeat. */
   #twin: { readonly epoch: number; readonly heardMs: number } | undefined;
 
-  /** After a longer isolation, this replica may have missed ends whose tombstones the others have dropped. */
+  /** After a longer isolation, this replica may have missed removals whose tombstones peers have already dropped. */
   readonly #staleAfterMs: number;
 
   constructor(self: Origin, nowMs: number, retentionMs = DEFAULT_RETENTION_MS) {
@@ -91,12 +91,12 @@ export class Membership {
     this.#majorityHeardMs = nowMs;
   }
 
-  /** True while no replica is declared dead. */
+  /** Whether this replica is cut off from the cluster. An isolated replica declares no peer dead. */
   get isIsolated(): boolean {
     return this.#isIsolated;
   }
 
-  /** Whether another process uses our id: `duplicate` when it is the older one, `fenced` when we are. */
+  /** Whether another process uses our id: `duplicate` if that process is older, `fenced` if it is newer. */
   identity(nowMs: number): "sole" | "duplicate" | "fenced" {
     const twin = this.#twin;
     if (twin === undefined || nowMs - twin.heardMs > TWIN_AFTER_MS) return "sole";
@@ -108,7 +108,7 @@ export class Membership {
     return [...this.#members.values()].map((member) => member.view(nowMs));
   }
 
-  /** This replica continues with a higher epoch. */
+  /** Records that this replica has moved to a higher epoch. */
   raised(epoch: number): void {
     this.#self = { ...this.#self, epoch };
   }
@@ -125,15 +125,15 @@ export class Membership {
   }
 
   /**
-   * True when this replica takes over the record that `formerId` held under this key.
-   * @param formerId never chosen: after a restart it no longer has its old records
+   * Whether this replica takes over the record that `formerId` held under this key.
+   * @param formerId never chosen as the adopter, because a restarted replica has lost its old records
    */
   isAdopter(key: string, formerId: string): boolean {
     const others = this.liveIds().filter((id) => id !== formerId);
     return adopterOf(key, others) === this.#self.replicaId;
   }
 
-  /** @param wallMs this replica's wall clock, to compute the offset of the sender's */
+  /** @param wallMs this replica's wall clock, used to compute the sender's clock offset */
   heard(heartbeat: Heartbeat, nowMs: number, wallMs: number): MembershipChange[] {
     const { origin } = heartbeat;
     if (origin.replicaId === this.#self.replicaId) return this.#heardTwin(origin.epoch, nowMs);
@@ -150,7 +150,7 @@ export class Membership {
     return [{ kind: "joined", member: origin }];
   }
 
-  /** Handles the goodbye of a replica, whose clients have already moved to others. */
+  /** Handles a peer's leave message. The peer's clients have already moved to other replicas. */
   left({ origin }: Control): MembershipChange[] {
     const member = this.#members.get(origin.replicaId);
     if (member?.leave(origin.epoch) !== true) return [];
@@ -212,7 +212,7 @@ export class Membership {
     const [liveCount, silentCount] = [live.length + unmet, silent.length + unmet];
     const isMostSilent = this.#isBusConnected && silentCount * 2 > liveCount;
     if (!isMostSilent) this.#majorityHeardMs = nowMs;
-    // Two halves cannot both have the leader, whose term ends within this time when it loses the quorum.
+    // // In an even split only one half keeps the leader: a leader without a quorum steps down within `DEAD_AFTER_MS`.
     const hasWonTie = this.witness === "here" && silentCount * 2 === liveCount + 1;
     const doubtMs = hasWonTie ? DEAD_AFTER_MS : MAX_ISOLATION_MS;
     const isElsewhere = this.witness === "elsewhere";

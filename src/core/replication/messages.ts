@@ -15,14 +15,14 @@ export type ReplicationMessage =
   | Call
   | CallReply;
 
-/** All that the sender knows of an instance. Merging it twice, or late, does no harm. */
+/** The sender's full state of one instance. Merging an entry twice or late is harmless. */
 export interface StateEntry {
   readonly service: ServiceKey;
   readonly id: InstanceId;
   readonly state: InstanceState;
 }
 
-/** Instances that a replica changed. Each entry advances its sequence by one, so there are `seq - prevSeq` entries. */
+/** Instances that a replica changed. Each entry has one sequence number, so there are `seq - prevSeq` entries. */
 export interface ChangeBatch {
   readonly type: "changes";
   readonly origin: Origin;
@@ -32,14 +32,14 @@ export interface ChangeBatch {
   readonly entries: readonly StateEntry[];
 }
 
-/** How far a replica has received the changes of another one. */
+/** A replica's position in the change log of a peer. */
 export interface ReceivedPosition extends Origin {
   readonly seq: number;
-  /** The latest epoch that it knows, received or not; it ignores messages of lower ones. */
+  /** The peer's latest known epoch, even if none of its changes has arrived. Messages of lower epochs are ignored. */
   readonly heardEpoch: number;
-  /** Time since it received a message from that replica. */
+  /** The time since the last message from the peer. */
   readonly silentMs: number;
-  /** `sentMs` of that replica's last heartbeat, plus the time since it arrived. */
+  /** The `sentMs` of the peer's last heartbeat, plus the time since that heartbeat arrived. */
   readonly echoMs?: number | undefined;
 }
 
@@ -59,22 +59,22 @@ export interface Heartbeat {
   /** See `core/model/capabilities`. */
   readonly capabilities: readonly string[];
   readonly flags: MemberFlags;
-  /** Release 0.1 does not report them. */
+  /** The replica's client counts. Release 0.1 does not report them. */
   readonly streams?: StreamCounts | undefined;
 }
 
 export interface MemberFlags {
-  /** It is shutting down and sends its clients to others. */
+  /** The replica is shutting down and redirects its clients to peers. */
   readonly isLeaving: boolean;
-  /** It reaches too few replicas to declare others dead. */
+  /** The replica reaches too few peers to declare any of them dead. */
   readonly isIsolated: boolean;
-  /** Its answers are complete. */
+  /** The replica has waited long enough after startup for instances to register again. */
   readonly isSettled: boolean;
 }
 
 /**
- * What a replica requests of another one. `changes`: those after a sequence. `differences`: all instances in the
- * buckets whose sums differ from these.
+ * The data that a pull requests. `changes`: all changes after a sequence number. `differences`: all instances in the
+ * buckets whose checksums differ from `sums`.
  */
 export type PullWant =
   | { readonly kind: "changes"; readonly afterSeq: number }
@@ -83,23 +83,23 @@ export type PullWant =
 /** Requests one chunk of a session; the request for chunk 0 opens it. */
 export interface PullRequest {
   readonly type: "pull-request";
-  /** The run of the replica that is asked. */
+  /** The id and epoch of the replica that should answer. */
   readonly origin: Origin;
   readonly requester: string;
   /** Unique among the requester's sessions. */
   readonly session: number;
   readonly want: PullWant;
-  /** From 0. */
+  /** The zero-based chunk index. */
   readonly chunk: number;
 }
 
 /**
- * `too-old`: the changes after that sequence are no longer kept. `other-epoch`: the replica has started anew.
- * `unknown-session`: it dropped the session; start again.
+ * `too-old`: the requested changes have been discarded. `other-epoch`: the server has restarted.
+ * `unknown-session`: the server dropped the session; start again.
  */
 export type PullStatus = "ok" | "too-old" | "other-epoch" | "unknown-session";
 
-/** One chunk of a session. All chunks of a session are of one moment. */
+/** One chunk of a pull session. All chunks of a session come from the same snapshot. */
 export interface PullChunk {
   readonly type: "pull-chunk";
   readonly origin: Origin;
@@ -108,11 +108,11 @@ export interface PullChunk {
   readonly chunk: number;
   readonly chunkCount: number;
   readonly entries: readonly StateEntry[];
-  /** How far the replica had received each one's changes, its own included, at that moment. */
+  /** The server's position in every replica's change log, including its own, at the time of the snapshot. */
   readonly known: readonly OriginPosition[];
 }
 
-/** Sent once. `leave`: this replica shuts down, and its clients have already moved to others. */
+/** Sent once. `leave`: the sender is shutting down, and its clients have already moved to other replicas. */
 export interface Control {
   readonly type: "control";
   readonly origin: Origin;

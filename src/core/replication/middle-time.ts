@@ -1,9 +1,9 @@
 /**
- * The cluster's wall clock: the median of all live replicas' clocks. A replica uses it to date registrations
- * and to reject timestamps that lie too far ahead, so that one wrong clock causes no rejected records. Of an
- * even number the later middle clock counts: a rejected record would be missing from lists, whereas times
- * only decide between processes with the same id.
- * @param offsetsMs offsets of the other live replicas' wall clocks from this one's
+ * Returns the cluster's wall clock: the median of all live replicas' clocks. Replicas use it to timestamp registrations
+ * and to reject timestamps too far in the future, so that one wrong clock causes no rejections. With an even count, the
+ * later middle clock wins: a rejected record would be missing from lists, whereas timestamps only break ties between
+ * processes with the same id.
+ * @param offsetsMs the offsets of the other live replicas' wall clocks from the local clock
  */
 export function middleWallMs(ownWallMs: number, offsetsMs: readonly number[]): number {
   const offsets = [0, ...offsetsMs].sort((a, b) => a - b);

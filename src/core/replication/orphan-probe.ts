@@ -2,7 +2,7 @@ import type { Instance } from "../model/instance.ts";
 import { formatAddress } from "../model/instance.ts";
 import { isLoopback } from "../model/loopback.ts";
 
-/** Where to probe an instance whose owner is gone; an accepted connection proves that it runs. */
+/** Where to probe an instance that has lost its owner. An accepted connection proves that the instance is running. */
 export interface ProbeAddress {
   readonly host: string;
   readonly port: number;

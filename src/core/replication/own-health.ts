@@ -20,17 +20,17 @@ export class OwnHealth {
     return 1 + this.#score;
   }
 
-  /** The event loop was delayed. */
+  /** Raises the score if the event loop lagged by more than `LATE_MS`. */
   late(lagMs: number): void {
     if (lagMs > LATE_MS) this.#worse();
   }
 
-  /** The bus connection was lost and restored. */
+  /** Raises the score after the bus connection was lost and restored. */
   reconnected(): void {
     this.#worse();
   }
 
-  /** Other replicas are reachable, and report that they do not receive our heartbeats. */
+  /** Raises the score when reachable peers report that they do not receive this replica's heartbeats. */
   unheard(): void {
     this.#worse();
   }

@@ -6,15 +6,15 @@ import type { PullChunk, PullRequest, PullStatus, StateEntry } from "./messages.
 /** Small enough to let other messages pass between two chunks, and below NATS's default limit of 1 MiB. */
 export const DEFAULT_CHUNK_BYTES = 262_144;
 
-/** A puller has one session per peer, so this is enough for a large cluster. */
+/** Each peer opens at most one session here, so this limit is enough for a large cluster. */
 export const MAX_PULL_SESSIONS = 32;
-/** A puller that is silent for this long has started again. */
+/** A session that is idle for this long is considered abandoned. */
 const SESSION_IDLE_MS = 30_000;
 
-/** What this replica answers from. */
+/** The state from which this replica answers pull requests. */
 export interface PullSource {
   readonly origin: Origin;
-  /** `undefined` when the changes after that sequence are no longer kept. */
+  /** Returns the requested entries, or `undefined` if the requested changes have been discarded. */
   entriesFor(want: PullRequest["want"]): readonly StateEntry[] | undefined;
   known(): readonly OriginPosition[];
 }
@@ -28,7 +28,7 @@ interface Session {
 
 /** The server side of pulls. Open sessions hold references to states, not copies. */
 export class PullServer {
-  /** To be lowered when the bus has a lower limit. Applies to new sessions. */
+  /** Lower these limits if the bus has a smaller message limit. A change applies to new sessions. */
   limits: BatchLimits = { maxEntries: Number.POSITIVE_INFINITY, maxBytes: DEFAULT_CHUNK_BYTES };
   readonly #source: PullSource;
   readonly #sessions = new Map<string, Session>();
@@ -48,7 +48,7 @@ export class PullServer {
     const known = this.#sessions.get(key);
     if (known !== undefined) return this.#chunkOf(request, known, nowMs);
     if (request.chunk !== 0) return this.#refusal(request, "unknown-session");
-    // Before the entries are read: they contain at least that much.
+    // // Read the positions first, so that the entries cover at least these positions.
     const positions = this.#source.known();
     const entries = this.#source.entriesFor(request.want);
     if (entries === undefined) return this.#refusal(request, "too-old");

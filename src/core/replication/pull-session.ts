@@ -31,7 +31,7 @@ export class PullSession {
   #nextChunk = 0;
   #first: PullChunk | undefined;
 
-  /** @param request for the first chunk */
+  /** @param request the request for the first chunk */
   constructor(request: PullRequest) {
     this.#request = request;
   }
@@ -82,7 +82,7 @@ export class PullSession {
     return this.#receivedCount === first.chunkCount ? "done" : "more";
   }
 
-  /** How far the server had received each replica's changes when the session began. */
+  /** The server's position in each replica's change log when the session began. */
   get known(): readonly OriginPosition[] {
     return this.#first?.known ?? [];
   }

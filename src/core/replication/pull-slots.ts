@@ -1,4 +1,4 @@
-/** With two, a pull from a slow server does not block the other, and a returning replica is not flooded. */
+/** Two concurrent pulls: one slow server cannot block all pulls, and a returning replica is not flooded. */
 export const MAX_PULLS = 2;
 
 /** Limits the concurrent pulls of one replica, over all origins. */

@@ -12,7 +12,7 @@ function loaded(sequence: number): ReceivedChanges {
   return received;
 }
 
-test("before everything was compared, changes wait for that", () => {
+test("batches are held back until the initial full comparison has finished", () => {
   const received = new ReceivedChanges("a");
   expect(received.batch(batch(3, 4))).toEqual([]);
   expect(received.batch(batch(4, 6))).toEqual([]);
@@ -21,7 +21,7 @@ test("before everything was compared, changes wait for that", () => {
   expect(received.position.sequence).toBe(6);
 });
 
-test("changes are applied in order and once, whatever the bus does", () => {
+test("batches are applied once and in order, even if the bus repeats or reorders them", () => {
   const received = loaded(2);
   expect(received.batch(batch(5, 7))).toEqual([]);
   expect(received.lag).toBe(5);
@@ -30,7 +30,7 @@ test("changes are applied in order and once, whatever the bus does", () => {
   expect(received.lag).toBe(0);
 });
 
-test("a new run begins anew, and messages of the former one are ignored", () => {
+test("a new epoch resets the position, and messages of the previous epoch are ignored", () => {
   const received = loaded(9);
   expect(received.heardOf(2, 1)).toBe(true);
   expect(received).toMatchObject({ isLoaded: false, lag: 1 });

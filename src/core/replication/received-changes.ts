@@ -5,17 +5,17 @@ import { ParkedBatches } from "./parked-batches.ts";
 const NOTHING: readonly ChangeBatch[] = [];
 
 /**
- * How far this replica has received the changes of another one. Batches are applied in order, so that the position
- * covers all that agents are told, whatever the bus loses, repeats or reorders.
+ * Tracks this replica's position in a peer's change log. Batches are applied in order, so the position covers every
+ * change that is sent to agents, even if the bus loses, repeats or reorders messages.
  */
 export class ReceivedChanges {
   readonly replicaId: string;
-  /** The latest known run of that replica; messages of earlier ones are ignored. */
+  /** The peer's latest known epoch. Messages of earlier epochs are ignored. */
   epoch = 0;
   #seq = 0;
-  /** Its last change that any replica reported. */
+  /** The peer's highest sequence number that any replica has reported. */
   #heardSeq = 0;
-  /** Everything that it knew before `seq` is here as well. */
+  /** Whether this replica has all of the peer's state up to `seq`. */
   #isLoaded = false;
   readonly #parked = new ParkedBatches();
 
@@ -36,7 +36,7 @@ export class ReceivedChanges {
     return Math.max(0, this.#heardSeq - this.#seq);
   }
 
-  /** A replica reports that there are changes up to there. @returns whether that run is the latest one */
+  /** Records a report that the peer's log has reached `seq`. @returns whether `epoch` is the latest epoch */
   heardOf(epoch: number, seq: number): boolean {
     if (epoch > this.epoch) this.#begin(epoch);
     if (epoch === this.epoch) this.#heardSeq = Math.max(this.#heardSeq, seq);
@@ -55,7 +55,7 @@ export class ReceivedChanges {
     return this.#parked.size === 0 ? [batch] : [batch, ...this.#unparked()];
   }
 
-  /** Everything up to there was merged from an answer. @returns parked batches that follow */
+  /** Records that a pull merged all changes up to this position. @returns the parked batches that can follow */
   covered({ epoch, sequence }: OriginPosition): readonly ChangeBatch[] {
     if (!this.heardOf(epoch, sequence)) return NOTHING;
     this.#isLoaded = true;

@@ -7,14 +7,14 @@ export interface Stray {
   readonly protocolVersion: number;
 }
 
-/** More than any cluster has replicas: further names are noise on the bus. */
+/** The limit on tracked incompatible replicas, above any real cluster size. Further ids are ignored as noise. */
 const MAX_STRAYS = 100;
 
-/** The incompatible replicas that are running. A silent one stays listed until its clients have moved. */
+/** Tracks running replicas with an incompatible protocol. A silent replica stays listed until its clients have moved. */
 export class Strays {
   readonly #heard = new Map<string, { readonly stray: Stray; readonly atMs: number }>();
 
-  /** @returns whether it is new */
+  /** @returns whether the replica was newly added */
   heard(stray: Stray, nowMs: number): boolean {
     this.#forget(nowMs);
     const isNew = !this.#heard.has(stray.replicaId);
@@ -34,7 +34,7 @@ export class Strays {
   }
 }
 
-/** For operators. */
+/** Returns the warning for operators about an incompatible replica. */
 export function strayText({ replicaId, protocolVersion }: Stray): string {
   return `the replica ${echo(replicaId)} speaks version ${protocolVersion} of the replication protocol and is ignored: its instances and agents are unknown here. Upgrade it, stop it, or give it another --cluster`;
 }

@@ -11,12 +11,12 @@ test.each([
   { own: 1, others: [0, 0], uneven: false, lacking: 2 / 3 },
   { own: 2, others: [0], uneven: true, lacking: 1 },
   { own: 9, others: [], uneven: false, lacking: 0 },
-])("$own beside $others is uneven: $uneven", ({ own, others, uneven, lacking }) => {
+])("$own clients here and $others on peers count as uneven: $uneven", ({ own, others, uneven, lacking }) => {
   expect(isUneven(own, takers(others))).toBe(uneven);
   expect(shortfall(own, takers(others))).toBeCloseTo(lacking);
 });
 
-test("replicas that decide at the same time even out, and move no more clients than they have too many", () => {
+test("replicas that rebalance simultaneously reach an even load, and move only their surplus clients", () => {
   const random = seededRandom(1);
   for (let round = 0; round < 300; round++) {
     const before = Array.from({ length: 2 + (round % 4) }, () => Math.floor(random() ** 2 * 1_000));
@@ -32,11 +32,11 @@ test("replicas that decide at the same time even out, and move no more clients t
   }
 });
 
-test("a limit bounds the moves", () => {
+test("the number of moved clients does not exceed the limit", () => {
   expect(surplusMoves(90, takers([0, 0]), 4)).toEqual(["0", "0", "1", "1"]);
 });
 
-test("a replica that stops fills the emptiest ones first", () => {
+test("a stopping replica moves its clients to the least loaded peers first", () => {
   expect(farewellMoves(3, takers([10, 0]))).toEqual(["1", "1", "1"]);
   expect(farewellMoves(4, takers([5, 5]))).toEqual(["0", "0", "1", "1"]);
   expect(farewellMoves(4, [])).toEqual([]);

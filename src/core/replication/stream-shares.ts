@@ -1,4 +1,4 @@
-/** Each kind is spread by itself, because they cost a replica different things. */
+/** Each kind of stream is balanced separately, because the kinds put different loads on a replica. */
 export const STREAM_KINDS = ["watch", "attach", "xds"] as const;
 
 export type StreamKind = (typeof STREAM_KINDS)[number];
@@ -6,13 +6,13 @@ export type StreamKind = (typeof STREAM_KINDS)[number];
 /** The clients of one replica that could move to another one. */
 export type StreamCounts = Readonly<Record<StreamKind, number>>;
 
-/** Another replica that can take clients, and how many of one kind it has. */
+/** A peer that can accept clients, and its current number of clients of one stream kind. */
 export interface Taker {
   readonly replicaId: string;
   readonly count: number;
 }
 
-/** No client is moved while every replica has this much of its share: clients that choose at random are about as even. */
+/** No client is moved while every replica has this fraction of an even share. Random choice is about that even. */
 const ENOUGH_SHARE = 0.9;
 
 /** Whether a replica has so few clients that moving some is worth their reconnects. */
@@ -22,24 +22,23 @@ export function isUneven(own: number, others: readonly Taker[]): boolean {
   return least < ENOUGH_SHARE * meanOf(own, others) && Math.max(...counts) - least > 1;
 }
 
-/** How many clients the other replicas lack of their shares. */
+/** Returns the total number of clients that the peers need to reach an even share. */
 export function shortfall(own: number, others: readonly Taker[]): number {
   const mean = meanOf(own, others);
   return others.reduce((sum, { count }) => sum + Math.max(0, mean - count), 0);
 }
 
 /**
- * Where this replica's clients above its share should go. Each replica that lacks some gets them in proportion to what it
- * lacks, so replicas that decide at the same time fill all gaps without asking each other, and no client moves twice.
- *
- * @returns a replica's id for each client, `limit` at most
+ * Chooses destinations for the clients above this replica's even share. Each peer receives clients in proportion to its
+ * deficit, so replicas that decide simultaneously fill all deficits without coordination, and no client moves twice.
+ * @returns one replica id per client to move, at most `limit`
  */
 export function surplusMoves(own: number, others: readonly Taker[], limit: number): string[] {
   const mean = meanOf(own, others);
   return apportion(Math.min(limit, own - Math.ceil(mean)), mean, others);
 }
 
-/** The same for all clients of a replica that stops. */
+/** Chooses a destination replica for every client of a replica that is stopping. */
 export function farewellMoves(own: number, others: readonly Taker[]): string[] {
   if (others.length === 0) return [];
   return apportion(own, (meanOf(own, others) * (others.length + 1)) / others.length, others);

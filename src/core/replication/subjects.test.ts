@@ -17,7 +17,7 @@ test("subjects contain the reserved shard, and only valid tokens", () => {
   expect(matchesSubject(subjects.all("delta"), subjects.of("hb", "x"))).toBe(false);
 });
 
-test("any origin becomes one token", () => {
+test("any origin string hashes to one valid subject token", () => {
   const texts = fc.oneof(fc.string(), fc.constantFrom("", "a.b", "*", ">", "a b", "a\r\nPUB x 0"));
   fc.assert(fc.property(texts, (origin) => isSubject(originToken(origin))));
   expect(originToken("a@1")).not.toBe(originToken("a@2"));
@@ -55,7 +55,7 @@ test.each([
   ["a.>", "a.b", true],
   ["a.>", "a.b.c", true],
   ["a.b.c", "a.b", false],
-])("%s and %s: %s", (pattern, subject, isMatch) => {
+])("pattern %s matches subject %s: %s", (pattern, subject, isMatch) => {
   expect(isSubjectPattern(pattern)).toBe(true);
   expect(matchesSubject(pattern, subject)).toBe(isMatch);
 });

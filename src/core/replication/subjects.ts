@@ -10,17 +10,17 @@ import { isName } from "../model/names.ts";
 /** Version of the subject layout; messages have their own. */
 const VERSION = "v1";
 
-/** Reserved: with several shards, a replica could hold a part of all records. */
+/** The only shard in use. The token is reserved so that a replica could hold a subset of the records. */
 export const ONLY_SHARD = "0";
 
 /**
- * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: goodbyes.
- * `call`: requests that only the addressed replica can answer. `traffic`: what agents see of their requests.
- * `limits`: the demand for shared rates. `gateways`: the names of those that are connected; `gateway-reports`: what each says.
- * `tap`: looks at the agents of the addressed replica.
+ * `delta`: batches of changes. `hb`: heartbeats. `pull`: requests for an origin's records. `ctl`: leave messages.
+ * `call`: requests that only the addressed replica can answer. `traffic`: agents' request statistics.
+ * `limits`: demand for shared rate limits. `gateways`: connected gateways' names. `gateway-reports`: their reports.
+ * `tap`: requests to tap the traffic of the addressed replica's agents.
  * `consul`: TTL reports for the replica that runs the check.
- * `resources`: digests of the resources in force.
- * `alarms`: problems that only one replica sees, and what people were told. `weights`: the factors of `weights: auto`.
+ * `resources`: digests of the active resources.
+ * `alarms`: problems that only one replica sees, and sent notifications. `weights`: the factors of `weights: auto`.
  */
 export type SubjectKind =
   | "delta"

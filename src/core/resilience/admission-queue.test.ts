@@ -84,7 +84,7 @@ test.each([
   { requestsPerTurn: 50, connections: 10 },
   { requestsPerTurn: 10, connections: 160 },
 ])(
-  "beside $requestsPerTurn preferred requests per turn, 20 turns start $connections connections",
+  "with $requestsPerTurn higher-priority requests per turn, 20 turns start $connections connections",
   (row) => {
     const requests = aQueue({ ...POLICY, perTurn: 100 });
     const connections = aQueue(POLICY, { yieldsTo: () => requests.queue });
@@ -108,7 +108,7 @@ test("only a lasting backlog is reported as an overload", () => {
   expect(overloaded).toHaveBeenCalled();
 });
 
-test("the order of arrival returns after a pause of the process", () => {
+test("the queue returns to first-in, first-out order after a pause of the process", () => {
   const { arrive, run, pause, started } = aQueue();
   arrive(56);
   run(5, 8);
@@ -140,7 +140,7 @@ test("a lasting overload keeps the queue at one quota, but a burst or a pause lo
   run(100, 24);
   arrive(24);
   expect(queue.stats.waiting).toBe(POLICY.perTurn);
-  // Shedding ends when the queue has been empty for a quarter of a second.
+  // // Shedding ends when the queue has been empty for a quarter of a second.
   run(30);
   rejected.length = 0;
   arrive(2_000);

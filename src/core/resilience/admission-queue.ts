@@ -45,7 +45,7 @@ export interface AdmissionStats {
   readonly rejected: number;
 }
 
-/** An ordinary burst is admitted within a few turns of the event loop. */
+/** A wait this long indicates overload, because an ordinary burst is admitted within a few event loop turns. */
 const OVERLOADED_WAIT_MS = 500;
 
 /**
