@@ -28,7 +28,7 @@ beforeEach(() => {
   });
 });
 
-/** Long enough for every promise that is already settled. */
+/** Waits until the callbacks of all settled promises have run. */
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** The last lookup of `host`. */
@@ -55,7 +55,7 @@ test("concurrent callers for a name share one lookup", async () => {
   expect(hosts()).toEqual(["a"]);
 });
 
-test("a known name is answered at once and refreshed in the background", async () => {
+test("a cached host name is resolved immediately and refreshed in the background", async () => {
   await known("a");
   nowMs = 5_000;
   expect(await lookup.addresses("a")).toEqual([{ address: "10.0.0.1", family: 4 }]);
@@ -66,7 +66,7 @@ test("a known name is answered at once and refreshed in the background", async (
   expect(hosts()).toEqual(["a", "a"]);
 });
 
-test("hanging lookups delay no known name, and new names only by the queue", async () => {
+test("hanging lookups do not delay cached names, and delay new names only while the queue is full", async () => {
   await known("a");
   nowMs = 5_000;
   const gone = ["x", "y", "z"].map((host) => lookup.addresses(host).catch(() => "gone"));
@@ -81,7 +81,7 @@ test("hanging lookups delay no known name, and new names only by the queue", asy
   expect(await Promise.all(gone)).toEqual(["gone", "gone", "gone"]);
 });
 
-test("a name that failed waits behind one that did not", async () => {
+test("a name whose last lookup failed is queued behind other names", async () => {
   const failing = lookup.addresses("x").catch(() => "gone");
   await settled();
   about("x").fail("EAI_AGAIN");
@@ -102,7 +102,7 @@ test.each([
   { code: "ENOTFOUND", afterMs: 5_000, remains: false, because: "the name is gone" },
   { code: "EAI_AGAIN", afterMs: 5_000, remains: true, because: "the resolver failed" },
   { code: "EAI_AGAIN", afterMs: 60_001, remains: false, because: "that was too long ago" },
-])("after $code and $afterMs ms a known address remains: $remains, as $because", async (row) => {
+])("after a lookup fails with $code at $afterMs ms, the cached address is kept: $remains ($because)", async (row) => {
   await known("a");
   nowMs = row.afterMs;
   await lookup.addresses("a");
@@ -118,7 +118,7 @@ test.each([
   expect(await answer).toBe(row.remains ? 1 : row.code);
 });
 
-test("answers in both forms of net.connect", async () => {
+test("lookup() supports both callback forms of net.connect: one address and all addresses", async () => {
   await known("a");
   const answers: unknown[] = [];
   lookup.lookup("a", { all: true }, (...answer) => void answers.push(answer));

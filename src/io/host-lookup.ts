@@ -3,22 +3,22 @@ import { lookup } from "node:dns/promises";
 import type { LookupFunction, Socket } from "node:net";
 import type { NameResolver } from "../ports/name-resolver.ts";
 
-/** How long an answer is used without a new lookup; short, because a restarted container has a new address. */
+/** How long a lookup result is cached. Short, because a restarted container has a new address. */
 const FRESH_MS = 5_000;
 
-/** How often a name with open connections is looked up, to notice that it has moved. */
+/** How often a host name with open connections is resolved again, to detect an address change. */
 export const FOLLOW_MS = 10_000;
 
-/** How long an answer is used while lookups fail. Later, the address may belong to another machine. */
+/** How long a cached address is used while lookups fail. Later, it may belong to another machine. */
 const MAX_STALE_MS = 60_000;
 
 /**
- * Concurrent lookups. The system's resolver blocks a thread while it waits, for 10 s or more when a name
- * is gone, and Node has only four threads, which file access also needs.
+ * The limit of concurrent lookups. The system resolver blocks a thread while it waits, for 10 s or more if a name has
+ * been removed, and Node has only four threads, which file access also needs.
  */
 const MAX_AT_ONCE = 2;
 
-/** More names than a machine's instances have. The oldest entry is dropped first. */
+/** The size of the name cache: more than the instances on one machine use. The oldest entry is evicted first. */
 const MAX_NAMES = 10_000;
 
 interface Name {
@@ -74,7 +74,7 @@ export class HostLookup {
     throw name.failure ?? Object.assign(new Error(`${host} has no address`), { code: "ENOTFOUND" });
   }
 
-  /** The last answer for a name, without waiting; empty when there is none. An old one is refreshed in the background. */
+  /** Returns the cached addresses of a host, if any. Stale entries are refreshed in the background. */
   known(host: string): readonly LookupAddress[] {
     const name = this.#name(host);
     if (this.#options.nowMs() - name.askedAtMs >= FOLLOW_MS) void this.#refresh(name);
@@ -111,7 +111,7 @@ export class HostLookup {
     return name.pending;
   }
 
-  /** Names whose last lookup failed wait for all others, because they are slow. */
+  /** Starts the next queued lookup. Names whose last lookup failed go last, because they are slow to resolve. */
   #startNext(): void {
     if (this.#running >= MAX_AT_ONCE) return;
     const healthy = this.#waiting.findIndex(({ name }) => name.failure === undefined);
@@ -127,7 +127,7 @@ export class HostLookup {
     name.failure = undefined;
   }
 
-  /** Addresses are dropped when the name does not exist; after any other failure they stay for a while. */
+  /** Drops the cached addresses if the name does not exist. After other failures they last up to MAX_STALE_MS. */
   #failed(name: Name, error: NodeJS.ErrnoException): void {
     name.failure = error;
     const isTooOld = this.#options.nowMs() - name.answeredAtMs > MAX_STALE_MS;
@@ -135,7 +135,7 @@ export class HostLookup {
   }
 }
 
-/** Shared by the process, like the threads that it limits. */
+/** One instance for the whole process, because it limits the use of the process-wide thread pool. */
 export const sharedLookup = new HostLookup({
   resolve: (host) => lookup(host, { all: true }),
   nowMs: () => performance.now(),
@@ -144,8 +144,8 @@ export const sharedLookup = new HostLookup({
 export const { lookup: lookupHost } = sharedLookup;
 
 /**
- * Whether a connection leads to an address that its host name no longer has. A name that has no address, for example while the
- * name server is down, has not moved: its connections are all that still works.
+ * Whether any socket is connected to an address that `host` no longer resolves to. Returns false if the host has no
+ * address, for example while the name server is down, because only the open connections still work then.
  */
 export function hasMoved(host: string, sockets: Iterable<Socket>): boolean {
   const addresses = sharedLookup.known(host).map(({ address }) => withoutZone(address));
@@ -162,7 +162,7 @@ function withoutZone(address: string): string {
   return address.replace(/%.*/, "");
 }
 
-/** The same resolver, for callers that choose among a name's addresses themselves. */
+/** `sharedLookup` as a NameResolver, for callers that choose among a host's addresses themselves. */
 export const systemNameResolver: NameResolver = {
   async addresses(host) {
     return (await sharedLookup.addresses(host)).map(({ address }) => address);

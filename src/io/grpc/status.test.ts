@@ -18,7 +18,7 @@ test.each<{ code: MeshErrorCode; grpc: Code }>([
   { code: "LIMIT_REACHED", grpc: Code.RESOURCE_EXHAUSTED },
   { code: "DRAINING", grpc: Code.UNAVAILABLE },
   { code: "INTERNAL", grpc: Code.INTERNAL },
-])("$code travels as gRPC code $grpc and comes back as itself", ({ code, grpc }) => {
+])("error $code is sent as gRPC code $grpc and decoded to the same error code", ({ code, grpc }) => {
   const sent = toServiceError(new MeshError(code, "what, why, what to do"));
   expect(sent.code).toBe(grpc);
   expect(grpcCode(code)).toBe(grpc);
@@ -26,7 +26,7 @@ test.each<{ code: MeshErrorCode; grpc: Code }>([
   expect(received).toMatchObject({ code, message: "what, why, what to do", detail: {} });
 });
 
-test("every detail comes back", () => {
+test("all error details survive a round trip through a gRPC status", () => {
   const detail = {
     violations: [{ field: "instance.id", description: "is missing" }],
     quota: { subject: "instances", description: "1000 a namespace" },
@@ -50,7 +50,7 @@ test("the text of an unexpected error is not sent", () => {
   expect(sent.details).not.toContain("hunter2");
 });
 
-test("an error that is too large for trailers is cut, but keeps its reason and code", () => {
+test("an error that is too large for trailers is truncated, but keeps its reason and code", () => {
   const violations = Array.from({ length: 16 }, (_, i) => ({
     field: `f${i}`,
     description: "x".repeat(1_000),
@@ -64,7 +64,7 @@ test("an error that is too large for trailers is cut, but keeps its reason and c
   expect(fromServiceError(sent).code).toBe("INVALID_ARGUMENT");
 });
 
-test("half a character in a message is replaced: grpc-js would throw on it", () => {
+test("a lone surrogate in an error message is replaced, because grpc-js would throw on it", () => {
   const sent = toServiceError(new MeshError("SUPERSEDED", "held by \ud83d"));
   expect(sent.details).toBe("held by \ufffd");
   expect(toServiceError(new MeshError("SUPERSEDED", `${"a".repeat(499)}😀`)).details).toHaveLength(
@@ -78,12 +78,12 @@ test.each([
   { code: Code.DEADLINE_EXCEEDED, known: "TIMEOUT" },
   { code: Code.UNIMPLEMENTED, known: "UNIMPLEMENTED" },
   { code: Code.DATA_LOSS, known: "INTERNAL" },
-])("gRPC code $code without details is $known", ({ code, known }) => {
+])("gRPC code $code without details maps to the error code $known", ({ code, known }) => {
   const error = Object.assign(new Error("x"), { code, details: "why", metadata: new Metadata() });
   expect(fromServiceError(error)).toMatchObject({ code: known, message: "why" });
 });
 
-test("without usable details, the gRPC code decides", () => {
+test("an error with invalid or unknown details is mapped by its gRPC code", () => {
   const metadata = new Metadata();
   metadata.set(DETAILS_KEY, Buffer.from([0xff, 0xff, 0xff]));
   const garbage = { code: Code.PERMISSION_DENIED, details: "no", metadata };
@@ -106,7 +106,7 @@ test("without usable details, the gRPC code decides", () => {
   }
 });
 
-test("an error that is not from gRPC stays visible as the cause", () => {
+test("a non-gRPC error becomes INTERNAL, with the original error as its cause", () => {
   const cause = new TypeError("x is not a function");
   expect(fromServiceError(cause)).toMatchObject({ code: "INTERNAL", cause });
 });

@@ -3,7 +3,7 @@ import { MeshError, type MeshErrorCode } from "../../core/model/mesh-error.ts";
 import { Status } from "../../gen/google/rpc/status.ts";
 import { describeError, readError } from "./error-details.ts";
 
-/** Carries a `google.rpc.Status`. Source: grpc-go and every other gRPC implementation. */
+/** The trailer that carries a `google.rpc.Status`. Source: grpc-go and every other gRPC implementation. */
 export const DETAILS_KEY = "grpc-status-details-bin";
 
 /** Proxies limit all headers together to about 8 KiB, and base64 turns 3 KiB into 4. */
@@ -47,7 +47,7 @@ const GRPC_CODES = {
 
 /** Error code by gRPC status, for peers that send no details: proxies, older programs and grpc-js itself. */
 const WITHOUT_DETAILS: Readonly<Partial<Record<Code, MeshErrorCode>>> = {
-  // A server that is forced to stop cancels its calls; this client's own cancellations never get here.
+  // A server that is forced to stop cancels its calls. Cancellations by this client never reach this table.
   [Code.CANCELLED]: "UNREACHABLE",
   [Code.UNAVAILABLE]: "UNREACHABLE",
   [Code.INVALID_ARGUMENT]: "INVALID_ARGUMENT",
@@ -71,7 +71,7 @@ export function grpcCode(code: MeshErrorCode): Code {
 }
 
 /**
- * A failure as gRPC sends it: code, message, and details for programs. An error that is not a MeshError
+ * Converts an error to a gRPC failure with code, message and machine-readable details. An error that is not a MeshError
  * becomes INTERNAL without its text, which might contain secrets.
  */
 export function toServiceError(error: unknown): ServiceFailure {
@@ -87,7 +87,7 @@ function unexpected(): MeshError {
   return new MeshError("INTERNAL", "the server failed unexpectedly; its log has the cause");
 }
 
-/** Encodes as many details as fit; the first one, ErrorInfo, always does. */
+/** Encodes the status with as many details as fit. The first detail, ErrorInfo, is always included. */
 function statusBytes(code: Code, message: string, error: MeshError): Uint8Array {
   const details = describeError(error);
   for (let count = details.length; ; count--) {
@@ -97,8 +97,8 @@ function statusBytes(code: Code, message: string, error: MeshError): Uint8Array 
 }
 
 /**
- * A failed call as a MeshError, with the server's own code and details when it sent them, otherwise
- * with the nearest code.
+ * Converts the error of a failed call to a MeshError. Uses the server's error code and details if present, and
+ * otherwise the closest match for the gRPC code.
  */
 export function fromServiceError(error: unknown): MeshError {
   if (error instanceof MeshError) return error;

@@ -4,12 +4,12 @@ import { invalidArgument } from "../../core/model/violations.ts";
 import type { AdminChange } from "../../ports/admin-http.ts";
 import type { HttpAnswer } from "../../ports/http-answer.ts";
 
-/** A change names an instance or a policy: some hundred bytes. */
+/** A change request only names an instance or a policy, so its body has a few hundred bytes. */
 const MAX_BODY_BYTES = 16 * 1_024;
 
 /**
- * Refuses a change that another web page may have sent through its visitor's browser. A browser asks this port
- * before it sends JSON for another page, and is refused; it also names the page's origin.
+ * Rejects a change request that may be cross-site (CSRF). Requiring JSON forces a CORS preflight, which this port
+ * rejects. Browsers also send an Origin header, which must match the Host.
  */
 export function refusalOfChange({ headers }: IncomingMessage): HttpAnswer | undefined {
   const [type = ""] = (headers["content-type"] ?? "").split(";");
@@ -30,13 +30,13 @@ function hostOf(origin: string): string | undefined {
   return URL.canParse(origin) ? new URL(origin).host : undefined;
 }
 
-/** @throws MeshError INVALID_ARGUMENT */
+/** Reads the request's body as a JSON object. @throws MeshError INVALID_ARGUMENT */
 export async function fieldsOf(request: IncomingMessage): Promise<AdminChange["fields"]> {
   const pieces: Buffer[] = [];
   let size = 0;
   for await (const piece of request as AsyncIterable<Buffer>) {
     size += piece.length;
-    // Read to its end all the same: leaving early would close the connection without an answer.
+    // An oversized body is still read to its end, because stopping would close the connection without a response.
     if (size <= MAX_BODY_BYTES) pieces.push(piece);
   }
   if (size > MAX_BODY_BYTES) throw wrongBody(`is longer than ${MAX_BODY_BYTES} bytes`);

@@ -18,7 +18,7 @@ import { fieldsOf, refusalOfChange } from "./admin-change.ts";
 import { adminServer } from "./admin-server.ts";
 import { type Admitted, answerFor, failed, GONE, portIsFull } from "./http-caller.ts";
 
-/** Twice the queries that may wait, so that these leave room for all else. */
+/** Twice the limit of blocking queries, so that they leave connections free for other requests. */
 const MAX_CONNECTIONS = 2_048;
 
 const PORT = {
@@ -29,16 +29,14 @@ const PORT = {
   maxConnections: MAX_CONNECTIONS,
 };
 
-/** Probes come from orchestrators that hold no token, and learn only whether this process is well. */
+/** Paths without authentication: orchestrators probe them without a token, and they only reveal health. */
 const OPEN_PATHS: ReadonlySet<string> = new Set(["/healthz", "/readyz", "/ready", "/serving"]);
 
 /**
- * Serves GET and HEAD on an admin port, and POST for what can be changed. A `Host` that is neither an IP address, `localhost`
- * nor the name that was listened on is refused, so that no web page can reach this port by
- * rebinding its own name.
- *
- * @param options `security` says how callers are known; without it the port speaks plaintext to all of them.
- * @throws MeshError LISTEN_FAILED that says what to do.
+ * Serves an admin port: GET and HEAD for pages, and POST for changes. To prevent DNS rebinding, rejects a `Host` that
+ * is not an IP address, `localhost` or the name in the listen address.
+ * @param options `security` configures authentication; without it the port serves anyone in plaintext.
+ * @throws MeshError LISTEN_FAILED with advice on how to fix it
  */
 export async function startAdmin(
   address: string,
@@ -50,12 +48,12 @@ export async function startAdmin(
   const peers = new WeakMap<Socket, Peer>();
   const spares = new WeakSet<Socket>();
   const refusalOfConnection = (request: IncomingMessage, response: ServerResponse) => {
-    // A web page cannot rebind its name to a port whose certificate is for another one.
+    // TLS connections need no Host check: DNS rebinding fails because the certificate is for another name.
     if (!("encrypted" in request.socket) && !isOwnHost(request.headers.host ?? "", address))
       return FOREIGN_HOST;
     if (!spares.has(request.socket)) return undefined;
     response.shouldKeepAlive = false;
-    // A probe that fails would get a healthy process restarted.
+    // Probes are served even when the port is full, because a failed probe would restart a healthy process.
     return OPEN_PATHS.has(targetOf(request).path) ? undefined : portIsFull(MAX_CONNECTIONS);
   };
   const server = adminServer((request, response) => {
@@ -68,7 +66,7 @@ export async function startAdmin(
     peers.set(request.socket, peer);
     const token = bearerToken(request.headers.authorization);
     const identity = authenticator.authenticate(peer, token);
-    // 401 and not the guard's 403, so that the dashboard asks for a token.
+    // Respond with 401 instead of the permission check's 403, so that the dashboard prompts for a token.
     const isUnknown = identity === undefined || (identity === ANONYMOUS && security.mesh?.isStrict);
     if (isUnknown && !OPEN_PATHS.has(targetOf(request).path))
       return noToken(request, authenticator.whyRefused(peer, token), security);
@@ -95,11 +93,11 @@ const FOREIGN_HOST: HttpAnswer = {
 
 export interface AdminOptions extends BindOptions {
   readonly security?: ListenerSecurity;
-  /** How long a client may take nothing of its answer. Default: 30 s. */
+  /** The timeout for a client that stops reading its response. Default: 30 s. */
   readonly unreadMs?: number;
-  /** What can be changed with POST. Default: nothing. */
+  /** The POST handlers. Default: none. */
   readonly changes?: AdminChanges;
-  /** For browsers. Default: none. */
+  /** Static files for browsers. Default: none. */
   readonly files?: AdminFiles;
 }
 
@@ -120,7 +118,7 @@ function fileFor(
   return files(targetOf(request).path, acceptsGzip)?.catch(failed);
 }
 
-/** The one change that a POST asks for. */
+/** Returns a route table that holds only the handler for this POST request. */
 function changeRoute(request: IncomingMessage, changes: AdminChanges): AdminRoutes {
   const { path } = targetOf(request);
   const change = changes[path];
@@ -146,7 +144,7 @@ function noToken(
   return { status: 401, body };
 }
 
-/** Cut by hand: what strangers send is not always a URL, and parsing it as one would throw. */
+/** Splits the request target by hand, because an untrusted target may be an invalid URL and make `URL` throw. */
 function targetOf({ url = "/" }: IncomingMessage): Pick<AdminRequest, "path" | "query"> {
   const mark = url.indexOf("?");
   const path = mark < 0 ? url : url.slice(0, mark);
@@ -165,7 +163,7 @@ function pageFor(
     return { status: 404, body: `there is no such page; try ${Object.keys(routes).join(" ")}\n` };
   }
   const gone = new AbortController();
-  // Nothing waits after an answer, and an abort takes longer than many of them.
+  // Abort only if the response is unfinished: nothing waits afterwards, and an abort costs more than many responses.
   response.once("close", () => response.writableFinished || gone.abort(GONE));
   return answerFor(admitted, gone, (of) => route({ ...target, ...of }));
 }

@@ -4,7 +4,7 @@ import type { HttpAnswer } from "../../ports/http-answer.ts";
 import { createServer } from "../node-http.ts";
 import { encodeAnswer, PART_BYTES, UNREAD_MS, withLongListEncoded } from "./encoded-answer.ts";
 
-/** Nothing that is read here takes longer; slower peers hold sockets for nothing. */
+/** The time limit for receiving a request. Admin requests are small, so slower peers only tie up sockets. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
 const MAX_HEAD_BYTES = 16 * 1_024;
@@ -20,15 +20,15 @@ const CLIENT_ERRORS: Readonly<Record<string, readonly [string, string]>> = {
   ],
 };
 
-/** Must not throw; when it rejects, the request has broken off. */
+/** Produces the response to a request. Must not throw; a rejected promise means that the request was aborted. */
 type AnswerTo = (
   request: IncomingMessage,
   response: ServerResponse,
 ) => HttpAnswer | Promise<HttpAnswer>;
 
 /**
- * Node's HTTP server, for connections that a listener has accepted.
- * @param unreadMs how long a client may take nothing of its answer
+ * Creates a Node HTTP server for connections that a listener has already accepted.
+ * @param unreadMs the timeout for a client that stops reading its response
  */
 export function adminServer(
   answerTo: AnswerTo,
@@ -43,7 +43,7 @@ export function adminServer(
   const server = createServer(limits, (request, response) => {
     const send = (ready: HttpAnswer): void => {
       const { fields, content } = encodeAnswer(ready, request.method === "HEAD");
-      // Node closes the connection then. The next request on it starts without a limit.
+      // On this timeout Node closes the connection. The timeout does not carry over to the next request.
       response.setTimeout(unreadMs);
       endInParts(response.writeHead(ready.status, fields), content);
     };
@@ -52,7 +52,7 @@ export function adminServer(
       .then(withLongListEncoded)
       .then(send, () => response.destroy());
   });
-  // Node's own refusal has no text.
+  // Node's default error response has no explanation in its body.
   server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
     const [status, why] = CLIENT_ERRORS[error.code ?? ""] ?? [
       "400 Bad Request",
@@ -61,12 +61,12 @@ export function adminServer(
     if (socket.writable) socket.write(`HTTP/1.1 ${status}\r\nconnection: close\r\n\r\n${why}\n`);
     socket.destroy();
   });
-  // Node begins to enforce the timeouts at this event.
+  // Node only starts to enforce its timeouts at the `listening` event.
   server.emit("listening");
   return { accept: (socket) => server.emit("connection", socket), close: () => server.close() };
 }
 
-/** Each part that the client takes restarts the timeout. */
+/** Writes a response body in parts, so that each part that the client reads restarts the timeout. */
 function endInParts(response: ServerResponse, content: Buffer): void {
   if (content.length <= PART_BYTES) {
     response.end(content.length === 0 ? undefined : content);

@@ -2,7 +2,7 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import type { ClientCertificate } from "../../ports/certificates.ts";
 import { sendRequest, trustContext } from "../http-request.ts";
 
-/** An agent that takes longer is not well. */
+/** An agent that takes longer to respond is considered unhealthy. */
 const TIMEOUT_MS = 2_000;
 
 /** Far more than the listing of 100,000 endpoints. */
@@ -13,11 +13,11 @@ export interface AgentPageAccess {
   readonly certificate: ClientCertificate | undefined;
   /** The name in the agent's certificate, where it differs from the address. */
   readonly serverName: string | undefined;
-  /** The value of that header; `undefined` for a page that is open to all. */
+  /** The value of the Authorization header; `undefined` for a page that needs no authentication. */
   readonly authorization: string | undefined;
 }
 
-/** Asks an agent's admin port for a page. @throws MeshError UNREACHABLE */
+/** Fetches a page from an agent's admin port. @throws MeshError UNREACHABLE */
 export async function agentPage(
   address: string,
   path: string,

@@ -14,7 +14,7 @@ const FOLDER = fileURLToPath(new URL("../../dashboard/", import.meta.url));
 
 const INDEX = "index.html";
 
-/** Modules of packages, as the packages ship them, by the name under which the page loads them. */
+/** Maps the file names that the dashboard loads to unmodified files in npm packages. */
 const PACKAGES: Readonly<Record<string, readonly [name: string, file: string]>> = {
   "preact.js": ["preact", "dist/preact.mjs"],
   "preact-hooks.js": ["preact", "hooks/dist/hooks.mjs"],
@@ -34,7 +34,7 @@ const TYPES: Readonly<Record<string, string>> = {
 
 const compress = promisify(gzip);
 
-/** The dashboard: its page at `/`, everything else below `/dashboard/`. Files are read when they are asked for. */
+/** Serves the dashboard: its page at `/`, and its assets below `/dashboard/`. Files are read on demand. */
 export function dashboardFiles(): AdminFiles {
   let files: ReadonlyMap<string, string> | undefined;
   return (path, acceptsGzip) => {
@@ -45,7 +45,7 @@ export function dashboardFiles(): AdminFiles {
   };
 }
 
-/** Only these are served, so no path leads out of the folder. */
+/** Maps URL paths to files. Only listed files are served, which prevents path traversal. */
 function filesByPath(): ReadonlyMap<string, string> {
   const names = readdirSync(FOLDER, { recursive: true, encoding: "utf8" });
   const own = names.filter(
@@ -69,7 +69,7 @@ async function answerWith(file: string, acceptsGzip: boolean): Promise<HttpAnswe
   const stored = await readFile(file);
   const bytes = file.endsWith(".ts") ? Buffer.from(toJavaScript(stored.toString())) : stored;
   const headers = {
-    // Another release of the server may answer the next time.
+    // The server may be upgraded before the next request.
     "cache-control": "no-cache",
     vary: "accept-encoding",
     ...(file.endsWith(INDEX) ? pageHeaders(bytes.toString()) : {}),
@@ -99,7 +99,7 @@ function toJavaScript(source: string): string {
 
 const IMPORT_MAP = /<script type="importmap">([\s\S]*?)<\/script>/;
 
-/** The page may load and ask only this port; its import map is the only script that stands in it. */
+/** Returns security headers that restrict the page to its own origin, with the import map as the only inline script. */
 function pageHeaders(page: string): Record<string, string> {
   const importMap = IMPORT_MAP.exec(page)?.[1] ?? "";
   const hash = createHash("sha256").update(importMap).digest("base64");

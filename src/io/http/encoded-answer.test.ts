@@ -8,7 +8,7 @@ const list = Array.from({ length: 1_234 }, (_, i) => ({
 }));
 
 test.each([[list], [{ before: 1, list, after: [2] }]])(
-  "a long list gives the same bytes in parts as at once",
+  "a long list encodes to the same bytes incrementally as in one step",
   async (body) => {
     const inParts = await withLongListEncoded({ status: 200, body });
     expect(inParts.body).toBeInstanceOf(Buffer);

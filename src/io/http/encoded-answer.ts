@@ -5,18 +5,18 @@ import { BEARER_CHALLENGE } from "../listener/credentials.ts";
 /** Timeout for a client that stops reading: its response would stay in memory. */
 export const UNREAD_MS = 30_000;
 
-/** Long responses are written in such parts, because a socket does not tell how much of one write its client has taken. */
+/** The part size for long responses. A socket does not report the progress of a single write. */
 export const PART_BYTES = 256 * 1_024;
 
 const NOTHING = Buffer.alloc(0);
 
 export interface EncodedAnswer {
-  /** By names in lower case; without those about the connection. */
+  /** The headers by lower-case name, without connection headers. */
   readonly fields: Readonly<Record<string, string | number>>;
   readonly content: Buffer;
 }
 
-/** @param isHead the answer to HEAD has the fields of that to GET, and no content */
+/** @param isHead true for a HEAD request, whose response has the headers of GET and no body */
 export function encodeAnswer(
   { status, body, contentType, headers = {} }: HttpAnswer,
   isHead: boolean,
@@ -41,7 +41,7 @@ function bytesOf(body: unknown): Buffer {
   return Buffer.from(typeof body === "string" ? body : `${JSON.stringify(body, jsonValue, 2)}\n`);
 }
 
-/** About 10 ms of work. */
+/** The number of list items to encode per event loop turn: about 10 ms of work. */
 const MEMBERS_A_TURN = 500;
 
 /** Writes the JSON of a long list over several turns of the event loop. The list is the body, or one of its fields. */
@@ -69,7 +69,7 @@ function isLong(value: unknown): value is unknown[] {
   return Array.isArray(value) && value.length > MEMBERS_A_TURN;
 }
 
-/** JSON knows neither Maps nor 64-bit numbers. */
+/** A `JSON.stringify` replacer for Maps and bigints, which JSON does not support. */
 function jsonValue(_key: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value);
   return typeof value === "bigint" ? value.toString() : value;

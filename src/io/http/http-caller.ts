@@ -16,20 +16,20 @@ export interface Admitted {
   readonly authenticator: Authenticator;
 }
 
-/** What an answer may ask about its request. */
+/** The request context that is passed to a handler. */
 export interface HttpCaller {
   readonly caller: Principal;
-  /** Aborts when the caller waits no longer. */
+  /** Aborts when the caller stops waiting for the response. */
   readonly signal: AbortSignal;
 }
 
-/** Without a reason, each response would cost an error with its stack. */
+/** The abort reason for a disconnected caller. Without a reason, each abort would build an error with a stack. */
 export const GONE = "the caller waits no longer";
 
 /**
- * Answers an admitted caller; a MeshError becomes its status and text. An answer that is waited for ends when
- * the caller leaves, or when its token is removed.
- * @param gone is aborted by the connection when the caller leaves
+ * Runs a handler for an authenticated caller, and converts a MeshError to an HTTP status and text. A pending handler is
+ * aborted when the caller disconnects or its token is revoked.
+ * @param gone aborted by the connection when the caller disconnects
  */
 export function answerFor(
   admitted: Admitted,
@@ -47,7 +47,7 @@ export function answerFor(
   }
 }
 
-/** A page may wait for minutes, and its caller's token may be removed meanwhile. */
+/** Resolves to `answer`, or to a 401 if the caller's token is revoked first. A request may block for minutes. */
 function unlessRevoked(
   answer: Promise<HttpAnswer>,
   { identity, authenticator }: Admitted,
@@ -82,7 +82,7 @@ const STATUS: Partial<Record<MeshErrorCode, number>> = {
   SUPERSEDED: 409,
 };
 
-/** Closes the connection, so that refused clients do not fill the port. */
+/** Returns a 503 response that closes the connection, so that rejected clients do not fill the port. */
 export function overLimit(why: string): HttpAnswer {
   return { status: 503, body: `${why}\n`, headers: { "retry-after": "5", connection: "close" } };
 }
@@ -93,7 +93,7 @@ export function portIsFull(maxConnections: number): HttpAnswer {
   );
 }
 
-/** Only a MeshError's text is for the caller. */
+/** Converts an error to a response. Only the message of a MeshError is shown to the caller. */
 export function failed(error: unknown): HttpAnswer {
   if (!(error instanceof MeshError)) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -12,7 +12,7 @@ import { MESH_SERVER_TLS } from "../listener/tls-options.ts";
 import { adminServer } from "./admin-server.ts";
 import { failed } from "./http-caller.ts";
 
-/** A scraper needs one at a time. Those beyond it get a few seconds for their request. */
+/** A scraper needs only one connection. Connections over the limit get a few seconds for their request. */
 const MAX_CONNECTIONS = 64;
 
 const PORT = {
@@ -41,7 +41,7 @@ export async function startMetricsPort(
   const mesh = new MeshPort(identity);
   const callers = new WeakMap<Socket, Caller>();
   const server = adminServer(async (request, response) => {
-    // No connection then has to be replaced when a certificate is.
+    // Without keep-alive, no connection has to be replaced when a certificate is rotated.
     response.shouldKeepAlive = false;
     const { id: name = "", distrust } = callers.get(request.socket) ?? {};
     const refusal = refusalOfCaller(name, distrust) ?? refusalOfRequest(request);

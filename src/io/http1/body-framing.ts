@@ -1,6 +1,6 @@
 import { ChunkScanner } from "./chunk-scanner.ts";
 
-/** Lengths up to 2^49, which numbers represent exactly, without a sign or leading zeros. */
+/** Matches a Content-Length without sign or leading zeros. The 15 digits (about 2^49) fit a number exactly. */
 export const LENGTH = /^(?:0|[1-9][0-9]{0,14})$/;
 
 /** How the end of a body is determined. Source: RFC 9112, 6.3. */
@@ -29,7 +29,7 @@ export class BodyFraming {
     return this.#chunks?.fault ?? "";
   }
 
-  /** The body has at least this many bytes: all that are declared, or those of its chunks so far. */
+  /** A lower bound of the body's size: the declared length, or the chunk data received so far. */
   get leastBytes(): number {
     return this.#chunks?.contentBytes ?? this.length;
   }
@@ -40,7 +40,8 @@ export class BodyFraming {
   }
 
   /**
-   * @param data receives start and end of each run of content; only for chunked bodies.
+   * Consumes the body's bytes in `bytes`, starting at `from`.
+   * @param data receives the start and end of each run of content; only for chunked bodies.
    * @returns the position after the bytes that belong to the body.
    */
   take(bytes: Uint8Array, from: number, data?: number[]): number {

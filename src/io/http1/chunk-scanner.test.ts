@@ -31,7 +31,7 @@ test("a body ends after its last chunk and its trailers", () => {
   });
 });
 
-test("a body is parsed the same in any pieces", () => {
+test("a chunked body is parsed identically however it is split", () => {
   const chunks = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 6 });
   fc.assert(
     fc.property(chunks, fc.array(fc.nat()), (parts, cuts) => {
@@ -58,13 +58,13 @@ test.each([
   { text: "0\r\nX-A: \x07", fault: "control character" },
   { text: "0\r\nContent-Length: 1\r\n", fault: "Content-Length cannot be a trailer" },
   { text: `0\r\nX-A: ${"x".repeat(40_000)}`, fault: "too long" },
-])("a body is refused: $fault", ({ text, fault }) => {
+])("an invalid chunked body is rejected: $fault", ({ text, fault }) => {
   const { isDone, fault: found } = read(bytesOf(text));
   expect(found).toContain(fault);
   expect(isDone).toBe(false);
 });
 
-test("a response may have more kinds of trailers than a request, but none about its length", () => {
+test("responses allow more trailers than requests, but not Content-Length", () => {
   const cookie = bytesOf("0\r\nSet-Cookie: a=b\r\nCookie: a\r\n\r\n");
   expect(read(cookie, [], false)).toMatchObject({ isDone: true, fault: "" });
   expect(read(cookie).fault).toContain("Cookie cannot be a trailer");

@@ -5,10 +5,10 @@ const CR = 13;
 const SEMICOLON = 59;
 const COLON = 58;
 
-/** Sizes below 2^48, which numbers represent exactly and no chunk reaches. */
+/** Limits a chunk's size to below 2^48, which fits a number exactly and exceeds any real chunk. */
 const MAX_SIZE_DIGITS = 12;
 
-/** Limits all extensions of a body together, so that they cannot waste time. They carry signatures at most. */
+/** The limit for all chunk extensions of a body, so that parsing stays cheap. Real extensions hold at most a signature. */
 const MAX_EXTENSION_BYTES = 16 * 1024;
 
 /** Same limit as for a head. */
@@ -17,7 +17,7 @@ const MAX_TRAILER_BYTES = 32 * 1024;
 /** Trailers that would change the message's length, if a recipient merges them with the head. Source: RFC 9110, 6.5.1. */
 const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 
-/** Trailers that would change the target of the request for such recipients, after it was routed. */
+/** Trailers that could change a request's target after routing, if a recipient merges them with the head. */
 const ROUTING =
   /^(?:host|connection|te|upgrade|authorization|proxy-.*|cookie|x-forwarded-.*|x[-_]weir[-_].*)$/i;
 
@@ -48,10 +48,10 @@ export class ChunkScanner {
   trailers = "";
   /** Why the body is invalid; `""` while it is valid. */
   fault = "";
-  /** Without the framing. */
+  /** The number of content bytes so far, excluding the chunk framing. */
   contentBytes = 0;
   #part: Part = "size";
-  /** Size of the chunk as far as it was read, and then the number of missing bytes. */
+  /** The chunk size while its digits are parsed; afterwards, the chunk's remaining bytes. */
   #left = 0;
   #digits = 0;
   #extensionBytes = 0;

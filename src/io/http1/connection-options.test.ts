@@ -5,7 +5,7 @@ test.each([
   { value: " \tClose , x-one", isClose: true, fields: ["x-one"] },
   // JavaScript treats some bytes above 0x7f as spaces, unlike HTTP.
   { value: "x-one, \u00a0close", isClose: false, fields: ["x-one", "\u00a0close"] },
-])("$value", ({ value, isClose, fields }) => {
+])("the Connection header $value is split into options at HTTP whitespace only", ({ value, isClose, fields }) => {
   const options = connectionOptions(value);
   expect(options.isClose).toBe(isClose);
   expect([...options.fields]).toEqual(fields);

@@ -35,7 +35,7 @@ export function connectionOptions(value: string): ConnectionOptions {
   return { isClose, isKeepAlive, isUpgrade, fields };
 }
 
-/** Fields that a Connection header cannot remove, because that would change the message, or remove a gateway's mark. */
+/** Fields that a Connection header may not remove: they define the message, or mark it as from a gateway. */
 const KEPT: ReadonlySet<string> = new Set([
   "host",
   "content-length",
@@ -45,7 +45,7 @@ const KEPT: ReadonlySet<string> = new Set([
 
 const reader = new HeadFields();
 
-/** @param lines complete header lines. @returns those whose names are not in `names`. */
+/** Removes the fields in `names`, except the protected fields in `KEPT`. @param lines complete header lines */
 export function withoutFields(lines: string, names: ReadonlySet<string>): string {
   if (names.size === 0) return lines;
   let kept = "";
@@ -57,7 +57,7 @@ export function withoutFields(lines: string, names: ReadonlySet<string>): string
   return kept;
 }
 
-/** @param lines complete header lines. @returns them as a rule changes them. */
+/** Applies a rule's header removals and additions. @param lines complete header lines */
 export function changedFields(lines: string, { removed, lines: added }: HeaderChanges): string {
   let kept = "";
   let runStart = 0;
@@ -81,7 +81,7 @@ export function changedFields(lines: string, { removed, lines: added }: HeaderCh
  */
 export function fieldValue(text: string, wanted: string): string {
   let value = "";
-  // Only lines whose name has that length are read: tokens and cookies are long.
+  // Compare the name's length first, to avoid slicing lines with long tokens and cookies.
   for (let at = text.indexOf("\n") + 1; at > 0; at = text.indexOf("\n", at) + 1) {
     const colon = text.indexOf(":", at);
     if (colon - at !== wanted.length || text.slice(at, colon).toLowerCase() !== wanted) continue;

@@ -1,4 +1,4 @@
-/** Characters that RFC 9110 allows in the name (5.6.2) and in the value (5.5) of a field, by code. */
+/** Bit flags for the characters that RFC 9110 allows in a field's name (5.6.2) and value (5.5). */
 const NAME = 1;
 const VALUE = 2;
 const CLASSES = new Uint8Array(256);
@@ -9,7 +9,7 @@ for (let code = 0; code < 256; code++) {
   CLASSES[code] = (CLASSES[code] ?? 0) | (isWord ? NAME : 0) | (isText ? VALUE : 0);
 }
 
-/** A valid line. An expression checks a character five times faster than a loop, which matters for tokens and cookies. */
+/** Matches a valid field line. A regex is five times faster than a loop, which matters for tokens and cookies. */
 const FIELD_LINE = /[!#$%&'*+.^`|~\w-]+:[\t -~\x80-\xff]*\r\n/y;
 
 const TAB = 9;

@@ -17,7 +17,7 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
-/** `weir.v1.AdminService`. */
+/** Creates the handlers of `weir.v1.AdminService`. */
 export function adminHandlers(
   admin: AdminService,
   registry: RegistryService,
@@ -40,7 +40,7 @@ export function adminHandlers(
       CLUSTER.write(admin.cluster(principal) ?? ALONE),
     ),
     listAlarms: unary((_request, { principal }) => {
-      // Refuses callers without the right to see the server.
+      // Called for its permission check: throws if the caller may not read the server's status.
       admin.status(principal);
       return ALARMS.write(alarms());
     }),

@@ -33,10 +33,10 @@ import { grpcCode } from "../status.ts";
 import { leaseKeyFromWire, leaseKeysFromWire } from "./lease-keys.ts";
 import type { ReadAttachRequest } from "./registry-definition.ts";
 
-/** A session's name in logs: printable and short. */
+/** The maximum length of a client id, which names the session in logs. */
 const MAX_CLIENT_ID = 128;
 
-/** `RegistryService.Attach`: one stream, many instances, one beat. */
+/** Handles `RegistryService.Attach`, where one stream and one heartbeat keep many instances registered. */
 export function attachHandler(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],
@@ -89,7 +89,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
         });
         return;
       default:
-        // A newer client's message: it lives, that much is understood.
+        // An unknown message from a newer client still counts as a heartbeat.
         session.beat();
     }
   }
@@ -177,7 +177,7 @@ class AttachStream implements AttachSink, StreamListener<ReadAttachRequest> {
     this.#write({ $case: "deregistered", value: { requestId: batch.requestId, results } });
   }
 
-  /** An answer per request, and requests wait for HTTP/2's window: the queue is bounded by the client. */
+  /** Ignores backpressure: each request gets one response, and HTTP/2 flow control limits the requests. */
   #write(message: NonNullable<AttachResponse["message"]>): void {
     this.#call.write({ message });
   }

@@ -57,8 +57,8 @@ import { serviceNameFromWire } from "./lease-keys.ts";
 import { WatchWriter } from "./watch-writer.ts";
 
 /**
- * The generated definition, but its serializers pass bytes through: Watch encodes them once for all watchers, and the
- * others in parts.
+ * Passes already encoded responses through. Watch encodes a response once for all watchers, and the other methods
+ * encode theirs in parts.
  */
 const responseSerialize = (bytes: unknown): Buffer => bytes as Buffer;
 export const discoveryDefinition = {
@@ -68,7 +68,7 @@ export const discoveryDefinition = {
   explain: { ...DiscoveryServiceService.explain, responseSerialize },
 };
 
-/** The number of that field in ResolveResponse. */
+/** The field number of `endpoints` in ResolveResponse. */
 const ENDPOINTS = 2;
 
 type DiscoveryHandlers = {
@@ -78,7 +78,7 @@ type DiscoveryHandlers = {
   readonly explain: handleUnaryCall<ExplainRequest, Buffer>;
 };
 
-/** `weir.v1.DiscoveryService`. */
+/** Creates the handlers of `weir.v1.DiscoveryService`. */
 export function discoveryHandlers(
   watches: WatchService,
   registry: RegistryService,
@@ -123,14 +123,14 @@ export function discoveryHandlers(
   };
 }
 
-/** An agent chooses the list, and it is kept. */
+/** Limits the list of served services that an agent reports, because the replica keeps the list in memory. */
 const MAX_SERVED = 100;
 const SERVICE_KEY = /^[a-z0-9-]{1,63}\/[a-z0-9-]{1,63}$/;
 
 const LIMIT_KEY = /^[0-9a-z]{0,16}$/;
 
 class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
-  /** Set for a data plane, because drains stop waiting for an agent that half-closes. */
+  /** True for data plane agents, because drains stop waiting for an agent that half-closes its stream. */
   confirmsHalfClose = false;
   readonly #caller: Principal;
   #session: WatchSession | undefined;
@@ -156,7 +156,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.#session?.writable();
   }
 
-  /** The agent ends its stream only when it sends no more requests. */
+  /** Treats a half-close as a clean shutdown: an agent only ends its stream once it sends no more requests. */
   halfClosed(): void {
     this.#isGoodbye = true;
     this.end();
@@ -206,7 +206,7 @@ class WatchStream extends WatchWriter implements StreamListener<WatchRequest> {
     this.welcome();
   }
 
-  /** Heartbeats, and what a newer agent may say, need no answer. */
+  /** Dispatches an agent's message. Heartbeats and unknown messages from newer agents are ignored. */
   #obey(session: WatchSession, message: NonNullable<WatchRequest["message"]>): void {
     if (message.$case === "subscribe") this.#subscribe(session, message.value);
     else if (message.$case === "unsubscribe") {

@@ -29,7 +29,7 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
     const name = serviceNameFromWire(request);
     const metadata = request.metadata.size > 0 ? request.metadata : undefined;
     this.#filter = metadata && new UpdateFilter(metadata);
-    // A stable id lets a partitioned replica recognise a client that has nowhere else to go, and keep it longer.
+    // A stable id lets a partitioned replica recognise a client that cannot reach another replica, and serve it longer.
     const client = `${withoutPort(this.#caller.peer)} ${name.namespace}/${name.service}`;
     const hello = {
       agentId: `watch-endpoints-${hash64(client).toString(36)}`,
@@ -58,13 +58,13 @@ export class EndpointsStream extends WatchWriter implements StreamListener<Watch
     return value === undefined || this.write({ $case: "update", value });
   }
 
-  /** The client has nothing to finish, so the replica does not wait for it to leave. */
+  /** Ends the stream right after the drain message, because this client has no work to finish. */
   override drain(retryAfterMs: number, reason: string, moveTo: string): void {
     super.drain(retryAfterMs, reason, moveTo);
     this.end(interrupted(reason, retryAfterMs));
   }
 
-  /** The status is never OK, because a script would not notice that its watch has stopped. */
+  /** Always ends with an error status, because with OK a script would not notice that its watch has stopped. */
   override end(error?: MeshError): void {
     super.end(error ?? interrupted("the caller's permissions changed or the replica stopped", 0));
   }

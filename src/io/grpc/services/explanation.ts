@@ -10,10 +10,14 @@ import type { RegistryService, ServiceState } from "../../../ports/registry-serv
 import { endpointToWire } from "../../wire/endpoint.ts";
 import { longResponse } from "../server/long-response.ts";
 
-/** The number of that field in ExplainResponse. */
+/** The field number of `endpoints` in ExplainResponse. */
 const ENDPOINTS = 2;
 
-/** Answers `Explain`. @param key empty for any client. @throws MeshError INVALID_ARGUMENT */
+/**
+ * Encodes the response to `Explain`.
+ * @param key the client's hash key; empty for an arbitrary client
+ * @throws MeshError INVALID_ARGUMENT
+ */
 export async function explanationOf(
   { view, isComplete }: ServiceState,
   key: string,
@@ -21,7 +25,7 @@ export async function explanationOf(
 ): Promise<Buffer> {
   const wanted = view.defaults?.policy ?? "";
   const all = view.endpoints();
-  // Ordering a large service and explaining it each take a turn.
+  // Yields to the event loop, because sorting and explaining a large service are both slow.
   await setImmediate();
   const { balancing, endpoints, picks } = explainNewAgent(all, wanted, key || undefined);
   const { policy, session = "", hashOn = policy === "source_hash" ? "ip" : "" } = balancing;

@@ -14,7 +14,7 @@ import type { LeaseKey } from "../../../core/registry/registry.ts";
 import type { LeaseKey as LeaseKeyMessage } from "../../../gen/weir/v1/registry.ts";
 import type { PageRequest } from "../../../ports/registry-service.ts";
 
-/** @throws MeshError INVALID_ARGUMENT that names the field. @param field of the batch */
+/** @param field the name of the batch's field. @throws MeshError INVALID_ARGUMENT naming the field */
 export function leaseKeysFromWire(messages: readonly LeaseKeyMessage[], field: string): LeaseKey[] {
   limitBatch(messages.length, field);
   return messages.map((message, i) => leaseKeyFromWire(message, `leases[${i}]`));
@@ -51,7 +51,7 @@ export function serviceNameFromWire(
   return { namespace, service: message.service };
 }
 
-/** The same as a key. */
+/** Validates a message's namespace and service name, and returns them as a service key. */
 export function serviceKeyFromWire(message: Parameters<typeof serviceNameFromWire>[0]): ServiceKey {
   const { namespace, service } = serviceNameFromWire(message);
   return serviceKey(namespace, service);
@@ -63,7 +63,7 @@ export function namespaceFromWire({ namespace }: { readonly namespace: string })
   return namespace;
 }
 
-/** Pages hold 100 entries unless told otherwise, and never more than 1,000. */
+/** Reads the paging fields of a request. The page size defaults to 100 and may not exceed 1,000. */
 export function pageFromWire(message: { pageSize: number; pageToken: string }): PageRequest {
   if (message.pageSize > 1_000) throw invalid("page_size", `${message.pageSize} is more than 1000`);
   return { size: message.pageSize === 0 ? 100 : message.pageSize, token: message.pageToken };

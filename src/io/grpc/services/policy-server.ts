@@ -15,7 +15,7 @@ interface ChangeFields {
   readonly requestId: string;
 }
 
-/** `weir.v1.PolicyService`. */
+/** Creates the handlers of `weir.v1.PolicyService`. */
 export function policyHandlers(policies: PolicyService): PolicyServiceServer {
   return {
     applyPolicy: unary(async ({ policy, ...request }, { principal }) => {
@@ -53,7 +53,7 @@ function keyFromWire(name: { readonly namespace: string; readonly service: strin
   return serviceKey(namespace, service);
 }
 
-/** @throws MeshError INVALID_ARGUMENT naming the field; what the settings say is checked where they are stored. */
+/** Validates only the name; the store validates the settings. @throws MeshError INVALID_ARGUMENT */
 function policyFromWire(message: Policy | undefined): ServicePolicy {
   if (message === undefined) {
     throw invalidArgument([{ field: "policy", description: "is missing; say what should hold" }]);

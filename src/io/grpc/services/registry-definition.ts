@@ -13,7 +13,7 @@ export interface ReadAttachRequest {
     | { readonly $case: "register"; readonly value: RegistrationBatch };
 }
 
-/** Tag of AttachRequest.register. */
+/** The protobuf tag of the field `AttachRequest.register`. */
 const REGISTER = 0x12;
 
 function readAttachRequest(bytes: Buffer): ReadAttachRequest {
@@ -26,12 +26,12 @@ function readAttachRequest(bytes: Buffer): ReadAttachRequest {
   }
   const { message } = AttachRequest.decode(bytes);
   if (message?.$case !== "register") return { message };
-  // A batch beside fields of a newer version.
+  // Slow path: the message holds a batch together with unknown fields from a newer client.
   const value = splitBatch(RegisterBatch.encode(message.value).finish());
   return { message: { $case: "register", value } };
 }
 
-/** The service definition, which leaves the registrations of a batch to its handler. */
+/** The RegistryService definition, changed so that the Attach handler decodes a batch's registrations itself. */
 export const registryDefinition = {
   ...RegistryServiceService,
   attach: { ...RegistryServiceService.attach, requestDeserialize: readAttachRequest },

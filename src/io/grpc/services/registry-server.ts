@@ -29,7 +29,7 @@ import {
   serviceNameFromWire,
 } from "./lease-keys.ts";
 
-/** As `registryDefinition` reads them. */
+/** The handler types that match `registryDefinition`. */
 type RegistryHandlers = Pick<
   RegistryServiceServer,
   Exclude<keyof RegistryServiceService, "attach">
@@ -37,7 +37,7 @@ type RegistryHandlers = Pick<
   readonly attach: ReturnType<typeof attachHandler>;
 };
 
-/** `weir.v1.RegistryService`. @param peers the replicas that sessions are told of. */
+/** Creates the handlers of `weir.v1.RegistryService`. @param peers the replicas to announce to clients */
 export function registryHandlers(
   registry: RegistryService,
   peers: () => readonly ReplicaAddress[],

@@ -14,11 +14,11 @@ import { policyHandlers } from "./policy-server.ts";
 import { registryDefinition } from "./registry-definition.ts";
 import { registryHandlers } from "./registry-server.ts";
 
-/** Everything that a control plane answers on its gRPC port. */
+/** Returns all services of the control plane's gRPC port. */
 export function weirServices(options: {
   readonly registry: RegistryService;
   readonly watches: WatchService;
-  /** Services of features that bring their own protocol. */
+  /** Additional gRPC services, from features that have their own protocol. */
   readonly others?: readonly GrpcService[];
   readonly admin: AdminService;
   readonly traffic: TrafficService;

@@ -10,21 +10,24 @@ import { bearerOrBasicToken, type Peer } from "../../listener/credentials.ts";
 import { isOwnHost } from "../../listener/own-host.ts";
 import { answerFor } from "../http-caller.ts";
 
-/** Domains that no web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`; `svc` is that of Kubernetes, `consul` that of Consul. */
+/**
+ * Matches domains that no public web page can have. Sources: RFC 2606, RFC 6762, RFC 8375, ICANN's `.internal`,
+ * Kubernetes (`svc`) and Consul (`consul`).
+ */
 const PRIVATE_DOMAIN = /\.(local|localhost|internal|test|home\.arpa|svc|consul|weir)$/;
 
-/** Neither throws nor rejects. @param gone aborts when the caller waits no longer */
+/** Handles an admitted request; never throws or rejects. @param gone aborts when the caller disconnects */
 export type AnswerTo = (body: string, gone: AbortController) => HttpAnswer | Promise<HttpAnswer>;
 
 /**
- * Decides by the head, so that no body of a stranger is kept.
- * @returns a refusal, or what answers the request once its body is there
+ * Admits or rejects a request by its head alone, so that unauthenticated bodies are never buffered.
+ * @returns an error response, or the handler to call once the body has arrived
  */
 export type Admit = (head: RequestHead, peer: Peer) => HttpAnswer | AnswerTo;
 
 /**
- * Lets requests through to `api`. Clients show their token where they are used to: as a Bearer token, as the password of a
- * URL, in `X-Consul-Token`, or as `?token=`.
+ * Creates the check that admits requests to `api`. Clients may send their token as a Bearer token, as the password in
+ * the URL, in `X-Consul-Token`, or as `?token=`.
  */
 export function admissionTo(
   api: RegistryApi,
@@ -63,7 +66,7 @@ function refusalFor(
   return { status: 403, body: `${why}\n` };
 }
 
-/** Web pages may not use this port through their visitor's browser, which names their origin. */
+/** The response to a request with an Origin header: web pages may not use this port through a browser. */
 const FROM_PAGE: HttpAnswer = {
   status: 403,
   body: "web pages may not use this port; the admin port has one\n",
@@ -71,7 +74,7 @@ const FROM_PAGE: HttpAnswer = {
 
 const fields = new HeadFields();
 
-/** What matters here of a valid head's headers. Of two tokens the first one counts. */
+/** Extracts the headers that admission needs from a valid head. If a token header repeats, the first one wins. */
 function headersOf(head: string) {
   const headers = {
     accept: "",
@@ -93,7 +96,7 @@ function headersOf(head: string) {
   return headers;
 }
 
-/** Remembers the last host, because nearly all clients name the same. */
+/** Creates the Host check. It caches its last result, because nearly all clients send the same Host. */
 function hostCheck(
   listen: string,
   hostNames: readonly string[],
@@ -105,7 +108,7 @@ function hostCheck(
   };
 }
 
-/** A web page whose name was made to point here is known by that name. */
+/** Prevents DNS rebinding by rejecting a Host that a public web page could have. */
 function refusalOfHost(
   host: string,
   listen: string,

@@ -1,24 +1,24 @@
-/** The first answer of a batch waits for the last one: a few milliseconds. */
+/** Keeps batches to a few milliseconds, because no response is sent until the whole batch is handled. */
 const MAX_BATCH = 64;
 
-/** A connection with something to do. */
+/** A connection with pending work. */
 export interface Batched {
-  /** Reads its next request, as far as that has arrived. */
+  /** Parses as much of the next request as has arrived. */
   read(): void;
-  /** Makes the answer, if a request is complete. */
+  /** Produces the response, if a request is complete. */
   answer(): void;
-  /** Sends the answer, if there is one. */
+  /** Sends the response, if one is ready. */
   send(): void;
 }
 
 /**
- * Serves connections together, at the end of the event loop's turn that received their bytes: all requests are read, then
- * all are answered, then all answers are sent. A step that is repeated finds its code in the processor's caches, which the
- * whole way of a request does not. A single request waits for no other.
+ * Serves connections in batches at the end of the event loop turn: first reads all requests, then handles them all,
+ * then sends all responses. The code of one step fits in the CPU caches, but that of a whole request does not. A lone
+ * request does not wait for others.
  * Source: Larus and Parkes, "Using Cohort Scheduling to Enhance Server Performance", USENIX 2002.
  */
 export class Batches {
-  /** A connection may be here twice, which does no harm. */
+  /** The connections for the next run. Duplicates are harmless. */
   #due: Batched[] = [];
 
   add(connection: Batched): void {

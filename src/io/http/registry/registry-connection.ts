@@ -11,11 +11,11 @@ import { RequestReader } from "./request-reader.ts";
 import { writeAnswer, writePart } from "./write-answer.ts";
 
 export interface ConnectionTimeouts {
-  /** Without a request. */
+  /** The timeout for a connection without a request. */
   readonly idleMs: number;
-  /** For a request to arrive, and for a client to close its side after the last answer. */
+  /** The timeout for receiving a request, and for the client to close its side after the last response. */
   readonly requestMs: number;
-  /** For a client to take the next part of its answer. */
+  /** The timeout for the client to read the next part of its response. */
   readonly unreadMs: number;
 }
 
@@ -29,10 +29,10 @@ export interface ConnectionContext {
 
 const TOO_SLOW: HeadFault = { status: 408, message: "it did not arrive in time" };
 
-/** In their order. `waiting`: for an answer that takes time, such as that to a blocking query. */
+/** A connection's phases, in order. `waiting` means that the handler is pending, as for a blocking query. */
 type Phase = "idle" | "reading" | "complete" | "waiting" | "sending" | "closing";
 
-/** A client's HTTP/1.1 connection. Reads each request after the kernel has taken the answer to the previous one. */
+/** A client's HTTP/1.1 connection. Reads the next request only after the previous response is flushed. */
 export class RegistryConnection implements Batched {
   readonly #context: ConnectionContext;
   readonly #socket: Socket;
@@ -40,16 +40,16 @@ export class RegistryConnection implements Batched {
   readonly #keepLines: string;
   readonly #reader = new RequestReader();
   #phase: Phase = "idle";
-  /** Duration of the phase, as counted by `waited`. */
+  /** The time spent in the current phase, as counted by `checkTimeouts`. */
   #waitedMs = 0;
-  /** Set from an admitted head until it is called. */
+  /** The handler of the current request. Set when the head is admitted, and cleared when the handler is called. */
   #answerTo: AnswerTo | undefined;
   #body = "";
   #answer: HttpAnswer | undefined;
   #isHead = false;
-  /** Whether the connection closes after the present answer. */
+  /** Whether the connection closes after the current response. */
   #isLast = false;
-  /** Replaced only after a request that waited: making a signal takes longer than most answers. */
+  /** Reused until a request is handled asynchronously, because creating a signal costs more than most responses. */
   #gone = new AbortController();
 
   constructor(context: ConnectionContext, socket: Socket) {
@@ -76,7 +76,7 @@ export class RegistryConnection implements Batched {
     if (this.#phase === "complete") this.#makeAnswer();
     const hasEnded = this.#socket.readableEnded;
     if (this.#phase === "waiting") {
-      // The client has probably left, or its leaving would not be noticed. If it still reads, it gets the answer now.
+      // The client has probably disconnected, or the paused socket would hide a disconnect. Aborting responds at once.
       if (hasEnded || this.#socket.isPaused()) this.#gone.abort(GONE);
     } else if (hasEnded && this.#phase !== "sending") this.#close();
   }
@@ -92,7 +92,7 @@ export class RegistryConnection implements Batched {
     this.#sendOn(writeAnswer(this.#socket, answer, this.#isHead, lines));
   }
 
-  /** Time has passed. */
+  /** Adds `elapsedMs` to the time in the current phase, and enforces that phase's timeout. */
   waited(elapsedMs: number): void {
     const { idleMs, requestMs, unreadMs } = this.#context.timeouts;
     this.#waitedMs += elapsedMs;
@@ -108,15 +108,15 @@ export class RegistryConnection implements Batched {
   #received(bytes: Buffer): void {
     if (this.#phase === "closing") return;
     this.#reader.add(bytes);
-    // Further requests wait at the client.
+    // Apply backpressure to further pipelined requests.
     if (this.#reader.unreadBytes > MAX_HEAD_BYTES) this.#socket.pause();
     this.#context.batches.add(this);
   }
 
-  /** @returns `undefined` while the head is incomplete, and when it was refused */
+  /** @returns `undefined` if the head is incomplete or was rejected */
   #readHead(): AnswerTo | undefined {
     const head = this.#reader.head();
-    // A single byte may be half of an empty line, which begins no request.
+    // A single byte may be the CR of an empty line, which does not start a request.
     if (head !== undefined || this.#reader.unreadBytes > 1) this.#enter("reading");
     if (!(head instanceof RequestHead)) return head && this.#refuse(badRequest(head));
     this.#isHead = head.isHead;
@@ -153,7 +153,7 @@ export class RegistryConnection implements Batched {
     this.send();
   }
 
-  /** The rest of the request is not read, so no other one can follow. */
+  /** Responds with an error and closes the connection, because the rest of the request stays unread. */
   #refuse(refusal: HttpAnswer): undefined {
     this.#isLast = true;
     this.#answered(refusal);
@@ -164,7 +164,7 @@ export class RegistryConnection implements Batched {
     this.#enter("sending");
   }
 
-  /** Goes on when the kernel has taken what was written. */
+  /** Sends the rest of the response once the kernel has accepted the previous write. */
   #sendOn(rest: Buffer | undefined): void {
     const socket = this.#socket;
     if (rest === undefined && socket.writableLength === 0) {
@@ -188,7 +188,7 @@ export class RegistryConnection implements Batched {
     if (this.#reader.unreadBytes > 0 || this.#socket.readableEnded) this.#context.batches.add(this);
   }
 
-  /** What still arrives is read and ignored: unread bytes would reset the connection, and the client would lose its answer. */
+  /** Half-closes and discards further input. Unread bytes would cause a reset, and the client would lose its response. */
   #close(): void {
     if (this.#phase === "closing") return;
     if (this.#phase === "waiting") this.#gone.abort(GONE);

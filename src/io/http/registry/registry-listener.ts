@@ -8,28 +8,28 @@ import { admissionTo } from "./admission.ts";
 import { Batches } from "./batches.ts";
 import { type ConnectionTimeouts, RegistryConnection } from "./registry-connection.ts";
 
-/** Twice the queries that may wait, so that these leave room for heartbeats. */
+/** Twice the limit of blocking queries, so that they leave connections free for heartbeats. */
 const MAX_CONNECTIONS = 8_192;
 
 const TIMEOUTS: ConnectionTimeouts = {
-  // Longer than clients keep a connection that they do not use, so that none sends on one that is just being closed.
+  // Longer than the idle timeouts of clients, so that no client sends on a connection that is being closed.
   idleMs: 120_000,
-  // Enough for some kilobytes of which packets are lost several times.
+  // Enough for a request of a few kilobytes, even with repeated packet loss.
   requestMs: 15_000,
   unreadMs: UNREAD_MS,
 };
 
 export interface RegistryListenerOptions extends Pick<ListenOptions, "name" | "flag"> {
   readonly security: ListenerSecurity;
-  /** Accepted in `Host` besides those that no web page can have; in lower case. */
+  /** Public host names to accept in the `Host` header, in lower case. Private names are always accepted. */
   readonly hostNames?: readonly string[];
   /** Defaults: 120 s idle, 15 s for a request, 30 s unread. */
   readonly timeouts?: Partial<ConnectionTimeouts>;
 }
 
 /**
- * Serves the API of another registry by HTTP/1.1. Why not with Node's server: ADR 9.
- * @throws MeshError LISTEN_FAILED that says what to do.
+ * Serves a third-party registry's API over HTTP/1.1. ADR 9 explains why Node's server is not used.
+ * @throws MeshError LISTEN_FAILED with advice on how to fix it
  */
 export async function startRegistryHttp(
   address: string,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { RequestHead } from "../../http1/request-head.ts";
 import { MAX_BODY_BYTES, RequestReader } from "./request-reader.ts";
 
-/** @returns the bodies of all requests, and last the status of a fault */
+/** @returns the bodies of all requests, followed by the status of a parse error, if any */
 function bodiesIn(bytes: Buffer, pieceBytes: number): (string | number)[] {
   const reader = new RequestReader();
   const found: (string | number)[] = [];
@@ -20,7 +20,7 @@ function bodiesIn(bytes: Buffer, pieceBytes: number): (string | number)[] {
   return found;
 }
 
-/** @param chunkBytes 0 for a body with a length */
+/** @param chunkBytes the chunk size, or 0 to use Content-Length */
 function aRequest(body: string, chunkBytes: number): Buffer {
   const bytes = Buffer.from(body).toString("latin1");
   const head = "PUT / HTTP/1.1\r\nhost: a\r\n";
@@ -35,7 +35,7 @@ function aRequest(body: string, chunkBytes: number): Buffer {
   return Buffer.from(`${text}0\r\n\r\n`, "latin1");
 }
 
-test("bodies are read as they were sent, wherever chunks and packets cut their characters", () => {
+test("request bodies are decoded correctly even if chunks and packets split their characters", () => {
   const requests = fc.array(fc.tuple(fc.string({ unit: "grapheme" }), fc.nat(4)));
   const law = fc.property(requests, fc.integer({ min: 1, max: 200 }), (sent, pieceBytes) => {
     const bytes = Buffer.concat(sent.map(([body, chunkBytes]) => aRequest(body, chunkBytes)));
@@ -44,7 +44,7 @@ test("bodies are read as they were sent, wherever chunks and packets cut their c
   fc.assert(law, { seed: 1, numRuns: 300 });
 });
 
-test.each([0, 1_000])("a body may be as long as the limit (chunks of %i bytes)", (chunkBytes) => {
+test.each([0, 1_000])("a body at the size limit is accepted, and a longer one gets 413 (chunks of %i bytes)", (chunkBytes) => {
   const longest = "x".repeat(MAX_BODY_BYTES);
   expect(bodiesIn(aRequest(longest, chunkBytes), 5_000)).toEqual([longest]);
   expect(bodiesIn(aRequest(`${longest}x`, chunkBytes), 5_000)).toEqual([413]);

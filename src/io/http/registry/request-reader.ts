@@ -11,12 +11,12 @@ const TOO_LARGE: HeadFault = {
 
 const NOTHING: Buffer = Buffer.alloc(0);
 
-/** Cuts the bytes of a connection into requests: a head, then its whole body. Nothing can be read after a fault. */
+/** Splits a connection's bytes into requests: a head, then its whole body. Unusable after a parse error. */
 export class RequestReader {
   #bytes = NOTHING;
   #at = 0;
   #framing = NO_BODY;
-  /** A body that arrives in pieces is copied here: a list of tiny pieces would take many times its size. */
+  /** The buffer for a body that arrives in pieces. A list of tiny pieces would use many times the body's size. */
   #content = NOTHING;
   #contentBytes = 0;
 
@@ -30,7 +30,7 @@ export class RequestReader {
     this.#at = 0;
   }
 
-  /** @returns `undefined` while it is incomplete */
+  /** Parses the next request head. @returns `undefined` while the head is incomplete */
   head(): RequestHead | HeadFault | undefined {
     this.#moveTo(behindEmptyLines(this.#bytes, this.#at));
     const text = headAt(this.#bytes, this.#at);
@@ -43,7 +43,7 @@ export class RequestReader {
     return head;
   }
 
-  /** The body of the last head, read as UTF-8. @returns `undefined` while it is incomplete */
+  /** Reads the current request's body as UTF-8. @returns `undefined` while the body is incomplete */
   body(): string | HeadFault | undefined {
     const framing = this.#framing;
     if (framing.isDone) return "";
@@ -65,7 +65,7 @@ export class RequestReader {
     return framing.isDone ? this.#takeContent() : undefined;
   }
 
-  /** Lets go of bytes that were read, because most connections are idle. */
+  /** Advances the read position. Releases a fully read buffer, because most connections are idle. */
   #moveTo(at: number): void {
     const isAll = at === this.#bytes.length;
     this.#at = isAll ? 0 : at;

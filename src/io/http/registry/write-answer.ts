@@ -4,9 +4,9 @@ import { STATUS_CODES } from "../../node-http.ts";
 import { encodeAnswer, PART_BYTES } from "../encoded-answer.ts";
 
 /**
- * Writes a response, up to its first part, with one system call. Nothing is copied, because many clients get the same list.
- * @param moreLines header lines, each with CRLF
- * @returns the rest, for `writePart`
+ * Writes a response's head and first body part in one system call, without copying: many clients share a body.
+ * @param moreLines additional header lines, each with CRLF
+ * @returns the unwritten rest of the body, for `writePart`
  */
 export function writeAnswer(
   socket: Socket,
