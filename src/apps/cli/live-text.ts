@@ -1,7 +1,7 @@
 import type { Terminal } from "./context.ts";
 import { styled } from "./table.ts";
 
-/** A text in a terminal that is replaced by its next version. */
+/** Displays text in a terminal, and redraws the text in place on each update. */
 export class LiveText {
   readonly #terminal: Terminal;
   #lineCount = 0;
@@ -10,17 +10,17 @@ export class LiveText {
     this.#terminal = terminal;
   }
 
-  /** @param text its first line is a heading; what does not fit into the terminal is cut off */
+  /** @param text the first line is a heading; text that does not fit the terminal is truncated */
   show(text: string): void {
     const { rows, columns } = this.#terminal.size() ?? { rows: 24, columns: 80 };
-    // The cursor stands in the line below.
+    // // Reserve the last row for the cursor.
     const lines = text
       .trimEnd()
       .split("\n")
       .slice(0, Math.max(1, rows - 1));
     const [heading = "", ...others] = lines.map((line) => line.slice(0, columns));
     const first = this.#terminal.hasColours ? styled("bold", heading) : heading;
-    // Up to the first line of the former text, then erase to the end of the screen.
+    // // Move the cursor to the first line of the previous text, then erase to the end of the screen.
     const back = this.#lineCount === 0 ? "" : `\u001b[${this.#lineCount}A\r\u001b[J`;
     this.#terminal.out(`${back}${[first, ...others].join("\n")}\n`);
     this.#lineCount = lines.length;

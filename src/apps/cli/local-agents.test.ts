@@ -20,7 +20,7 @@ function agentAt(admin: string, address: string, isConnected = true): void {
   if (admin !== "127.0.0.1:15000") cli.probe.agents = [...cli.probe.agents, admin];
 }
 
-test("a command that only reads uses the control plane of a connected agent, and says so", async () => {
+test("a read-only command uses the control plane of a connected local agent, and prints its address", async () => {
   agentAt("127.0.0.1:15000", "gone:7400", false);
   agentAt("127.0.0.1:40000", "cp:7400");
   expect(await cli.run("services")).toBe(0);
@@ -28,7 +28,7 @@ test("a command that only reads uses the control plane of a connected agent, and
   expect(cli.said).toContain("using cp:7400, the control plane of the agent at 127.0.0.1:40000\n");
 });
 
-test("a command that changes something only names it", async () => {
+test("a mutating command suggests the local agent's control plane, but does not use it", async () => {
   agentAt("127.0.0.1:15000", "cp:7400");
   expect(await cli.run("evict orders o-1")).toBe(4);
   expect(cli.connected).toEqual(["127.0.0.1:7400"]);
@@ -63,14 +63,14 @@ test.each<[string, string, () => unknown]>([
   ["any public certificate would do", "services --ca system", () => undefined],
   ["its own health is asked for", "health", () => undefined],
   ["the agent names no address", "services", () => agentAt("127.0.0.1:15000", "\u001b[2J")],
-])("the default address stays when %s", async (_, line, prepare) => {
+])("a command uses the default control plane address when %s", async (_, line, prepare) => {
   agentAt("127.0.0.1:15000", "cp:7400");
   prepare();
   expect(await cli.run(line)).toBe(4);
   expect(cli.connected).toEqual(["127.0.0.1:7400"]);
 });
 
-test("check examines that control plane, and lists the other agents", async () => {
+test("`weir check` examines the local agent's control plane, and lists the other local agents", async () => {
   agentAt("127.0.0.1:40000", "cp:7400");
   agentAt("127.0.0.1:40002", "cp:7400");
   await cli.run("check");

@@ -18,11 +18,14 @@ const INSTANCES = z.object({ instances: z.array(z.object({ key: z.string() })) }
 /** The control plane of an agent on this machine. */
 export interface FoundServer {
   readonly server: string;
-  /** That agent's admin port. */
+  /** The admin address of the agent that uses this control plane. */
   readonly agent: string;
 }
 
-/** The admin ports of this machine's agents, the default one first: an earlier release does not announce itself. */
+/**
+ * Lists the admin addresses of local agents. The default address is probed and listed first, because older agents do
+ * not announce themselves.
+ */
 export async function localAgents(probe: CheckProbe): Promise<string[]> {
   const announced = await probe.announcedAgents();
   const others = announced.filter((address) => address !== DEFAULT_AGENT);
@@ -31,7 +34,10 @@ export async function localAgents(probe: CheckProbe): Promise<string[]> {
   return hasDefault ? [DEFAULT_AGENT, ...others] : others;
 }
 
-/** @returns `undefined` when a control plane is named, or runs at the default address, or no agent knows another one */
+/**
+ * Finds the control plane of a local agent. @returns `undefined` if a control plane is configured or runs at the
+ * default address, or if no agent knows another address
+ */
 export async function serverOfAgents(
   context: CliContext,
   options: AccessOptions & { readonly agent?: string },
@@ -44,7 +50,7 @@ export async function serverOfAgents(
   return found?.server === DEFAULT_SERVER ? undefined : found;
 }
 
-/** For a command that changes nothing: uses what `serverOfAgents` finds, and says so. */
+/** For read-only commands: finds the control plane with `serverOfAgents`, and prints its address. */
 export async function useServerOfAgents(
   context: CliContext,
   options: Parameters<typeof serverOfAgents>[1],
@@ -55,8 +61,8 @@ export async function useServerOfAgents(
 }
 
 /**
- * Finds the control plane of the local agent that registers an instance, and says so. Any local user can pose as an agent, so
- * two agents that name different control planes are an error.
+ * Finds and prints the control plane of the local agent that registers an instance. Any local user can pose as an
+ * agent, so two agents that name different control planes are an error.
  * @param key `NAMESPACE/SERVICE/ID`
  * @throws UsageError
  */
@@ -91,7 +97,7 @@ async function probeIfUnnamed(
   options: AccessOptions,
 ): Promise<CheckProbe | undefined> {
   if (namedServers(context, options) !== undefined) return undefined;
-  // Every user of this machine can pose as an agent, and name a host that has a public certificate.
+  // // Any local user could pose as an agent and name a host that has a publicly trusted certificate.
   if (accessOf(context, options).ca === "system") return undefined;
   const probe = await context.checkProbe();
   return (await probe.port(DEFAULT_SERVER)).kind === "closed" ? probe : undefined;
@@ -102,7 +108,7 @@ function sayFound({ terminal }: CliContext, { server, agent }: FoundServer): voi
 }
 
 async function stateOf(probe: CheckProbe, agent: string) {
-  // No service has this name, so the page is short.
+  // // No service is named "-", so the response is small.
   const page = await probe.page(agent, "/endpoints?service=-");
   const state = ENDPOINTS.safeParse(jsonIn(page?.body ?? "")).data?.controlPlane;
   return state ? [{ agent, server: state.address, isConnected: state.isConnected }] : [];

@@ -23,7 +23,7 @@ import { loadablePrograms } from "./programs/loadable-programs.ts";
 import { runCli } from "./programs/program.ts";
 import { localSystemd } from "./systemd/io/local-systemd.ts";
 
-/** After this time, only a connection that does not close can still keep the process alive. */
+/** How long the process waits for open connections to close after the command ends. */
 const LINGER_MS = 1_000;
 
 function hasColours(): boolean {
@@ -41,7 +41,7 @@ function readVersion(): string {
   return (JSON.parse(readFileSync(file, "utf8")) as { version: string }).version;
 }
 
-/** SIGHUP reloads; but when the terminal was closed, it ends the program and everything that it started. */
+/** Calls the reload listener on SIGHUP. If the terminal was closed, terminates the program and its children instead. */
 function onHangup(listener: () => void): void {
   process.on("SIGHUP", () => {
     if (isTerminalGone()) process.kill(process.pid, "SIGTERM");
@@ -71,7 +71,7 @@ async function withIdentity(addresses: readonly string[], settings: ControlPlane
   });
 }
 
-/** Its own log is silent: commands report the state of a connection in their own words. */
+/** Creates a client with a silent log, because commands report the connection state themselves. */
 async function client(addresses: readonly string[], settings: ControlPlaneAccessSettings) {
   const [{ ControlPlaneClient }, { clientDependencies }] = await Promise.all([
     import("../../client/control-plane-client.ts"),
@@ -130,7 +130,7 @@ async function agentPage(address: string, path: string, settings: ControlPlaneAc
   return ask(address, path, { certificate, serverName, authorization });
 }
 
-/** A token crosses no network in plaintext, whatever port asks for it. */
+/** Returns the Authorization header for an address. A token is never sent over a network in plaintext. */
 async function authorizationFor(address: string, settings: ControlPlaneAccessSettings) {
   if (settings.token === undefined && settings.tokenFile === undefined) return undefined;
   const { controlPlaneAccess } = await import("../../io/control-plane-access.ts");
@@ -153,7 +153,7 @@ async function log(level = "warn") {
 }
 
 const context: CliContext = {
-  // Shells have it, and mostly keep it to themselves.
+  // // Shells set HOSTNAME, but usually do not export it.
   env: { HOSTNAME: hostname(), ...originalEnvironment(process.env) },
   clock: systemClock,
   version: readVersion(),
@@ -214,8 +214,8 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
 // A SIGHUP that arrives before the settings are read has nothing to reload.
 if (isDaemon) process.on("SIGHUP", () => undefined);
 
-// Bugs end the process, including unhandled rejections: a supervisor restarts it, and clients and
-// agents tolerate that. 70 is EX_SOFTWARE. Source: sysexits.h.
+// // Uncaught exceptions and unhandled rejections end the process: a supervisor restarts it, and clients and agents
+// tolerate the restart. 70 is EX_SOFTWARE. Source: sysexits.h.
 process.on("uncaughtException", (error) => {
   context.terminal.say(
     `weir: internal error, please report this bug: ${error.stack ?? error.message}`,

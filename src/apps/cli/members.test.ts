@@ -11,12 +11,12 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-/** Words of each line, however wide the columns are. */
+/** Splits each output line into cells, regardless of column widths. */
 function lines(): string[][] {
   return cli.out.split("\n").map((line) => line.split(/ {2,}/));
 }
 
-test("a server without a cluster says that it runs alone", async () => {
+test("`weir members` reports that a server without a cluster runs alone", async () => {
   expect(await cli.run("members")).toBe(0);
   expect(cli.said).toBe(
     "this control plane runs alone; `weir init --cluster` or --nats makes it the first of a cluster\n",
@@ -24,7 +24,7 @@ test("a server without a cluster says that it runs alone", async () => {
   expect(cli.out).toBe("");
 });
 
-test("each replica in a line, with itself first, then NATS", async () => {
+test("`weir members` prints one line per replica, the queried replica first, then the NATS status", async () => {
   const silent = aMember({
     id: "three",
     state: "suspect",
@@ -48,7 +48,7 @@ test("each replica in a line, with itself first, then NATS", async () => {
   ]);
 });
 
-test("problems are listed", async () => {
+test("`weir members` lists replica and NATS problems", async () => {
   const denied = [{ operation: "publish", subject: "weir.a.b", fix: "allow it" } as const];
   const bus = aBus({ isConnected: false, rttMs: undefined, lastProblem: "no answer", denied });
   const sick = aMember({
@@ -71,7 +71,7 @@ test("problems are listed", async () => {
   expect(cli.out).toContain("another process runs with this replica's id");
 });
 
-test("programs get the same fields", async () => {
+test("`weir members -o json` prints the same fields as the table", async () => {
   cli.api.cluster = aCluster();
   await cli.run("members -o json");
   expect(JSON.parse(cli.out)).toMatchObject({
@@ -87,7 +87,7 @@ test("programs get the same fields", async () => {
   });
 });
 
-test("a hint says that other replicas may have more agents", async () => {
+test("`weir agents` hints that other replicas may have more agents", async () => {
   cli.api.cluster = aCluster();
   cli.api.agents = [anAgent({ state: "stale", versionsBehind: 4, lagMs: 2_000 })];
   expect(await cli.run("agents")).toBe(0);
@@ -96,7 +96,7 @@ test("a hint says that other replicas may have more agents", async () => {
   expect(cli.connected).toHaveLength(1);
 });
 
-test("agents of all replicas, with a message for each replica that cannot be asked", async () => {
+test("`weir agents --all-replicas` merges the replicas' agents, and reports each unreachable replica", async () => {
   const gone = aMember({ id: "gone", state: "dead" });
   const mute = aMember({ id: "mute", address: "" });
   const closed = aMember({ id: "closed", address: "10.0.0.3:7400" });
@@ -121,7 +121,7 @@ test("agents of all replicas, with a message for each replica that cannot be ask
   expect(two.isClosed).toBe(true);
 });
 
-test("features that wait and incompatible replicas are named", async () => {
+test("`weir members` lists pending features and incompatible replicas", async () => {
   const waiting = [{ capability: "x", replicaIds: ["two"], message: "x waits for two" }];
   cli.api.cluster = aCluster({ waiting, strays: [{ replicaId: "o\u001bld", protocolVersion: 1 }] });
   expect(await cli.run("members")).toBe(0);

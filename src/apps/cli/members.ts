@@ -8,7 +8,7 @@ import type { CliContext } from "./context.ts";
 import { printJson } from "./output.ts";
 import { type Column, printable, table } from "./table.ts";
 
-/** A member, and whether it leads. */
+/** A cluster member, and whether it is the leader. */
 interface Row extends ClusterMember {
   readonly isLeader: boolean;
 }
@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "NOTE", text: (member) => notesOf(member).join(", ") },
 ];
 
-/** `weir members`: the replicas of a cluster as one of them sees them, and its connection to NATS. */
+/** `weir members`: shows the cluster's replicas as seen by one replica, and that replica's NATS connection. */
 export function defineMembers(command: Command, context: CliContext): void {
   withConnection(command).action(async (options: ConnectionOptions) => {
     const cluster = await withApi(context, options, (api) => api.admin.listMembers({}));
@@ -97,7 +97,7 @@ function redundancyLines({ redundancy }: ClusterSummary): string[] {
   const { survivesLoss, reason, toleratedFailures, faults } = redundancy;
   return [
     `would survive the loss of any one machine: ${survivesLoss ? "yes" : `no: ${reason}`}`,
-    // An earlier release reports no number.
+    // // Older releases do not report this number.
     ...(survivesLoss && toleratedFailures === 0
       ? []
       : [`machine failures tolerated: ${toleratedFailures}`]),
@@ -113,7 +113,7 @@ function orphanLines({ orphanCount, unownedCount }: ClusterSummary): string[] {
   ];
 }
 
-/** A NATS server without a name reports its public key instead. */
+/** Matches an empty name or a NATS public key, which an unnamed NATS server reports as its name. */
 const IS_KEY = /^(N[A-Z2-7]{55})?$/;
 
 function busLine(bus: BusSummary): string {

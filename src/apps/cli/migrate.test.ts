@@ -14,7 +14,7 @@ beforeEach(() => {
   cli.migrationPlan = { services: [users], left: new Map([["__", "no name"]]), isWeirKnown: true };
 });
 
-test("without --run nothing is started", async () => {
+test("`weir migrate` without --run only prints the plan", async () => {
   expect(await cli.run("migrate consul --from http://a:8500")).toBe(EXIT.ok);
   expect(cli.started).toEqual([]);
   expect(cli.out).toMatch(/Users +users +2 +1 +http/);
@@ -25,7 +25,7 @@ test("without --run nothing is started", async () => {
   expect(JSON.parse(cli.out)).toMatchObject({ services: [{ path: "Users", there: 2 }] });
 });
 
-test("secrets come from files and variables", async () => {
+test("`weir migrate` reads secrets from files and environment variables", async () => {
   cli.env["CONSUL_HTTP_TOKEN"] = "secret";
   await cli.run("migrate consul cart --run");
   expect(cli.migrated).toMatchObject({
@@ -44,7 +44,7 @@ test.each([
   ["migrate consul --from a:8500", "Write a URL"],
   ["migrate eureka --from http://me:secret@a", "EUREKA_PASSWORD"],
   ["migrate consul --run --remove", "either --run or --remove"],
-])("`weir %s` is refused: %s", async (line, why) => {
+])("`weir %s` is rejected: %s", async (line, why) => {
   expect(await cli.run(line)).not.toBe(EXIT.ok);
   expect(cli.said).toContain(why);
   expect(cli.said).not.toContain("me:secret");

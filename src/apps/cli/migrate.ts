@@ -43,7 +43,7 @@ const COLUMNS = (there: string): readonly Column<ServicePlan>[] => [
   { title: "NOTE", text: ({ notes }) => notes.join("; ") },
 ];
 
-/** `weir migrate consul|eureka`: says what would move, keeps both registries alike, or takes back what was copied. */
+/** `weir migrate consul|eureka`: previews a migration, syncs both registries, or removes the copied instances. */
 export function defineMigrate(
   migrate: Command,
   context: CliContext,

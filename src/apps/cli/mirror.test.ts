@@ -12,7 +12,7 @@ beforeEach(() => {
   };
 });
 
-test("services and folders are pairs", async () => {
+test("`weir mirror` parses SERVICE=FOLDER arguments into pairs", async () => {
   const pairs = "orders=shop/ team/carts=/a/b";
   expect(await cli.run(`mirror etcd --to http://a:2379,b:2379 ${pairs}`)).toBe(EXIT.ok);
   expect(cli.mirrored).toMatchObject({
@@ -27,7 +27,7 @@ test("services and folders are pairs", async () => {
   });
 });
 
-test("https trusts the system's certificates, unless a CA is named", async () => {
+test("`weir mirror` trusts the system CAs for https, unless --to-ca is given", async () => {
   await cli.run("mirror etcd --to https://a:2379 orders=shop");
   expect(cli.mirrored?.store.tls.ca).toBe("system");
   await cli.run("mirror etcd --to https://a:2379 --to-ca ca.pem orders=shop");
@@ -41,7 +41,7 @@ test.each([
   ["mirror zookeeper orders=services", "begins with /"],
   ["mirror etcd --to-user root orders=shop", "--to-password-file"],
   ["mirror etcd --to nowhere orders=shop", "HOST:PORT"],
-])("`weir %s` is refused: %s", async (line, why) => {
+])("`weir %s` is rejected: %s", async (line, why) => {
   expect(await cli.run(line)).not.toBe(EXIT.ok);
   expect(cli.said).toContain(why);
   expect(cli.mirrored).toBeUndefined();

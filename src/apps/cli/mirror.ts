@@ -36,7 +36,7 @@ interface Servers {
   readonly isTls: boolean;
 }
 
-/** `weir mirror etcd|zookeeper SERVICE=FOLDER...`: for teams that move to Weir one service at a time. */
+/** `weir mirror etcd|zookeeper SERVICE=FOLDER...`: syncs services, so that teams can migrate one service at a time. */
 export function defineMirror(
   mirror: Command,
   context: CliContext,
@@ -155,7 +155,7 @@ function userOf({ toUser, toPasswordFile }: MirrorOptions): StoreConfig["user"] 
   return { name: toUser, passwordFile: toPasswordFile };
 }
 
-/** `http://a:2379,http://b:2379`, with or without the scheme. */
+/** Parses a list such as `http://a:2379,http://b:2379`. The scheme is optional. */
 function parseServers(text: string): Servers {
   const urls = text.split(",").map((url) => url.trim());
   const servers = urls.map((url) =>

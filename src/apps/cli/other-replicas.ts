@@ -9,13 +9,13 @@ export interface OtherResponses<T> {
   readonly failures: readonly { readonly id: string; readonly reason: string }[];
 }
 
-/** The replicas that may run beside the one that was asked. */
+/** Returns the other replicas of the cluster, except those that are dead or have left. */
 export function othersIn(cluster: ClusterSummary | undefined): ClusterMember[] {
   const members = cluster?.members ?? [];
   return members.filter(({ isSelf, state }) => !isSelf && state !== "dead" && state !== "left");
 }
 
-/** Asks each at its advertised address, with the credentials for `--server`: all replicas of a cluster accept the same ones. */
+/** Queries each replica at its advertised address. Uses the `--server` credentials, which all replicas accept. */
 export async function askOthers<T>(
   context: CliContext,
   options: ConnectionOptions,
@@ -45,7 +45,7 @@ export async function askOthers<T>(
   };
 }
 
-/** Its peers hear it, so the usual advice, to start a server, would mislead. */
+/** The message for a replica that only its peers can reach. Omits the usual advice to start a server. */
 function outOfReach(id: string, address: string, { message }: MeshError): string {
   const [cause] = message.split("; ");
   return `${cause}. Run this where ${address} can be reached, or ask that replica through a tunnel; in Kubernetes: kubectl -n NAMESPACE port-forward pod/${id} 7400`;

@@ -5,7 +5,7 @@ import type { Terminal } from "./context.ts";
 import { printable } from "./table.ts";
 
 /**
- * Follows the connection of a command that keeps running. Each kind of failure is printed once per outage.
+ * Returns a connection listener for long-running commands, which prints each kind of failure once per outage.
  * @param fail is called when no replica accepts the first connection: the address is probably wrong
  */
 export function outageReport(

@@ -50,7 +50,7 @@ function folderOf({ env }: CliContext, options: FolderOptions): string {
   return options.identity ?? (env["WEIR_IDENTITY"] || DEFAULT_IDENTITY);
 }
 
-/** @throws UsageError when it holds an identity that would be lost */
+/** Returns the folder for a new identity. @throws UsageError if an existing identity would be overwritten */
 function freeFolder(context: CliContext, local: LocalIdentity, options: FolderOptions): string {
   const folder = folderOf(context, options);
   if (options.replace === true || !local.hasIdentity(folder)) return folder;
@@ -97,7 +97,7 @@ export function defineInit(command: Command, context: CliContext): void {
     checkInit(options, isInitialised);
     await checkNats(context, local, options);
     const folder = folderOf(context, options);
-    // A server that has run secured has its operator already.
+    // // A server that already ran with a CA has an operator identity.
     const keepsOperator =
       cluster !== undefined && isInitialised && !options.replace && local.hasIdentity(folder);
     const operator = keepsOperator

@@ -33,7 +33,7 @@ export function defineRevoke(command: Command, context: CliContext): void {
 async function revoke(context: CliContext, name: string, options: RevokeOptions): Promise<void> {
   const { all = false, dryRun = false } = options;
   const response = await withApi(context, options, async ({ identity }) => {
-    // A replica of an earlier release would ignore both options, and revoke. It does not know this call.
+    // // Older replicas would ignore both options and revoke anyway. This call fails on such replicas.
     if (all || dryRun) await identity.listHolders({});
     return identity.revoke({ name, all, validateOnly: dryRun });
   });

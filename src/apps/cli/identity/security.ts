@@ -45,7 +45,7 @@ export function defineSecurity(command: Command, context: CliContext, verdict: V
 }
 
 interface Obstacles {
-  /** A sentence for each thing that works now and that strict would end, or where it could not be looked for. */
+  /** One message for each working caller that strict mode would reject, and for each check that could not run. */
   readonly obstacles: readonly string[];
 }
 

@@ -1,7 +1,7 @@
 import type { MeshError } from "../../../core/model/mesh-error.ts";
 import { agentConfigFrom } from "../../agent/config.ts";
 
-/** What would keep an agent from starting. @param settings as JSON, with the variables that the kubelet fills in */
+/** Returns why an agent would reject these settings, if it would. @param settings JSON, with kubelet variables */
 export function whyUnusable(settings: string): string | undefined {
   const fileText = settings
     .replaceAll(/\$\((POD|HOST)_IP\)/g, "192.0.2.1")

@@ -10,7 +10,7 @@ import { injectManifests, surroundingsIn } from "./manifests.ts";
 
 const MAX_MANIFEST_MIB = 16;
 
-/** That of the chart, when release and namespace are named `weir`. */
+/** The chart's control plane address when the release and the namespace are named `weir`. */
 const CONTROL_PLANE = "weir.weir.svc:7400";
 
 interface InjectOptions {

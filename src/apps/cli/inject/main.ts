@@ -4,7 +4,7 @@ import { signCertificate } from "../../control-plane/identity/io/certificates/x5
 
 const DAY_MS = 86_400_000;
 
-/** The data of a Secret: a password, and a certificate for ten years from a CA whose key is discarded. */
+/** Generates a Secret's data: a password, and a ten-year certificate from a CA whose key is discarded. */
 export async function newCredentials(host: string, nowMs: number): Promise<Record<string, string>> {
   const [caKey, key] = [newKey(), newKey()];
   const life = { notBeforeMs: nowMs - DAY_MS, notAfterMs: nowMs + 3_650 * DAY_MS };
@@ -16,7 +16,7 @@ export async function newCredentials(host: string, nowMs: number): Promise<Recor
     ...{ type: "leaf", by: { cert: ca, key: caKey }, publicKey: publicKeyOf(key), ...life },
     ...{ id: "spiffe://chart/server", holder: "chart", services: [], hosts: [host] },
   });
-  // It begins with a letter, or NATS might read it as a number.
+  // // The password starts with a letter, so that NATS cannot parse it as a number.
   const password = `w${randomBytes(24).toString("hex")}`;
   const texts = { "ca.crt": ca, "tls.crt": cert, "tls.key": key, password };
   return Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, btoa(text)]));

@@ -38,7 +38,7 @@ const limitRangeSchema = z.object({
   spec: z.object({ limits: z.array(z.object({ type: z.string() })) }),
 });
 
-/** Where a workload has its pod. The shape decides, so that custom kinds such as Argo's Rollout count too. */
+/** Paths to the pod template in a workload. Matching by shape also covers custom kinds such as Argo's Rollout. */
 const POD_PATHS: readonly Path[] = [
   ["spec", "template"],
   ["spec", "jobTemplate", "spec", "template"],
@@ -46,8 +46,8 @@ const POD_PATHS: readonly Path[] = [
 ];
 
 /**
- * Kubernetes manifests with an agent in each pod. Comments and all other objects stay.
- * @returns the documents, and lines for the user
+ * Adds an agent to each pod in Kubernetes manifests. Comments and other objects are preserved.
+ * @returns the documents, and notes for the user
  * @throws MeshError INVALID_ARGUMENT that names the file and the object
  */
 export function injectManifests(
@@ -55,7 +55,7 @@ export function injectManifests(
   target: Target,
 ): { readonly documents: string[]; readonly notes: string[] } {
   const notes: string[] = [];
-  // Kubernetes reads YAML 1.1, where `on` and `0644` mean something else; sources are written back as they were.
+  // // Kubernetes reads YAML 1.1, where `on` is a boolean and `0644` is octal. Scalars keep their spelling.
   const documents = parseAllDocuments(text, { version: "1.1" }).map((document) => {
     try {
       const [error] = document.errors;
@@ -87,7 +87,7 @@ function injectObject(
     return [`${name}: no agent, as its label ${AGENT_LABEL} says`];
   try {
     checkShape(pod);
-    // Only a pod that asks for an agent as it would of the webhook is treated as that does.
+    // // As in the webhook, Services are considered only for a pod that requests an agent and has none yet.
     const services = lacksAgent(pod) ? target.services : [];
     const { edits, warnings, service } = inject(pod, {
       ...target,
@@ -109,13 +109,13 @@ function injectObject(
   }
 }
 
-/** The API server has not seen these pods yet. */
+/** Validates the pod's structure, because the API server has not validated these manifests yet. */
 function checkShape(pod: unknown): void {
   const [issue] = podSchema.safeParse(pod).error?.issues ?? [];
   if (issue !== undefined) throw new Error(`${issue.path.join(".")}: ${issue.message}`);
 }
 
-/** The objects among manifests that concern their pods. What is no YAML is left for `injectManifests` to report. */
+/** Collects the Services and LimitRanges in manifests. Skips invalid YAML, which `injectManifests` reports. */
 export function surroundingsIn(texts: readonly string[]): Pick<Target, "services" | "limitRanges"> {
   const within = (object: Manifest | null): unknown[] =>
     Array.isArray(object?.items) ? object.items.flatMap(within) : [object];
@@ -142,7 +142,10 @@ function apply(document: Document, { op, path, value }: Edit): void {
   else parent.set(key as never, node);
 }
 
-/** An edit of what an anchor shares would also change its other users, such as a selector, so those get copies first. */
+/**
+ * Returns the collection at `path` for editing. Expands YAML anchors first, so that the edit does not change an alias
+ * such as a selector.
+ */
 function ownCollection(document: Document, path: Path) {
   const find = (length: number) => document.getIn(path.slice(0, length), true);
   const isShared = Array.from({ length: path.length + 1 }, (_, length) => find(length)).some(

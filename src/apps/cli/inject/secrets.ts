@@ -9,7 +9,7 @@ interface SecretOptions {
   readonly kubeconfig?: string;
 }
 
-/** `weir kubernetes-secret`, which the chart runs as a Job, so that its manifests hold nothing random. */
+/** `weir kubernetes-secret`. The chart runs this command as a Job, so that its manifests contain no random values. */
 export function defineSecret(command: Command, context: CliContext): void {
   command
     .argument("<name>", "name of the Secret to create")
@@ -23,7 +23,7 @@ export function defineSecret(command: Command, context: CliContext): void {
       const api = await context.kubernetes(choice);
       const metadata = { namespace, name };
       try {
-        // One that exists is never changed: running pods hold its content.
+        // // Never change an existing Secret, because running pods use its content.
         if ((await api.get(SECRET, metadata)) === undefined) {
           const { newCredentials } = await import("./main.ts");
           const data = await newCredentials(host, context.clock.wallMs());

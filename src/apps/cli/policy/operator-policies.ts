@@ -3,13 +3,13 @@ import { type ServiceKey, serviceKey } from "../../../core/model/names.ts";
 import { policyKey } from "../../../core/policies/service-policy.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 
-/** Policies that operators set; they override what instances ask for. */
+/** Balancing policies set by operators, which override the policies that instances register. */
 export interface OperatorPolicies {
-  /** `undefined` when no operator has set one. */
+  /** Returns the service's policy, or `undefined` if no operator has set a policy. */
   of(name: { readonly namespace: string; readonly service: string }): string | undefined;
 }
 
-/** An old server has no policies, and a caller may be allowed to list services but not policies. */
+/** Errors that are treated as "no policies": old servers lack the API, and a caller may lack the permission. */
 const NONE_TO_SHOW: ReadonlySet<MeshErrorCode> = new Set(["UNIMPLEMENTED", "PERMISSION_DENIED"]);
 
 /** Reads the balancing policies that operators set. @param namespace empty for every namespace. */

@@ -8,7 +8,7 @@ const LIBRARIES: readonly (readonly [XdsClientKind, string])[] = [
   ["node", "Node"],
 ];
 
-/** What clients of xDS cannot do of a policy, one line each. It names all kinds of clients: any may connect later. */
+/** Lists the parts of a policy that xDS clients do not support. Covers all client kinds, as any may connect later. */
 export function departureNotes(balancing: string): string[] {
   const textsOf = (kind: XdsClientKind, minor?: number): string[] =>
     departuresOf(kind, balancing, minor).map(({ text }) => text);

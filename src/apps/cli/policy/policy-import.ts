@@ -9,7 +9,7 @@ import type { CliContext } from "../context.ts";
 import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 
-/** Fields that a request leaves empty. */
+/** Empty values for the fields that the server sets. */
 export const SET_BY_SERVER = { revision: 0n, changedAt: undefined, changedBy: "" };
 
 interface ImportOptions extends ConnectionOptions {
@@ -54,7 +54,7 @@ async function importOne(
   const unstored = { etag: ETAG_OF_NONE, ...SET_BY_SERVER };
   const change = { validateOnly: dryRun, requestId: context.newId() };
   try {
-    // Servers of release 0.1 have only the API of policies.
+    // // Servers of release 0.1 have only the policy API, not the resource API.
     const { warning } = await (isPlainPolicy({ key, spec })
       ? api.policies.applyPolicy({ policy: { ...policy, ...unstored }, ...change })
       : api.resources.applyResources({

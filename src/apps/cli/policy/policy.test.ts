@@ -9,8 +9,8 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-describe("apply", () => {
-  test("takes every document of a file, in their order", async () => {
+describe("weir policy apply", () => {
+  test("`weir policy apply` applies every document of a file in order", async () => {
     cli.files.set(
       "p.yaml",
       "service: orders\nbalancing: random\n---\n- {service: carts, namespace: shop, balancing: peak_ewma}\n",
@@ -42,13 +42,13 @@ describe("apply", () => {
       "weighted_round_robin",
       /^note: [^\n]*gRPC for Java, an instance that fails its calls is not ejected\s*$/,
     ],
-  ])("names what clients of xDS cannot do of %s", async (balancing, notes) => {
+  ])("`weir policy apply` names the parts of %s that xDS clients do not support", async (balancing, notes) => {
     cli.files.set("p.json", JSON.stringify({ service: "orders", balancing }));
     expect(await cli.run("policy apply -f p.json")).toBe(0);
     expect(cli.said).toMatch(notes);
   });
 
-  test("accepts the output of get, with its etag", async () => {
+  test("`weir policy apply` accepts the output of `weir policy get`, including its etag", async () => {
     cli.api.policies.present = [aListing(orders)];
     await cli.run("policy get orders -o json");
     cli.files.set("p.json", cli.out);
@@ -69,14 +69,14 @@ describe("apply", () => {
     ["a: [", /p.yaml:1:5 is not YAML/],
     ["", /holds no policy/],
     ["- hello", /p.yaml: /],
-  ])("refuses %j before anything is sent", async (text, message) => {
+  ])("`weir policy apply` rejects %j before connecting", async (text, message) => {
     cli.files.set("p.yaml", text);
     expect(await cli.run("policy apply -f p.yaml")).toBe(2);
     expect(cli.said).toMatch(message);
     expect(cli.connected).toEqual([]);
   });
 
-  test("prints the server's warnings", async () => {
+  test("`weir policy apply` prints the server's warnings", async () => {
     cli.files.set("p.yaml", "service: orders\nbalancing: random");
     cli.api.policies.warning = "the server keeps no state";
     await cli.run("policy apply -f p.yaml");
@@ -84,7 +84,7 @@ describe("apply", () => {
   });
 });
 
-test("list and history are tables, or JSON", async () => {
+test("`weir policy list` and `history` print a table or JSON", async () => {
   expect(await cli.run("policy list")).toBe(0);
   expect(cli.said).toContain("no policies");
   cli.api.policies.present = [aListing(orders), aListing(orders, { etag: "", revision: 6n })];
@@ -97,7 +97,7 @@ test("list and history are tables, or JSON", async () => {
   expect(JSON.parse(cli.out)).toMatchObject({ revisions: [{ revision: 7 }, { deleted: true }] });
 });
 
-test("delete and rollback say what they did", async () => {
+test("`weir policy delete` and `rollback` print the result", async () => {
   await cli.run("policy delete shop/carts --etag e-1");
   await cli.run("policy rollback orders 3");
   expect(cli.api.policies.calls).toEqual([
@@ -109,7 +109,7 @@ test("delete and rollback say what they did", async () => {
   expect(await cli.run("policy rollback orders zero")).toBe(2);
 });
 
-test("import never replaces what is there", async () => {
+test("`weir policy import` never replaces an existing policy", async () => {
   cli.kept = [orders, { ...orders, service: "carts" }];
   cli.api.policies.present = [aListing(orders)];
   expect(await cli.run("policy import state/policies")).toBe(0);

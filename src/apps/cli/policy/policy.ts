@@ -22,7 +22,7 @@ interface ApplyOptions extends ChangeOptions {
   readonly file: string;
 }
 
-/** `weir policy ...`: policies that operators set for services; they override what instances ask for. */
+/** `weir policy ...`: manages operator policies, which override the policies that instances register. */
 export function definePolicy(policy: Command, context: CliContext): void {
   addApply(policy, context);
   addReading(policy, context);
@@ -41,7 +41,7 @@ function addApply(policy: Command, context: CliContext): void {
     .action(async (options: ApplyOptions) => {
       const { file } = options;
       const namespace = namespaceOf(context, options) ?? DEFAULT_NAMESPACE;
-      // Loaded here, because only this verb needs YAML.
+      // // Imported on demand, because only this command needs YAML.
       const { parsePolicies } = await import("../../../config/policy-document.ts");
       const wanted = parsePolicies(file, await context.readText(file), namespace);
       if (options.etag !== undefined && wanted.length > 1) {

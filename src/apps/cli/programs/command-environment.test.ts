@@ -6,7 +6,7 @@ import { commandEnvironment } from "./command-environment.ts";
 const agent = { listenAddress: "127.0.0.1:15001", adminAddress: "127.0.0.1:15000", isTls: false };
 const url = "http://127.0.0.1:15001";
 
-test("a command gets its agent as http_proxy, except for this machine and the metadata service of its cloud", () => {
+test("a wrapped command gets the agent as http_proxy, except for localhost and cloud metadata hosts", () => {
   const env = commandEnvironment({ PATH: "/bin", no_proxy: "db.internal" }, agent);
   expect(env).toMatchObject({ PATH: "/bin", WEIR_AGENT: url, http_proxy: url });
   expect(env["no_proxy"]).toBe(
@@ -21,7 +21,7 @@ test.each([
   { why: "the agent asks for a token", needsToken: true },
   { why: "the agent speaks TLS", isTls: true },
 ])(
-  "a command's http_proxy stays as it is when $why",
+  "a wrapped command's http_proxy is unchanged when $why",
   ({ env = {}, needsToken = false, isTls = false }) => {
     const WEIR_AGENT = isTls ? url.replace("http", "https") : url;
     expect(commandEnvironment(env, { ...agent, isTls, needsToken })).toEqual({
@@ -36,7 +36,7 @@ test("an agent that listens on all addresses is reached on loopback", () => {
   expect(commandEnvironment({}, everywhere)).toMatchObject({ http_proxy: url });
 });
 
-test("Go's gRPC and Java get the agent too, and Java keeps its options and the exceptions", () => {
+test("a wrapped command gets proxy settings for gRPC-Go and Java, which keep existing Java options and no_proxy entries", () => {
   const env = commandEnvironment(
     { JAVA_TOOL_OPTIONS: "-Xmx1g", no_proxy: ".corp,10.0.0.0/8" },
     agent,
@@ -52,19 +52,19 @@ test.each([
   { why: "it has all_proxy", env: { all_proxy: "socks5://proxy" } },
   { why: "the agent would refuse to forward it", listenAddress: "10.0.0.7:15001" },
 ])(
-  "a command's TLS goes as before when $why",
+  "a wrapped command gets no HTTPS proxy settings when $why",
   ({ env = {}, listenAddress = agent.listenAddress }) => {
     const made = commandEnvironment(env, { ...agent, listenAddress });
     expect([made["https_proxy"], made["JAVA_TOOL_OPTIONS"]]).toEqual([undefined, undefined]);
   },
 );
 
-test("Java keeps a proxy that its command names", () => {
+test("a proxy set on the Java command line is not overridden", () => {
   const env = commandEnvironment({}, agent, ["java", "-Dhttps.proxyHost=proxy", "Main"]);
   expect(env["JAVA_TOOL_OPTIONS"]).toBeUndefined();
 });
 
-test("upstreams pass a company's proxy by, and one without a listener is refused", () => {
+test("upstreams bypass a corporate proxy, and an upstream without a listener is rejected", () => {
   const company = { http_proxy: "http://proxy:3128", no_proxy: "corp" };
   const withOwn = (ownPorts: number[]) => {
     const placing = { salt: "", ownPorts, isCaptured: false };
@@ -75,7 +75,7 @@ test("upstreams pass a company's proxy by, and one without a listener is refused
   expect(() => withOwn([5432])).toThrow(/cannot call db:5432.*--capture/);
 });
 
-test("names with a listener need no proxy, also for a Java that has its own", () => {
+test("upstream names with a listener bypass the proxy, even if Java has its own proxy settings", () => {
   const upstreams = { placed: [], direct: ["db"] };
   const warnings: string[] = [];
   const made = (...command: string[]) =>
@@ -93,13 +93,13 @@ test("names with a listener need no proxy, also for a Java that has its own", ()
   expect(warnings).toEqual([expect.stringContaining("add db to its -Dhttp.nonProxyHosts")]);
 });
 
-test("the agent says when its http_proxy hides an all_proxy", () => {
+test("the agent warns when its http_proxy overrides all_proxy", () => {
   const warnings: string[] = [];
   commandEnvironment({ all_proxy: "socks5://proxy" }, agent, [], (text) => warnings.push(text));
   expect(warnings).toEqual([expect.stringContaining("set http_proxy to keep it")]);
 });
 
-test("a no_proxy for all hosts stays as it is beside a company's proxy", () => {
+test("no_proxy=* is unchanged when a corporate proxy is set", () => {
   const env = { http_proxy: "http://proxy:3128", no_proxy: "*" };
   expect(
     commandEnvironment(env, { ...agent, upstreams: { placed: [], direct: ["db"] } }),
@@ -112,13 +112,13 @@ test.each([
   [{ http_proxy: "http://proxy:3128" }, "http_proxy is set already"],
   [{ http_proxy: "" }, undefined],
   [{ no_proxy: "myweir" }, undefined],
-])("with %j, the agent says why SERVICE.weir cannot reach it: %s", (env, cause) => {
+])("with %j, the agent warns that SERVICE.weir calls cannot reach the agent: %s", (env, cause) => {
   const warnings: string[] = [];
   commandEnvironment(env, agent, [], (text) => warnings.push(text));
   expect(warnings.map((text) => text.split(", so calls")[0])).toEqual(cause ? [cause] : []);
 });
 
-test("an upstream that needs the proxy is refused when no_proxy excepts it", () => {
+test("an upstream that needs the proxy is rejected when no_proxy excludes the upstream", () => {
   const placing = { salt: "", ownPorts: [8080], isCaptured: false };
   const placed = placeUpstreams(readUpstreams(["orders:8080"], "default").upstreams, placing);
   const warnings: string[] = [];

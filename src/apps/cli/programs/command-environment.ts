@@ -12,7 +12,7 @@ import { type AgentAddresses, scheme } from "./program-lines.ts";
 type Environment = CliContext["env"];
 
 export interface CommandAgent extends AgentAddresses {
-  /** Then it is no proxy of the command, because the variable would have to hold the token. */
+  /** If true, the agent is not set as the command's proxy, because the variable would have to contain the token. */
   readonly needsToken?: boolean;
   readonly upstreams?:
     | { readonly placed: readonly PlacedUpstream[]; readonly direct: readonly string[] }
@@ -20,8 +20,8 @@ export interface CommandAgent extends AgentAddresses {
 }
 
 /**
- * The environment of a command: `WEIR_AGENT` holds the agent's URL, and so do the proxy settings that are not set already.
- * @throws MeshError when an upstream can be reached only by a setting that the agent cannot make
+ * Builds a wrapped command's environment: sets `WEIR_AGENT` and any unset proxy variables to the agent's URL.
+ * @throws MeshError if an upstream needs a proxy setting that the agent cannot apply
  */
 export function commandEnvironment(
   env: Environment,
@@ -35,13 +35,14 @@ export function commandEnvironment(
     .replace(/^\[::\]:/, "[::1]:");
   const url = `${scheme(agent)}://${address}`;
   const { WEIR_JOIN: _secret, NOTIFY_SOCKET, ...others } = env;
-  // The agent reports readiness. A command could make itself the unit's main process, and would then stop without a drain.
+  // // Only the agent reports readiness. With NOTIFY_SOCKET, the command could become the unit's main process and stop
+  // without a drain.
   const inherited = env["WATCHDOG_USEC"] ? { ...others, NOTIFY_SOCKET } : others;
   const { placed = [], direct = [] } = agent.upstreams ?? {};
   const stranded = placed.filter(({ problem }) => problem !== undefined);
-  // Some clients match exceptions by their end alone.
+  // // Some clients match no_proxy entries by suffix.
   const names = direct.filter((name) => !stranded.some(({ host }) => host.endsWith(name)));
-  // A listener keeps the Host that a client has set, which a proxy takes for the destination.
+  // // Bypass other proxies: a listener preserves the client's Host header, which a proxy uses as the destination.
   const past = names.length === 0 ? undefined : pastOtherProxies(env, names, command);
   const given = { ...inherited, ...past?.variables };
   // The agent forwards to hosts outside the mesh only for clients on loopback. Few clients can use a proxy over TLS.
@@ -58,7 +59,7 @@ export function commandEnvironment(
   return { ...given, WEIR_AGENT: url, ...proxies };
 }
 
-/** @throws MeshError when the name that the program was declared to call goes past the proxy that it needs */
+/** @throws MeshError if no_proxy excludes an upstream that is reachable only through the agent's proxy */
 function checkExceptions(
   env: Environment,
   { host, names, port, problem }: PlacedUpstream,

@@ -6,7 +6,10 @@ import { IDENTITY_FILE } from "../../../../io/file/formats.ts";
 import type { SavedIdentity } from "../../../../io/member/identity-folder.ts";
 import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane-access.ts";
 
-/** The folder of the identity that a command uses; without other credentials, that of `weir init` and `weir join`. */
+/**
+ * The identity folder that a command uses. Without other credentials, defaults to the folder that `weir init` and `weir
+ * join` write.
+ */
 export function identityFolderOf(settings: ControlPlaneAccessSettings): string | undefined {
   const { identity, ca, cert, token, tokenFile } = settings;
   if (identity !== undefined) return identity === NO_IDENTITY ? undefined : identity;
@@ -16,8 +19,8 @@ export function identityFolderOf(settings: ControlPlaneAccessSettings): string |
 }
 
 /**
- * Where a command's identity joined, then the replicas that it has heard of; none unless `weir join` made it.
- * Every command loads this file, so it leaves the schema, and the report of a damaged identity, to `withIdentity`.
+ * Returns the addresses at which the identity joined, then its known replicas. Empty unless `weir join` created it.
+ * Every command loads this module, so schema validation and corruption errors are left to `withIdentity`.
  */
 export function joinedServers(settings: ControlPlaneAccessSettings): readonly string[] {
   const folder = identityFolderOf(settings);

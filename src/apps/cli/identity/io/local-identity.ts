@@ -26,7 +26,7 @@ import type { LocalIdentity, NewClusterOptions } from "../ports/local-identity.t
 
 const GRPC_PORT = 7400;
 
-/** Loaded on demand, because it signs. */
+/** Opens the CA in a state directory. The signing code is imported on demand. */
 async function authorityIn(stateDir: string) {
   const { LocalAuthority } = await import(
     "../../../control-plane/identity/io/state/local-authority.ts"
@@ -34,7 +34,7 @@ async function authorityIn(stateDir: string) {
   return new LocalAuthority(stateDir);
 }
 
-/** Before anything is written. @throws MeshError INVALID_ARGUMENT */
+/** Validates the cluster options before anything is written. @throws MeshError INVALID_ARGUMENT */
 function plannedCluster(stateDir: string, { advertise, name, isAlone }: NewClusterOptions) {
   const former = ownNatsMemberIn(stateDir);
   const given = advertise ?? (former?.address || mainAddress());
@@ -66,7 +66,7 @@ export function localIdentity(clock: Clock, log: Log): LocalIdentity {
       if (operator !== undefined) prepareFolder(operator.folder);
       const local = await authorityIn(stateDir);
       const isNew = local.read() === undefined;
-      // Strict would ignore the resources and the messages of the replicas that run.
+      // // Strict mode would ignore the unsigned resources and messages of the running replicas.
       if (isNew && params.mode === "strict" && existsSync(join(stateDir, "policies-last-good"))) {
         const message = `${stateDir} is that of a cluster that has run; add --permissive, and turn strict when all have joined (docs/tasks/security.md)`;
         throw new MeshError("INVALID_ARGUMENT", message);

@@ -5,12 +5,12 @@ import type { ControlPlaneAccessSettings } from "../../../../ports/control-plane
 import type { Log } from "../../../../ports/log.ts";
 import { identityFolderOf } from "./joined-servers.ts";
 
-/** A command that ends sooner needs no news. */
+/** The delay before renewal and trust updates start. Shorter commands need neither. */
 const FOLLOW_AFTER_MS = 2_000;
 
 const loaded = new Map<string, Promise<KeptIdentity>>();
 
-/** Loads the identity that the settings name, renewed if that is due, and keeps it fresh while the command runs. @throws MeshError */
+/** Loads the configured identity, renews it if due, and keeps renewing it while the command runs. @throws MeshError */
 export async function withIdentity(
   settings: ControlPlaneAccessSettings,
   deps: { readonly addresses: readonly string[]; readonly clock: Clock; readonly log: Log },
@@ -33,7 +33,7 @@ async function fresh(
   ]);
   const identity = await loadIdentity({ ...deps, folder });
   await catchUp(identity).catch((error: unknown) => {
-    // While the certificate is valid, the command's own call says more.
+    // // While the certificate is valid, ignore the error: the command's own call gives a better one.
     const isOver = identity.svids()[0].expiresAtMs <= deps.clock.wallMs();
     if (isOver || !(error instanceof MeshError)) throw error;
   });

@@ -1,12 +1,12 @@
 import type { SecurityMode } from "../../../../core/identity/trust.ts";
 
 export interface CaFiles {
-  /** PEM. */
+  /** The user's own CA certificate and key, in PEM. */
   readonly own: { readonly cert: string; readonly key: string } | undefined;
   readonly leafLifeMs: number | undefined;
 }
 
-/** A join token, or the token of a service account with the CA's pin. */
+/** A join token, or a service account token with the CA's fingerprint (pin). */
 export interface JoinOptions {
   readonly join?: string | undefined;
   readonly joinTokenFile?: string | undefined;
@@ -19,16 +19,16 @@ export interface Initialised {
   readonly trustDomain: string;
   readonly mode: SecurityMode;
   readonly pin: string;
-  /** Both are `""` when no identity was made. */
+  /** The operator's SPIFFE ID. This field and `holder` are `""` if no identity was created. */
   readonly operator: string;
   readonly holder: string;
   readonly cluster?: FoundedCluster;
 }
 
 export interface NewClusterOptions {
-  /** `HOST` or `HOST:PORT`. Default: the former address, or this machine's. */
+  /** `HOST` or `HOST:PORT`. Defaults to the previously advertised address, or this machine's address. */
   readonly advertise: string | undefined;
-  /** Default: the former name, or `weir`. */
+  /** Defaults to the cluster's previous name, or `weir`. */
   readonly name: string | undefined;
   readonly isAlone: boolean;
 }
@@ -36,14 +36,14 @@ export interface NewClusterOptions {
 export interface FoundedCluster {
   readonly name: string;
   readonly address: string;
-  /** For two more replicas. */
+  /** A join token for two more replicas. */
   readonly token: string;
 }
 
 /** The CA and the identities in this machine's folders. Methods throw MeshError. */
 export interface LocalIdentity {
   isInitialised(stateDir: string): boolean;
-  /** Of a replica that runs a NATS server. */
+  /** Reads the cluster membership of a replica that runs its own NATS server. */
   ownNatsMemberIn(
     stateDir: string,
   ): { readonly replicaId: string; readonly address: string; readonly cluster: string } | undefined;
@@ -54,7 +54,7 @@ export interface LocalIdentity {
     searchPath: string | undefined,
   ): Promise<void>;
   hasIdentity(folder: string): boolean;
-  /** Makes a CA unless there is one, and an operator's identity in `folder`. */
+  /** Creates a CA if none exists, and an operator identity in `operator.folder`. */
   init(
     stateDir: string,
     params: CaFiles & { readonly trustDomain: string; readonly mode: SecurityMode },
@@ -63,10 +63,10 @@ export interface LocalIdentity {
   ): Promise<Initialised>;
   /** Points the identity in `folder` to the replica's current address. @returns false if it belongs to another CA */
   followReplica(stateDir: string, folder: string, address: string): Promise<boolean>;
-  /** @returns what the operator must know of it */
+  /** Rotates the CA in a state directory. @returns notes for the operator */
   rotate(stateDir: string, rotation: CaFiles & { readonly step: string }): Promise<string[]>;
-  /** What the CA in a state directory accepts, a line each; needs no key. */
+  /** Lists the credentials that the CA in a state directory accepts, one per line. Needs no private key. */
   accepted(stateDir: string): Promise<string[]>;
-  /** @returns the SPIFFE IDs */
+  /** Joins the mesh and stores the identity in `folder`. @returns the SPIFFE IDs */
   join(credential: JoinOptions, folder: string, addresses: readonly string[]): Promise<string[]>;
 }
