@@ -9,13 +9,13 @@ const NORMAL: LoadReport = { inFlight: 2, idleMs: 20, errorRate: 0 };
 
 interface Fleet {
   readonly loads: readonly EndpointLoad[];
-  /** What each endpoint says with every response; `undefined` for one that never reports. */
+  /** The report that each endpoint sends with every response; `undefined` if it never reports. */
   readonly reports: readonly (LoadReport | undefined)[];
-  /** Response time of each. Default: 20 ms. */
+  /** The response time of each endpoint. Default: 20 ms. */
   readonly responseMs?: readonly number[];
 }
 
-/** Shares of requests that follow each other, so that nothing is in flight at a pick. */
+/** Returns each endpoint's share of sequential requests, so no request is in flight during a pick. */
 function sharesOf({ loads, reports, responseMs = [] }: Fleet, count = 4_000): number[] {
   const policy = new Adaptive();
   policy.update(loads);
@@ -35,13 +35,13 @@ function sharesOf({ loads, reports, responseMs = [] }: Fleet, count = 4_000): nu
   return counts.map((picked) => picked / count);
 }
 
-test("avoids an endpoint that reports more requests, though this client has none there", () => {
+test("adaptive avoids an endpoint that reports high load, even if this client has no requests there", () => {
   const busy = { ...NORMAL, inFlight: 9 };
   const [share = 1] = sharesOf({ loads: equalLoads(4), reports: [busy, NORMAL, NORMAL, NORMAL] });
   expect(share).toBeLessThan(0.05);
 });
 
-test("avoids an endpoint that reports errors, although it is always idle", () => {
+test("adaptive avoids an idle endpoint that reports errors", () => {
   const failing = { inFlight: 0, idleMs: 0, errorRate: 1 };
   const [share = 1] = sharesOf({
     loads: equalLoads(4),
@@ -50,33 +50,33 @@ test("avoids an endpoint that reports errors, although it is always idle", () =>
   expect(share).toBeLessThan(0.05);
 });
 
-test("differences in speed that may be noise do not steer", () => {
+test("adaptive ignores speed differences that may be noise", () => {
   const slower = { ...NORMAL, idleMs: 23 };
   const [share = 0] = sharesOf({ loads: equalLoads(2), reports: [slower, NORMAL] });
   expect(Math.abs(share - 0.5)).toBeLessThan(0.05);
 });
 
-test("follows weights while all are idle", () => {
+test("adaptive follows the weights while all endpoints are idle", () => {
   const idle = { ...NORMAL, inFlight: 0 };
   const [share = 0] = sharesOf({ loads: loadsWeighing(100, 300), reports: [idle, idle] });
   expect(Math.abs(share - 0.25)).toBeLessThan(0.05);
 });
 
-test("endpoints without reports get their share beside others that report", () => {
+test("endpoints that send no load reports get the same share as endpoints that do", () => {
   const reports = [NORMAL, NORMAL, undefined, undefined];
   for (const share of sharesOf({ loads: equalLoads(4), reports })) {
     expect(Math.abs(share - 0.25)).toBeLessThan(0.05);
   }
 });
 
-test("where nothing reports, an endpoint that answers slowly gets less", () => {
+test("without load reports, a slow endpoint gets fewer requests", () => {
   const responseMs = [200, 20, 20, 20];
   const reports = responseMs.map(() => undefined);
   const [slow = 1] = sharesOf({ loads: equalLoads(4), reports, responseMs });
   expect(slow).toBeLessThan(0.1);
 });
 
-test("an endpoint that claims absurd loads is only avoided itself", () => {
+test("an absurd load report reduces only the share of the endpoint that sent it", () => {
   const absurd = { inFlight: 1e12, idleMs: 1e12, errorRate: 0 };
   const [first = 1, ...others] = sharesOf({
     loads: equalLoads(4),
@@ -86,7 +86,7 @@ test("an endpoint that claims absurd loads is only avoided itself", () => {
   for (const share of others) expect(Math.abs(share - 1 / 3)).toBeLessThan(0.06);
 });
 
-test("a new endpoint is found although the others report", () => {
+test("adaptive picks a new endpoint even though only the existing endpoints have reported", () => {
   const loads = equalLoads(4);
   const policy = new Adaptive();
   const random = seededRandom(5);
@@ -108,7 +108,7 @@ test.each([
   { endpoints: 20, ageMs: 900, isUsed: true },
   { endpoints: 20, ageMs: 1_001, isUsed: false },
 ])(
-  "of $endpoints endpoints, a report of $ageMs ms is used: $isUsed",
+  "with $endpoints endpoints, a load report that is $ageMs ms old is used: $isUsed",
   ({ endpoints, ageMs, isUsed }) => {
     const loads = equalLoads(endpoints);
     const policy = new Adaptive();

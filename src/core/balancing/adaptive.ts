@@ -9,21 +9,24 @@ import { ReportPool } from "./report-pool.ts";
 import { TwoChoices } from "./two-choices.ts";
 import { isOfSimilarWeight } from "./weights.ts";
 
-/** How often a new endpoint keeps its turn: all clients at once would be too much for one that just started. */
+/** The minimum probability of trying a new endpoint. Low, because all clients at once would overload it. */
 const MIN_TRIED = 0.03;
 
-/** How many turns `#silentShare` goes back. */
+/** The window of the moving average `#silentShare`, in picks. */
 const TURNS = 50;
 
-/** How often an endpoint that reports is challenged by one that does not. Below 1, because load does less harm where it is known. */
+/**
+ * The probability that a reporting endpoint is compared with a non-reporting challenger. Below 1, because load does
+ * less harm on an endpoint that reports it.
+ */
 const SILENT_CHALLENGES = 0.55;
 
-/** The guard takes a failure for a response of this duration, so that reports which lead to failures do harm. */
+/** The guard counts a failure as a response of this duration, so reports that cause failures count as harmful. */
 const FAILURE_MS = 5_000;
 
 /**
- * Two choices by what this client measured, and then the least loaded endpoint by its own report, which counts the requests of
- * all clients.
+ * Picks by two choices on this client's measurements, then prefers the endpoint that reports the lowest load. A report
+ * counts the requests of all clients.
  * Source: Wydrowski et al., "Load is not what you should balance: Introducing Prequal", 2024. Here reports come with
  * responses instead of probes.
  */
@@ -31,10 +34,10 @@ export class Adaptive implements Policy {
   readonly #twoChoices = new TwoChoices("time");
   readonly #pool = new ReportPool();
   readonly #guard: ReportGuard;
-  /** Of the endpoints that responded, how many do not report. A new one is probably like the others. */
+  /** The share of responding endpoints that send no reports. Predicts whether a new endpoint will report. */
   readonly #silentShare = new Mean();
 
-  /** @param guard of the same service's endpoints; default: its own */
+  /** @param guard shared by all policies of one service; default: a new guard */
   constructor(guard = new ReportGuard()) {
     this.#guard = guard;
   }
@@ -68,7 +71,7 @@ export class Adaptive implements Policy {
       : winner;
   }
 
-  /** Whether to decide without a report of this endpoint. */
+  /** Whether to treat the endpoint as non-reporting, in which case the pick ignores load reports. */
   #isSilent({ report, errors, inFlight }: EndpointLoad, random: Random): boolean {
     if (report === undefined && errors.count === 0) {
       return inFlight === 0 && random() < Math.max(MIN_TRIED, this.#silentShare.value);
@@ -78,7 +81,7 @@ export class Adaptive implements Policy {
   }
 }
 
-/** Whether reports decide between two endpoints better than this client's own requests do. */
+/** Whether load reports compare the two endpoints better than this client's own measurements do. */
 function reportsCompare(holder: EndpointLoad, challenger: EndpointLoad, random: Random): boolean {
   if (holder.report === undefined || holder.isFailing) return false;
   if (!isOfSimilarWeight(holder, challenger)) return false;

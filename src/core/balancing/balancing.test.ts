@@ -18,7 +18,7 @@ test.each([
     "random?sessionDrain=30s&session=header:x-home",
     { policy: "random", session: "header:x-home", sessionDrainMs: 30_000 },
   ],
-])("reads %s", (text, balancing) => {
+])("readBalancing parses %s", (text, balancing) => {
   expect(readBalancing(text)).toEqual(balancing);
   expect(policyOf(text)).toBe(balancing.policy);
 });
@@ -42,13 +42,13 @@ test.each([
   ["source_hash?maxLoad=1", "maxLoad", '"1" is not a number above 1, such as 1.25'],
   ["source_hash?maxLoad=NaN", "maxLoad", "is not a number above 1"],
   ["source_hash?hashOn=user", "hashOn", "is not ip, path, header:NAME or cookie:NAME"],
-])("refuses %j", (text, parameter, description) => {
+])("readBalancing rejects %j", (text, parameter, description) => {
   const fault = { parameter, description: expect.stringContaining(description) };
   expect(readBalancing(text)).toEqual(fault);
   expect(isBalancing(text)).toBe(false);
 });
 
-test("the longest valid text fits into a store", () => {
+test("the longest valid balancing string fits within MAX_BALANCING_CHARACTERS", () => {
   const name = "a".repeat(64);
   const text = `source_hash?hashOn=header:${name}&session=cookie:${name}&sessionDrain=86400s`;
   expect(isBalancing(text)).toBe(true);

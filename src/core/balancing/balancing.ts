@@ -5,7 +5,7 @@ import { isPolicyName, POLICY_NAMES, type PolicyName } from "./policy.ts";
 /** What a hashing policy identifies clients by: `ip`, `path`, `header:NAME` or `cookie:NAME`. */
 export type HashOn = string;
 
-/** Where a client keeps the name of its instance: `cookie:NAME` or `header:NAME`. */
+/** Where a client stores the name of its session's instance: `cookie:NAME` or `header:NAME`. */
 export type SessionField = string;
 
 /** How the requests to a service are balanced. */
@@ -13,25 +13,25 @@ export interface Balancing {
   readonly policy: PolicyName;
   /** Default: `ip`. */
   readonly hashOn?: HashOn;
-  /** For `source_hash`: see `BoundedLoadOptions`. Default: no limit. */
+  /** The load limit for `source_hash`: see `BoundedLoadOptions`. Default: no limit. */
   readonly maxLoad?: number;
-  /** Clients stay at the instance that answered them first. Default: no sessions. */
+  /** Enables sticky sessions: a client stays with the first instance that responded. Default: no sessions. */
   readonly session?: SessionField;
-  /** How long sessions stay at an instance that drains. Default: 0. */
+  /** How long sessions stay on a draining instance. Default: 0. */
   readonly sessionDrainMs?: number;
 }
 
-/** Why a text does not say how to balance. */
+/** The reason why a balancing string is invalid. */
 export interface BalancingFault {
-  /** The parameter; `""` for the policy. */
+  /** The name of the invalid parameter; `""` if the error is not in a known parameter. */
   readonly parameter: string;
   readonly description: string;
 }
 
-/** The name of a header, or of a cookie, without what separates parameters. Source: RFC 9110, 5.6.2. */
+/** Matches a header or cookie name (RFC 9110, 5.6.2), except for characters that separate parameters. */
 const FIELD = /^(header|cookie):[!#$%'*+\-.^_`|~0-9A-Za-z]{1,64}$/;
 
-/** No valid text is longer. */
+/** An upper bound on the length of a valid balancing string. */
 export const MAX_BALANCING_CHARACTERS = 256;
 
 /** Longer than most sessions, and short enough for a timer. */
@@ -56,7 +56,7 @@ const PARAMETERS: Readonly<Record<string, Parameter>> = {
   },
 };
 
-/** The parameters that a policy takes, in the order in which they are written. */
+/** The names of the policy parameters, in the order in which they are written. */
 export const BALANCING_PARAMETERS = Object.keys(PARAMETERS);
 
 export function isHashOn(text: string): boolean {
@@ -64,8 +64,8 @@ export function isHashOn(text: string): boolean {
 }
 
 /**
- * Reads `POLICY` or `POLICY?PARAMETER=VALUE&...`, for example `adaptive?session=cookie:cart&sessionDrain=10m`: one text,
- * so that a program that knows fewer parameters sees that it cannot follow it.
+ * Parses `POLICY` or `POLICY?PARAMETER=VALUE&...`, for example `adaptive?session=cookie:cart&sessionDrain=10m`. Using a
+ * single string lets an older program detect parameters that it does not support.
  */
 export function readBalancing(text: string): Balancing | BalancingFault {
   const [policy = "", query] = text.split("?", 2);
@@ -96,12 +96,12 @@ function uselessParameter(balancing: Balancing): BalancingFault | undefined {
   return { parameter: "sessionDrain", description: "needs session, for example cookie:cart" };
 }
 
-/** Whether this program can balance as the text says. */
+/** Whether the text is a balancing string that this version supports. */
 export function isBalancing(text: string): boolean {
   return "policy" in readBalancing(text);
 }
 
-/** The policy's name alone. */
+/** Returns the policy name of a balancing string, without the parameters. */
 export function policyOf(text: string): string {
   return text.split("?", 1)[0] ?? "";
 }

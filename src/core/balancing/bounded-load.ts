@@ -3,11 +3,11 @@ import { weightOf } from "./weights.ts";
 
 export interface BoundedLoadOptions {
   /**
-   * Above 1, for example 1.25: an endpoint with more than 1.25 times its share of the requests in flight is passed over
-   * for the key's next one, which is the same on every agent.
+   * Must be above 1. With 1.25, an endpoint that has over 1.25 times its share of the requests in flight is skipped in
+   * favour of the key's next endpoint, which is the same on every agent.
    */
   readonly maxLoad: number;
-  /** This client's requests in flight to all candidates together. */
+  /** Returns the total number of this client's requests in flight to all candidates. */
   readonly inFlight: () => number;
 }
 
@@ -17,7 +17,7 @@ export interface BoundedLoadOptions {
  */
 export class BoundedLoad {
   readonly #options: BoundedLoadOptions;
-  /** Of the candidates. */
+  /** The total weight of the candidates. */
   totalWeight = 0;
 
   constructor(options: BoundedLoadOptions) {
@@ -29,11 +29,11 @@ export class BoundedLoad {
     this.#options = options;
   }
 
-  /** Whether an endpoint may get no more requests. Never true for all. */
+  /** Whether the endpoint has reached its load limit. Never true for all endpoints at once. */
   isFull(load: EndpointLoad): boolean {
     if (load.inFlight === 0) return false;
     const { maxLoad, inFlight } = this.#options;
-    // With the request that is being placed.
+    // The + 1 counts the request that is being placed.
     const share = ((inFlight() + 1) * weightOf(load)) / this.totalWeight;
     return load.inFlight >= maxLoad * share;
   }

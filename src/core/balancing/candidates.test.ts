@@ -7,7 +7,7 @@ import { EndpointLoad } from "./endpoint-load.ts";
 
 type Shape = [state: EndpointState, priority: number, weight: number];
 
-/** @returns their ids, and after those of each level its share in percent, unless it is everything */
+/** @returns the candidates' ids by level, each level followed by its share in percent unless that is 100 */
 function candidatesOf(shapes: readonly Shape[], ejected = ""): string {
   const loads = shapes.map(
     ([state, priority, weight], i) =>
@@ -88,7 +88,7 @@ test.each<{ shapes: Shape[]; picked: string; because: string }>([
     picked: "b",
     because: "draining with weight 0 comes last, but is still a candidate",
   },
-])("$picked: $because", ({ shapes, picked }) => {
+])("selects the candidates $picked: $because", ({ shapes, picked }) => {
   expect(candidatesOf(shapes)).toBe(picked);
 });
 
@@ -130,7 +130,7 @@ test.each<{ shapes: Shape[]; ejected: string; picked: string; because: string }>
     picked: "a",
     because: "a drain is SAFE although this agent cannot connect to the others",
   },
-])("$picked when $ejected cannot be connected: $because", ({ shapes, ejected, picked }) => {
+])("selects $picked when $ejected is unreachable: $because", ({ shapes, ejected, picked }) => {
   expect(candidatesOf(shapes, ejected)).toBe(picked);
 });
 
@@ -171,11 +171,11 @@ test.each<{ shapes: Shape[]; ejected?: string; picked: string; because: string }
     because: "drains and weight 0 are decisions, not failures",
   },
   { shapes: [MASTER, LOST, LOST, LOST], picked: "a", because: "there are no backups" },
-])("$picked: $because", ({ shapes, ejected, picked }) => {
+])("divides requests between priority levels as $picked: $because", ({ shapes, ejected, picked }) => {
   expect(candidatesOf(shapes, ejected)).toBe(picked);
 });
 
-test("is empty only when all endpoints are unhealthy; shares add up to 1, the lowest number first", () => {
+test("levels are empty only if all endpoints are unhealthy, are sorted by priority, and their shares sum to 1", () => {
   const endpoint = fc
     .record({
       state: fc.constantFrom<EndpointState>("healthy", "unhealthy", "suspect", "draining"),

@@ -3,26 +3,25 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Endpoints of one priority that get requests. */
 export interface Level {
-  /** Masters have 0, backups more. */
+  /** 0 for masters, higher for backups. */
   readonly priority: number;
   readonly loads: readonly EndpointLoad[];
-  /** Of the requests: above 0, and 1 for all levels together. */
+  /** The level's share of requests. Above 0; the shares of all levels sum to 1. */
   readonly share: number;
-  /** The endpoints of this priority that fail. Default: none. */
+  /** The failing endpoints of this priority. Default: none. */
   readonly failing?: readonly EndpointLoad[];
 }
 
 /**
- * How much more than usual each endpoint may get when others fail, before the next level helps. Source: Envoy,
- * `overprovisioning_factor`. There it is 1.4, with which servers that are 80 % busy drown in the simulation.
+ * The factor by which an endpoint's load may grow when others fail, before traffic spills to the next level. Source:
+ * Envoy, `overprovisioning_factor`. Envoy's 1.4 overloads 80 % busy servers in the simulation.
  */
 const OVERPROVISIONING = 1.2;
 
 /**
- * The endpoints that may be picked now: masters, and backups for what the masters cannot take because more than a sixth of
- * them fails. When no endpoint is ordinary, those with the lowest priority number in the best class that has any.
- *
- * @returns at least one level, the lowest priority number first; without endpoints that can take requests it is empty
+ * Selects the endpoints that may be picked: the masters, plus backups for the overflow when over a sixth of the masters
+ * fail. If no endpoint is usable, falls back to the lowest priority number in the best `EndpointClass`.
+ * @returns at least one level, lowest priority number first; the level is empty if no endpoint can serve
  */
 export function selectLevels(loads: Iterable<EndpointLoad>): readonly Level[] {
   const all = [...loads];
@@ -40,7 +39,7 @@ interface Capacity {
   readonly usable: EndpointLoad[];
   readonly failing: EndpointLoad[];
   usableWeight: number;
-  /** With those that fail. Weight 0 and drains are decisions, not failures. */
+  /** The total weight, including failing endpoints. Draining endpoints are excluded: a drain is not a failure. */
   weight: number;
 }
 
@@ -55,11 +54,11 @@ function ordinaryLevels(loads: readonly EndpointLoad[]): Level[] {
     levels.push({ priority, loads: usable, share, ...(failing.length > 0 && { failing }) });
     taken += share;
   }
-  // When all levels together are too small, each endpoint gets the same part of what is left.
+  // If the levels together lack capacity, scale all shares up proportionally.
   return levels.map((level) => ({ ...level, share: level.share / taken }));
 }
 
-/** Less is a rounding error. */
+/** Smaller shares are rounding errors. */
 const MIN_SHARE = 1e-9;
 
 function capacitiesOf(loads: readonly EndpointLoad[]): Capacity[] {

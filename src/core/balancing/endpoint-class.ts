@@ -1,22 +1,22 @@
 import type { Endpoint } from "../model/endpoint.ts";
 
 /**
- * How willingly an endpoint is sent requests, smaller first: healthy or suspect; the same with weight 0, which
- * receives requests only when no other endpoint can; draining, which comes last because a drain counts on the others.
+ * An endpoint's rank for receiving requests; lower is preferred. The order is: healthy or suspect; the same with weight
+ * 0; draining. Draining ranks last because a drain relies on the other endpoints taking over.
  */
 export type EndpointClass = number;
 
 export const ORDINARY: EndpointClass = 0;
 
-/** Added up to the class. */
+/** Added to the class of an endpoint with weight 0. */
 const WEIGHTLESS = 1;
-/** And worse. Leaves room for what only an agent knows: see `EJECTED`. */
+/** The lowest class of draining endpoints. The gap below it leaves room for `EJECTED`. */
 export const DRAINING: EndpointClass = 4;
 
-/** An agent cannot connect to the endpoint: trying it is better than failing. Added up to the class. */
+/** Added to the class of an endpoint that this agent has ejected. Trying it is still better than failing. */
 export const EJECTED = 2;
 
-/** Unhealthy: never sent a request. */
+/** The class of unhealthy endpoints, which never receive requests. */
 export const UNUSABLE: EndpointClass = 8;
 
 export function endpointClass({

@@ -2,16 +2,16 @@ import type { Endpoint } from "../model/endpoint.ts";
 import type { LoadReport } from "./load-report.ts";
 import { LogTimeMean, Mean } from "./mean.ts";
 
-/** Later responses are not measured: they are streams that waited for their first event. */
+/** Slower responses are not measured, because they are streams that waited for their first event. */
 export const LONGEST_RESPONSE_MS = 60_000;
 
-/** Why an endpoint gets requests only when no other one can take them. */
+/** Describes an ejection. An ejected endpoint receives requests only if no other endpoint can serve them. */
 export interface Ejection {
-  /** What went wrong, for people. */
+  /** A human-readable description of the failure. */
   readonly why: string;
   /** Monotonic time of the failure. */
   readonly sinceMs: number;
-  /** When the endpoint gets a trial request; left out while connecting to the endpoint is tried in the background. */
+  /** When the endpoint gets a trial request. Absent while the agent tries to reconnect in the background. */
   readonly untilMs?: number;
 }
 
@@ -21,13 +21,13 @@ export interface Ejection {
  * without allocating. `Scorekeeper` writes what is measured, and policies read it.
  */
 export class EndpointLoad {
-  /** The newest content; replaced when weight, state or metadata change. */
+  /** The latest endpoint data; replaced when weight, state or metadata change. */
   endpoint: Endpoint;
   /** Requests in flight: counted from the pick (before connect) until they end, exactly once. */
   inFlight = 0;
-  /** Requests that it got since its last response. */
+  /** The number of requests sent to the endpoint since its last response. */
   unanswered = 0;
-  /** When it last answered anything, or got a request while it had none. */
+  /** When the endpoint last responded, or received a request while idle. */
   heardAtMs = 0;
   /** When a response of the endpoint last began or ended. */
   respondedAtMs = Number.NEGATIVE_INFINITY;
@@ -35,57 +35,57 @@ export class EndpointLoad {
   succeededAtMs = Number.NEGATIVE_INFINITY;
   /** When a request to the endpoint last failed. */
   failedAtMs = Number.NEGATIVE_INFINITY;
-  /** When its application last began a response. For TCP, an accepted connection is not a response. */
+  /** When the endpoint's application last began a response. An accepted TCP connection does not count. */
   answeredAtMs = Number.NEGATIVE_INFINITY;
-  /** When the agent beside the endpoint last rejected a request as overloaded. */
+  /** When the endpoint's local agent last rejected a request because of overload. */
   shedAtMs = Number.NEGATIVE_INFINITY;
-  /** Moving average of the time to the first byte, for operators. 0 is unknown. */
+  /** Moving average of the time to first byte, shown to operators. 0 means unknown. */
   ewmaMs = 0;
   /** When `ewmaMs` was last updated. */
   ewmaAtMs = 0;
-  /** Logarithms of the times to the first byte. */
+  /** The mean of the logarithms of the times to first byte. */
   readonly logTimes = new LogTimeMean();
-  /** 1 for each failure or refusal, 0 for each success. */
+  /** The error rate: each failure or refusal counts as 1, each success as 0. */
   readonly errors = new Mean();
-  /** Failures and refusals since its last success. */
+  /** The number of failures and refusals since the last success. */
   errorsInARow = 0;
-  /** Factors of its weight. Both are exactly 1 unless it certainly differs from the other endpoints. */
+  /** `speed` and `reliability` scale the weight. Both are 1 unless the endpoint differs significantly from others. */
   speed = 1;
   reliability = 1;
-  /** As `speed`, from less evidence. */
+  /** Like `speed`, but requires less statistical evidence. */
   likelySpeed = 1;
-  /** It fails or refuses more than the others. Such responses are quick, so having few requests earns it no more of them. */
+  /** Whether the endpoint has more errors than its peers. Errors are fast, so its low load must not attract traffic. */
   isFailing = false;
-  /** Recent turns that it lost to less loaded endpoints, less those that it took from others. */
+  /** Recent turns that the endpoint lost to less loaded endpoints, minus the turns that it took from others. */
   owedTurns = 0;
-  /** Set by a pick that gave it another endpoint's turn, and settled when the request begins. */
+  /** The endpoint whose turn a pick gave to this endpoint. `owedTurns` is updated when the request begins. */
   takenFrom: EndpointLoad | undefined;
-  /** The share of its last responses that were no failures, 0 to 1. */
+  /** The share of recent responses that were not failures, 0 to 1. */
   successRate = 1;
   /** Requests that failed since the last success. */
   failuresInARow = 0;
-  /** What it said about itself last; `undefined` while it never did. */
+  /** The endpoint's latest load report; `undefined` if it has never reported. */
   report: LoadReport | undefined;
   reportedAtMs = 0;
-  /** What one request costs there by that report, where 1 is usual. */
+  /** The relative cost of one request according to the latest report; 1 is typical. */
   reportedCost = 1;
-  /** Whether a pick went by that report: each informs one. */
+  /** Whether a pick has consumed the latest report. Each report is used for only one pick. */
   isReportUsed = false;
-  /** Set while this agent cannot connect to it, or its requests fail. */
+  /** Set while the endpoint is ejected because it is unreachable or its requests fail. */
   ejection: Ejection | undefined;
-  /** While it drains, its sessions may stay for a time that the service's policy says; `undefined` when they may not. */
+  /** The grace period during which sessions stay on a draining endpoint; `undefined` if there is none. */
   sessionDrain: { readonly isOver: boolean } | undefined;
-  /** Connecting takes longer than within a data centre, so it always gets the whole connect timeout. */
+  /** Whether connecting is slower than within a data centre. A far endpoint always gets the full connect timeout. */
   isFar = false;
-  /** Its ejection time is over, and it may take one request. */
+  /** Whether the ejection has expired and the endpoint may receive one trial request. */
   isOnTrial = false;
-  /** Its application has not answered since its last ejection, so no failback may rely on it. */
+  /** Whether the application has not responded since the last ejection. A failback must not rely on it then. */
   isUnproven = false;
-  /** When this agent last cut its long connections. What began before and then fails is not the endpoint's fault. */
+  /** When this agent last cut the endpoint's long-lived connections. Attempts begun earlier do not count as failures. */
   cutAtMs = Number.NEGATIVE_INFINITY;
-  /** The same for the connections of upstreams that select this instance, which a failback spares. */
+  /** Like `cutAtMs`, for upstreams that are pinned to this instance. A failback does not cut their connections. */
   pinnedCutAtMs = Number.NEGATIVE_INFINITY;
-  /** Breaks off the running calls that no connection pool carries: those of gRPC's channels. */
+  /** Callbacks that abort running calls on gRPC channels, which bypass the connection pool. */
   calls: Set<(why: string) => void> | undefined;
 
   constructor(endpoint: Endpoint) {
@@ -102,12 +102,12 @@ export class EndpointLoad {
     return beganAtMs <= (isPinned ? this.pinnedCutAtMs : this.cutAtMs);
   }
 
-  /** Whether clients with a session still get here, although it drains. */
+  /** Whether the endpoint is draining but still serves clients that have a session. */
   get keepsSessions(): boolean {
     return this.sessionDrain?.isOver === false;
   }
 
-  /** Whether it is ejected because this agent cannot connect to it. Other ejections end with a trial request. */
+  /** Whether the endpoint is ejected for connection failures. Other ejections end with a trial request. */
   get isUnreachable(): boolean {
     return this.ejection !== undefined && this.ejection.untilMs === undefined;
   }

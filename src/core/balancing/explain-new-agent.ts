@@ -6,9 +6,8 @@ import { DEFAULT_POLICY } from "./policy.ts";
 import type { Reason } from "./reason.ts";
 
 /**
- * What an agent with default settings that has sent no requests yet would do with these endpoints.
- *
- * @param wanted the policy that the service asks for, with its parameters; `""` for none.
+ * Explains how a new agent with default settings and no request history would balance across the endpoints.
+ * @param wanted the service's policy, with its parameters; `""` for none.
  * @param key see `explain`
  * @throws MeshError INVALID_ARGUMENT
  */

@@ -22,7 +22,7 @@ function idOf({ load }: ExplainedEndpoint): string {
   return load.endpoint.id;
 }
 
-/** `id probability reason`, with the probability rounded to tenths. */
+/** Formats each endpoint as `id probability reason`, with the probability rounded to tenths. */
 function linesOf({ endpoints }: Explanation): string[] {
   return endpoints.map((one) =>
     [idOf(one), one.probability.toFixed(1), one.reason?.by ?? "-"].join(" "),
@@ -35,14 +35,14 @@ const ejected = (untilMs?: number) => ({
   ...(untilMs === undefined ? {} : { untilMs }),
 });
 
-describe("what keeps requests away from an endpoint is named", () => {
+describe("explain names the reason why an endpoint gets no requests", () => {
   const good = () => new EndpointLoad(endpointNamed("good"));
   test.each([
     { by: "unhealthy", changes: { state: "unhealthy" }, why: /health probe/ },
     { by: "draining", changes: { state: "draining" }, why: /other endpoints can take/ },
     { by: "weight", changes: { weight: 0 }, why: /weight is 0/ },
     { by: "priority", changes: { priority: 1 }, why: /priority is 1/ },
-  ] as const)("$by", ({ by, changes, why }) => {
+  ] as const)("explain reports the reason $by for an excluded endpoint", ({ by, changes, why }) => {
     const other = new EndpointLoad(endpointNamed("other", changes));
     const found = explained([good(), other]);
     expect(linesOf(found)).toEqual(["good 1.0 -", `other 0.0 ${by}`]);
@@ -52,7 +52,7 @@ describe("what keeps requests away from an endpoint is named", () => {
   test.each([
     { what: "time ends", ejection: ejected(NOW + 2_500), why: /in a row failed: .* in 2\.5 s/ },
     { what: "a connection ends", ejection: ejected(), why: /cannot connect to it: 5 requests/ },
-  ])("an ejection that $what", ({ ejection, why }) => {
+  ])("explain describes an ejection that $what", ({ ejection, why }) => {
     const other = good();
     other.ejection = ejection;
     const found = explained([good(), other]);
@@ -60,34 +60,34 @@ describe("what keeps requests away from an endpoint is named", () => {
     expect(found.endpoints[1]?.reason?.why).toMatch(why);
   });
 
-  test("a subset", () => {
+  test("endpoints outside the agent's subset have the reason subset", () => {
     const found = explained(equalLoads(10), { subset: { size: 2, seed: 7 } });
     const used = found.endpoints.filter(({ probability }) => probability > 0);
     expect(used).toHaveLength(2);
     expect(found.endpoints.filter(({ reason }) => reason?.by === "subset")).toHaveLength(8);
   });
 
-  test("the agent's settings, which also count when there is no other endpoint", () => {
+  test("an endpoint that the agent's settings forbid is excluded even if it is the only endpoint", () => {
     const refused: Reason = { by: "unix-socket", why: "not allowed" };
     const objection = () => refused;
     expect(linesOf(explained([good()], { objection }))).toEqual(["good 0.0 unix-socket"]);
   });
 
-  test("not a missing port: the endpoint is picked, and the request fails", () => {
+  test("an endpoint with a missing port is still picked, and has the reason port", () => {
     const missing: Reason = { by: "port", why: "no such port" };
     const objection = ({ id }: { id: string }) => (id === "e0" ? missing : undefined);
     expect(linesOf(explained(equalLoads(2), { objection }))).toEqual(["e0 0.5 port", "e1 0.5 -"]);
   });
 });
 
-test("of several reasons the one counts that the candidates do not have", () => {
+test("of several reasons, explain reports the reason that does not also apply to the candidates", () => {
   const loads = ["a", "b"].map((id) => new EndpointLoad(endpointNamed(id, { state: "draining" })));
   const [, second] = loads;
   if (second !== undefined) second.ejection = ejected();
   expect(linesOf(explained(loads))).toEqual(["a 1.0 draining", "b 0.0 ejected"]);
 });
 
-test("an ejection whose time is over does not count, and stays as it is on the original", () => {
+test("explain ignores an expired ejection without modifying the original endpoint", () => {
   const loads = equalLoads(2);
   const [first] = loads;
   if (first === undefined) throw new Error("a load was expected");
@@ -96,8 +96,8 @@ test("an ejection whose time is over does not count, and stays as it is on the o
   expect(first.ejection).toBeDefined();
 });
 
-describe.each(POLICY_NAMES)("%s", (policy) => {
-  test("gives idle endpoints their shares by weight, or equal ones", () => {
+describe.each(POLICY_NAMES)("explain with the policy %s", (policy) => {
+  test("idle endpoints get shares by weight, or equal shares with round_robin", () => {
     const { endpoints, picks } = explained(loadsWeighing(100, 300, 0), { policy });
     const [light = 0, heavy = 0, none] = endpoints.map(({ probability }) => probability);
     expect(picks).toBeGreaterThanOrEqual(1_000);
@@ -106,7 +106,7 @@ describe.each(POLICY_NAMES)("%s", (policy) => {
     expect(none).toBe(0);
   });
 
-  test("says the same of the same state, and changes nothing", () => {
+  test("explain is deterministic and does not modify the endpoints", () => {
     const loads = equalLoads(3);
     for (const [i, load] of loads.entries()) {
       load.inFlight = i;
@@ -121,7 +121,7 @@ describe.each(POLICY_NAMES)("%s", (policy) => {
   });
 });
 
-/** The share of the first of two endpoints. */
+/** Returns the share of the first of two endpoints, after applying `change` to it. */
 function firstShare(policy: PolicyName, change: (first: EndpointLoad) => void): number {
   const loads = equalLoads(2);
   for (const load of loads.slice(0, 1)) change(load);
@@ -129,14 +129,14 @@ function firstShare(policy: PolicyName, change: (first: EndpointLoad) => void): 
 }
 
 test.each(["least_request", "least_request_full_scan", "peak_ewma"] as const)(
-  "%s keeps away from the endpoint with more requests in flight",
+  "%s avoids the endpoint with more requests in flight",
   (policy) => {
     const busy = (load: EndpointLoad) => Object.assign(load, { inFlight: 5 });
     expect(firstShare(policy, busy)).toBe(0);
   },
 );
 
-test("peak_ewma keeps away from the endpoint that answers slowly", () => {
+test("peak_ewma avoids the slow endpoint", () => {
   expect(
     firstShare("peak_ewma", (load) => Object.assign(load, { likelySpeed: 0.01 })),
   ).toBeLessThan(0.02);
@@ -147,7 +147,7 @@ test.each([
   { policy: "adaptive", scores: { likelySpeed: 0.1 }, by: "slow" },
   { policy: "least_request", scores: { likelySpeed: 0.1 }, by: undefined },
   { policy: "round_robin", scores: { reliability: 0.1 }, by: undefined },
-] as const)("$policy names $by for a candidate with $scores", ({ policy, scores, by }) => {
+] as const)("$policy reports the reason $by for a candidate with $scores", ({ policy, scores, by }) => {
   const loads = equalLoads(2).map((load, i) => (i === 0 ? Object.assign(load, scores) : load));
   const { endpoints } = explained(loads, { policy });
   expect(endpoints.map(({ reason }) => reason?.by)).toEqual([by, undefined]);
@@ -166,7 +166,7 @@ test("adaptive uses the reports for each pick while they are fresh", () => {
   expect(share(5_000)).toBeLessThan(0.1);
 });
 
-test("a key gets the endpoint that the hashing policy picks for it", () => {
+test("explain returns the same endpoint for a key as the hashing policy does", () => {
   const loads = loadsWeighing(100, 300, 200);
   const policy = new Rendezvous();
   policy.update(loads);
@@ -183,13 +183,13 @@ test("a key gets the endpoint that the hashing policy picks for it", () => {
   expect(new Set(told)).toEqual(new Set(["e0", "e1", "e2"]));
 });
 
-test("a key is refused when the policy looks at none", () => {
+test("explain rejects a key if the policy does not hash", () => {
   expect(() => explained(equalLoads(2), { policy: "adaptive", key: "10.0.0.1" })).toThrow(
     /key: the service is balanced by adaptive/,
   );
 });
 
-test("a service without endpoints has an empty answer", () => {
+test("explain returns an empty list for a service without endpoints", () => {
   expect(explained([]).endpoints).toEqual([]);
   expect(explained([], { policy: "source_hash", key: "x" }).endpoints).toEqual([]);
 });
@@ -203,7 +203,7 @@ describe("an agent with default settings", () => {
     { wanted: "", policy: "adaptive" },
     { wanted: "of-the-future", policy: "adaptive" },
     { wanted: "round_robin?session=cookie:home", policy: "round_robin" },
-  ])("uses $policy when the service wants $wanted, and no unix socket", ({ wanted, policy }) => {
+  ])("a new agent uses $policy when the service specifies $wanted, and excludes unix sockets", ({ wanted, policy }) => {
     const found = explainNewAgent(endpoints, wanted, undefined);
     expect(found.balancing.policy).toBe(policy);
     expect(linesOf(found)).toEqual(["a 1.0 -", "b 0.0 unix-socket"]);

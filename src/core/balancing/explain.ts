@@ -9,28 +9,28 @@ import { PolicyByLevel } from "./policy-by-level.ts";
 import { type Reason, whyAvoided, whyLastResort, whyNoCandidate } from "./reason.ts";
 import { type Subset, withSubsets } from "./subset.ts";
 
-/** What the next request to a service meets. */
+/** The balancing state that determines where the next request to a service goes. */
 export interface Situation extends PickedBy {
   /** The endpoints that the agent uses. Default: all. */
   readonly subset?: Subset | undefined;
   readonly loads: Iterable<EndpointLoad>;
-  /** What an agent's settings have against an endpoint, whatever its state: a `unix-socket`, a `loopback` or a `port`. */
+  /** Returns why the agent's settings rule out an endpoint in any state: `unix-socket`, `loopback` or `port`. */
   readonly objection: (endpoint: Endpoint) => Reason | undefined;
 }
 
 export interface ExplainedEndpoint {
-  /** A copy as of now. */
+  /** A snapshot of the endpoint's load. */
   readonly load: EndpointLoad;
-  /** That the next request goes there, 0 to 1. */
+  /** The probability that the next request goes to this endpoint, 0 to 1. */
   readonly probability: number;
-  /** `undefined` for an ordinary candidate. */
+  /** Why the endpoint is excluded or avoided; `undefined` for an ordinary candidate. */
   readonly reason: Reason | undefined;
 }
 
 export interface Explanation {
   /** Ordered by id. */
   readonly endpoints: readonly ExplainedEndpoint[];
-  /** How many picks of the policy the probabilities come from; 1 with a key, which always gets the same endpoint. */
+  /** The number of simulated picks behind the probabilities; 1 with a key, which always maps to one endpoint. */
   readonly picks: number;
 }
 
@@ -39,10 +39,9 @@ function isForbidding(objection: Reason | undefined): boolean {
 }
 
 /**
- * Where the next request to a service goes, and why. Asks the code that requests ask, about copies.
- *
- * @param key what the policy hashes, such as the client's address; `undefined` for any client.
- * @throws MeshError INVALID_ARGUMENT for a key that the policy does not look at.
+ * Explains where the next request to a service goes, and why. Runs the real policies on copies of the loads.
+ * @param key the value that the policy hashes, such as the client's address; `undefined` for any client.
+ * @throws MeshError INVALID_ARGUMENT if a key is given and the policy does not hash.
  */
 export function explain(situation: Situation, key: string | undefined): Explanation {
   const { policy, objection, nowMs, subset } = situation;
@@ -85,7 +84,7 @@ function byId(a: EndpointLoad, b: EndpointLoad): number {
   return a.endpoint.id < b.endpoint.id ? -1 : 1;
 }
 
-/** The next request ends an ejection whose time is over. */
+/** Copies a load. Clears an expired ejection on the copy, as the next request would. */
 function copyOf(load: EndpointLoad, nowMs: number): EndpointLoad {
   const copy = Object.assign(new EndpointLoad(load.endpoint), load);
   const untilMs = copy.ejection?.untilMs ?? Number.POSITIVE_INFINITY;

@@ -6,8 +6,8 @@ import { TwoChoices } from "./two-choices.ts";
 import { isOfSimilarWeight, withoutZeroWeights } from "./weights.ts";
 
 /**
- * The least loaded of all endpoints of a weight; two choices decide of which. O(n); better than these alone where a few
- * clients cause most of the load.
+ * Picks an endpoint by two choices, then scans for the least loaded endpoint of similar weight. O(n), but better than
+ * two choices alone when a few clients cause most of the load.
  * Sources: nginx, least_conn; Envoy, least_request_lb.cc FULL_SCAN.
  */
 export class FullScan implements Policy {
@@ -28,7 +28,7 @@ export class FullScan implements Policy {
     return lead < 0.5 ? holder : passTurn(holder, least);
   }
 
-  /** Of several that are equally loaded any one, so that clients do not all take the first. */
+  /** Returns the least loaded endpoint of similar weight. Ties are broken randomly to spread out clients. */
   #leastLike(holder: EndpointLoad, random: Random): EndpointLoad {
     const candidates = this.#candidates;
     let least = holder;

@@ -3,28 +3,28 @@ import type { BoundedLoad } from "./bounded-load.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 import { weightOf } from "./weights.ts";
 
-/** Of each endpoint: more give more equal shares, and cost memory and time at updates. */
+/** Ring points per endpoint. More points give more even shares, but cost memory and time in updates. */
 const POINTS = 8;
 
-/** One point in 64 takes a key: if more did, endpoints that follow each other would get less equal shares. */
+/** The hash threshold at which one point in 64 accepts a key. A higher rate would make shares less even. */
 const TAKEN_BELOW = 2 ** 32 / 64;
 
-/** Once around, in places: below this V8 allocates no integers. */
+/** The number of positions on the ring. V8 stores smaller integers without allocating. */
 const TURN = 2 ** 31;
 
-/** Gives an id a second hash: when only one is the same for two ids, both get their share. */
+/** The seed for a second hash of each id, so that two ids that collide in one hash both get their share. */
 const PLACE_SEED = 0x2545f491;
 
-/** Makes another key of a key, so that the next time around other points take it. Any odd number does. */
+/** Added to the key on each lap of the ring, so that different points accept the key. Any odd number works. */
 const NEXT_TURN = 0x9e3779b9;
 
-/** Overloaded endpoints that a key passes before it gives up. */
+/** The maximum number of overloaded endpoints that a search skips before it stops. */
 const MAX_PASSED = 64;
 
 /** The endpoint with the lowest score so far. */
 export class Best {
   load: EndpointLoad | undefined;
-  /** In an array, because a number that a method returned would be allocated. */
+  /** The lowest score. Stored in an array, because V8 would allocate a number that a method returns. */
   readonly score = new Float64Array(1);
 
   reset(): void {
@@ -35,7 +35,7 @@ export class Best {
   offer(load: EndpointLoad, score: number): void {
     const least = this.score[0] ?? 0;
     if (score > least) return;
-    // Equal scores are rare, but must not make agents disagree.
+    // Break ties by id, so that all agents pick the same endpoint.
     if (score === least && (this.load?.endpoint.id ?? "") < load.endpoint.id) return;
     this.load = load;
     this.score[0] = score;
@@ -43,26 +43,27 @@ export class Best {
 }
 
 /**
- * Scores endpoints for a key, the same on every agent. Each endpoint has points on a ring. The key walks from its own place
- * on; whether a point that it passes takes it follows from a hash of both. The score is the way to the first point that does,
- * divided by the endpoint's weight. So no endpoint matters to another one's score, and the lowest is found in O(1).
+ * Scores endpoints for a key, identically on every agent. Each endpoint has points on a ring. A search walks the ring
+ * from the key's position, and a hash of key and point decides whether a point accepts the key. An endpoint's score is
+ * the distance to its first accepting point, divided by its weight. Scores are thus independent, and finding the lowest
+ * is O(1).
  */
 export class HashRing {
   readonly #loads: readonly EndpointLoad[];
-  /** The heaviest decides how far a better score may be away. */
+  /** The highest weight, which bounds how far a search must walk to find a better score. */
   readonly #maxWeight: number;
-  /** Of the points, ascending. */
+  /** The ring positions of the points, ascending. */
   readonly #places: Uint32Array<ArrayBuffer>;
-  /** Hashed with the key. */
+  /** One hash per point. Mixed with a key, it decides whether the point accepts the key. */
   readonly #marks: Uint32Array<ArrayBuffer>;
-  /** Indexes as `hashesOf` counts them. */
+  /** The points in ring order, as indexes into the result of `hashesOf`. */
   readonly #points: Uint32Array<ArrayBuffer>;
-  /** Where each part of the ring begins in them. */
+  /** For each segment of the ring, the index of its first point. */
   readonly #parts: Uint32Array<ArrayBuffer>;
-  /** What turns a place into its part. */
+  /** The right shift that converts a ring position to its segment index. */
   readonly #shift: number;
 
-  /** @param loads at least one, best with similar weights */
+  /** @param loads at least one endpoint; similar weights work best */
   constructor(loads: readonly EndpointLoad[]) {
     const ids = loads.map(({ endpoint }) => endpoint.id);
     const places = hashesOf(ids, PLACE_SEED, 1);
@@ -105,7 +106,7 @@ export class HashRing {
     }
   }
 
-  /** The first point that takes the key; -1 for none. */
+  /** Returns the index of the first point in the range that accepts the key, or -1. */
   #takenAt(key: number, from: number, end: number): number {
     for (let i = from; i < end; i++) {
       if (mix32(key ^ (this.#marks[i] ?? 0)) < TAKEN_BELOW) return i;
@@ -113,14 +114,14 @@ export class HashRing {
     return -1;
   }
 
-  /** The first point at a place or after it. */
+  /** Returns the index of the first point at or after a ring position. */
   #indexOf(place: number): number {
     let index = this.#parts[place >>> this.#shift] ?? 0;
     while (index < this.#places.length && (this.#places[index] ?? 0) < place) index += 1;
     return index;
   }
 
-  /** The end of the part with this place. */
+  /** Returns the index after the last point of the segment that contains the position. */
   #endOf(place: number): number {
     return this.#parts[(place >>> this.#shift) + 1] ?? 0;
   }
@@ -130,7 +131,7 @@ function ownerOf(point: number): number {
   return Math.floor(point / POINTS);
 }
 
-/** One for each point, in the order of the ids. @param shift drops so many bits */
+/** Returns one hash per point, in the order of the ids. @param shift the number of low bits to drop */
 function hashesOf(ids: readonly string[], seed: number, shift: number): Uint32Array<ArrayBuffer> {
   const hashes = new Uint32Array(ids.length * POINTS);
   let point = 0;
@@ -144,7 +145,7 @@ function hashesOf(ids: readonly string[], seed: number, shift: number): Uint32Ar
   return hashes;
 }
 
-/** How many points come before each part of the ring. There are about as many parts as points. */
+/** Counts the points that precede each segment of the ring. There are about as many segments as points. */
 function partsOf(places: Uint32Array<ArrayBuffer>, shift: number): Uint32Array<ArrayBuffer> {
   const parts = new Uint32Array(TURN / 2 ** shift + 1);
   for (let point = 0; point < places.length; point++) {
@@ -166,7 +167,7 @@ function inOrder(
   return ordered;
 }
 
-/** The points by place; at the same one by id, so that every agent has the same order. O(n), because places are spread evenly. */
+/** Sorts the points by position, then by id so that all agents agree. O(n), because positions are uniform. */
 function orderOf(
   places: Uint32Array<ArrayBuffer>,
   parts: Uint32Array<ArrayBuffer>,

@@ -4,17 +4,17 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 import { Rendezvous } from "./rendezvous.ts";
 import { weightOf } from "./weights.ts";
 
-/** Makes the choice of a level independent of the choice within it. */
+/** Makes the choice of a level independent of the choice of an endpoint within the level. */
 const LEVEL_SALT = 0x5bd1e995;
 
 const NO_RANDOM = (): number => 0;
 
-/** Divides hash keys between levels, so that backups get only keys whose own endpoint fails. */
+/** Divides hash keys between priority levels, so that backups get only the keys of failing endpoints. */
 export class HashedLevels {
-  /** Of the first level, including the endpoints that fail. */
+  /** Maps keys to the endpoints of the first level, including the failing endpoints. */
   readonly #owners = new Rendezvous();
   #failing: ReadonlySet<EndpointLoad | undefined> = new Set();
-  /** The share of all keys whose own endpoint works. It is 0 if the first level cannot keep all of them. */
+  /** The share of keys whose endpoint is working; 0 if the first level lacks the capacity for all of those keys. */
   #keptShare = 0;
 
   update([first, second]: readonly Level[]): void {
@@ -28,7 +28,7 @@ export class HashedLevels {
     this.#owners.update(all);
   }
 
-  /** The place of a key among the shares of the levels, from 0 to 1. */
+  /** Maps a key to a number from 0 to 1, which selects a level by cumulative share. */
   ticketOf(key: number): number {
     const kept = this.#keptShare;
     if (kept > 0 && !this.#failing.has(this.#owners.pick(0, NO_RANDOM, key))) return 0;

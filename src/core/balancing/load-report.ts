@@ -1,14 +1,14 @@
-/** What an endpoint says about itself with a response. Another program may have made it up. */
+/** The load that an endpoint reports with a response. Untrusted, because any program can send a report. */
 export interface LoadReport {
-  /** Requests in flight there, from all clients, without the one that is answered. Need not be whole. */
+  /** The endpoint's requests in flight from all clients, excluding the current request. May be fractional. */
   readonly inFlight: number;
-  /** Milliseconds that a request takes there while nothing else runs; 0 for unknown. */
+  /** The duration of a request when the endpoint is otherwise idle, in milliseconds; 0 if unknown. */
   readonly idleMs: number;
-  /** The share of its requests that failed lately, 0 to 1. */
+  /** The share of the endpoint's recent requests that failed, 0 to 1. */
   readonly errorRate: number;
 }
 
-/** The same with what balancers that go by weight ask for, as averages of the last seconds. */
+/** A load report plus the metrics that weight-based balancers need, averaged over the last few seconds. */
 export interface ServedReport extends LoadReport {
   readonly meanInFlight: number;
   readonly requestsPerSecond: number;

@@ -1,8 +1,8 @@
-/** A moving average that knows how many samples it stands on. */
+/** A moving average that tracks its sample count. */
 export class Mean {
-  // Numbers from the start: V8 allocates for each write to a field that was once `undefined`.
+  // Initialised to numbers, because V8 allocates on each write to a field that was once `undefined`.
   value = 0;
-  /** Need not be whole: old samples count less. */
+  /** The effective number of samples. May be fractional, because old samples count less. */
   count = 0;
 
   constructor(value = 0, count = 0) {
@@ -10,20 +10,20 @@ export class Mean {
     this.count = count;
   }
 
-  /** @param window the newest sample counts as one of at most so many. @param weight above 0, up to 1 */
+  /** @param window the maximum effective sample count. @param weight the sample's weight, above 0 and up to 1 */
   add(sample: number, window: number, weight = 1): void {
     this.count = Math.min(window, this.count + weight);
     this.value += ((sample - this.value) * weight) / this.count;
   }
 }
 
-/** One time counts as at most e^2 times the usual one: it may be a download, or a pause of the garbage collector. */
+/** Caps a sample at e^2 times the typical time, because it may be a download or a garbage collection pause. */
 export const MAX_DEVIATION = 2;
 
-/** With fewer samples, the exception may be the mean rather than the newest one. */
+/** Below this sample count, the mean itself may be the outlier, rather than the newest sample. */
 export const FEW_SAMPLES = 8;
 
-/** Of the logarithms of times. Times differ by factors, so this is far steadier than their own mean. */
+/** A moving average of the logarithms of times. Times vary by factors, so it is far steadier than a plain mean. */
 export class LogTimeMean extends Mean {
   override add(logTime: number, window: number): void {
     if (this.count < FEW_SAMPLES) this.value = Math.min(this.value, logTime + MAX_DEVIATION);
@@ -31,7 +31,7 @@ export class LogTimeMean extends Mean {
   }
 }
 
-/** What is left of a difference after its tolerance, with its sign. */
+/** Returns the signed amount by which a difference exceeds the tolerance, or 0 if it is within the tolerance. */
 export function beyond(difference: number, tolerance: number): number {
   if (Math.abs(difference) <= tolerance) return 0;
   return difference > 0 ? difference - tolerance : difference + tolerance;

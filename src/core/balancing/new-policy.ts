@@ -13,9 +13,9 @@ import { ZoneAware } from "./zone-aware.ts";
 
 /** What some policies need beyond the candidates. */
 export interface PolicyContext {
-  /** Of this agent. Default: unknown. */
+  /** This agent's locality. Default: unknown. */
   readonly locality?: Locality | undefined;
-  /** For `source_hash`. Default: no limit. */
+  /** The load limit for `source_hash`. Default: no limit. */
   readonly bound?: BoundedLoadOptions | undefined;
 }
 
@@ -37,7 +37,7 @@ function newAdaptive({ locality = NO_LOCALITY }: PolicyContext): Policy {
   return new ZoneAware(locality, () => new Adaptive(guard));
 }
 
-/** A policy without candidates; `update` sets them. */
+/** Creates a policy without candidates. Call `update` to set them. */
 export function newPolicy(name: PolicyName, context: PolicyContext = {}): Policy {
   return FACTORIES[name](context);
 }

@@ -10,7 +10,7 @@ const SERVED = {
   failuresPerSecond: 50,
 };
 
-test("a report comes back as it was, to two decimals", () => {
+test("an ORCA report survives encoding and parsing, rounded to two decimals", () => {
   const text = orcaReport(SERVED);
   expect(text).toBe(
     "TEXT application_utilization:0.8,rps_fractional:100,eps:50," +
@@ -19,12 +19,12 @@ test("a report comes back as it was, to two decimals", () => {
   expect(readOrcaReport(text)).toEqual({ inFlight: 3.26, idleMs: 20.1, errorRate: 0.5 });
 });
 
-test("a nearly idle instance has a utilisation, because others would ignore its report", () => {
+test("a nearly idle instance reports a non-zero utilisation, because other balancers ignore zero", () => {
   const text = orcaReport({ ...SERVED, meanInFlight: 0.00005 });
   expect(text).toContain("application_utilization:0.00005,");
 });
 
-test("the reports of other programs tell their utilisation", () => {
+test("the load in a third-party report is derived from its utilisation", () => {
   const text = "TEXT cpu_utilization:0.75, mem_utilization:0.1, rps_fractional:200, eps:20";
   expect(readOrcaReport(text)).toEqual({ inFlight: 3, idleMs: 0, errorRate: 0.1 });
   const application = "TEXT cpu_utilization:0.1,application_utilization:1.7";
@@ -36,7 +36,7 @@ test.each([
   'JSON {"cpu_utilization": 0.75, "rps_fractional": 200, "eps": 20, "named_metrics": {"x": 1}}',
   'JSON {"cpuUtilization": 0.75, "rpsFractional": 200, "eps": 20, "rps": "200"}',
   'JSON {"named_metrics": {"in_flight": 3, "error_rate": 0.1}}',
-])("%j is another way to write one", (text) => {
+])("%j is parsed as a valid load report", (text) => {
   expect(readOrcaReport(text)).toEqual({ inFlight: 3, idleMs: 0, errorRate: 0.1 });
 });
 
@@ -55,6 +55,6 @@ test.each([
   'JSON {"named_metrics": {"in_flight": "many"}}',
   "JSON 3",
   "BIN CQAAAAAAAOA/",
-])("%j says nothing", (text) => {
+])("%j contains no usable load report", (text) => {
   expect(readOrcaReport(text)).toBeUndefined();
 });

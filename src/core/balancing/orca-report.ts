@@ -1,8 +1,8 @@
 import type { LoadReport, ServedReport } from "./load-report.ts";
 
 /**
- * The header that carries a report, and the one that asks for it. Source: Open Request Cost Aggregation (ORCA), in the text
- * form that Envoy reads.
+ * The header that carries a load report; `REPORT_FORMAT_HEADER` requests a report. Source: Open Request Cost
+ * Aggregation (ORCA), in the text form that Envoy reads.
  */
 export const REPORT_HEADER = "endpoint-load-metrics";
 export const REPORT_FORMAT_HEADER = {
@@ -10,28 +10,28 @@ export const REPORT_FORMAT_HEADER = {
   value: "TEXT",
 } as const;
 
-/** Reports of more than this are not Weir's business. */
+/** Longer reports are ignored. */
 const MAX_LENGTH = 1_000;
 
 const TEXT = "TEXT ";
 const JSON_TEXT = "JSON ";
 
-/** Utilisation says nothing about how long the queue is when nothing is left. */
+/** Caps the utilisation, because the queue length cannot be estimated at 100 %. */
 const MAX_UTILIZATION = 0.99;
 
-/** `TEXT application_utilization:0.8,rps_fractional:200,eps:0,named_metrics.in_flight:3.25,named_metrics.idle_ms:20.1,..`. */
+/** Encodes a report as ORCA text, such as `TEXT application_utilization:0.8,rps_fractional:200,eps:0,...`. */
 export function orcaReport(report: ServedReport): string {
   if (report !== written.report) written = { report, text: textOf(report) };
   return written.text;
 }
 
-/** The last of each, because a busy instance repeats its report. */
+/** Caches the last encoded and the last parsed report, because a busy instance repeats its report. */
 let written: { readonly report?: ServedReport; readonly text: string } = { text: "" };
 let read: { readonly text: string; readonly report?: LoadReport | undefined } = { text: "" };
 
 function textOf(report: ServedReport): string {
   const { inFlight, idleMs, errorRate, requestsPerSecond, failuresPerSecond } = report;
-  // An instance with a utilisation of 0 has no weight, so this one keeps more decimals.
+  // Keep more decimals here, because an instance with a utilisation of 0 gets no weight.
   const utilization = Math.round(utilizationAt(report.meanInFlight) * 1e6) / 1e6;
   return (
     `${TEXT}application_utilization:${utilization},rps_fractional:${rounded(requestsPerSecond)},eps:${rounded(failuresPerSecond)},` +
@@ -40,8 +40,8 @@ function textOf(report: ServedReport): string {
 }
 
 /**
- * Reads a report of any program, as text or JSON.
- * @returns `undefined` for one that says nothing about load, and for an invalid one
+ * Parses an ORCA report from any program, as text or JSON.
+ * @returns `undefined` if the report is invalid or contains no load metric
  */
 export function readOrcaReport(text: string): LoadReport | undefined {
   if (text === read.text) return read.report;
@@ -53,7 +53,7 @@ export function readOrcaReport(text: string): LoadReport | undefined {
   return read.report;
 }
 
-/** What a program reports, by the names of the text form. */
+/** Collects ORCA metrics, identified by their names in the text format, into a load report. */
 export class OrcaMetrics {
   #isValid = true;
   #inFlight: number | undefined;
@@ -91,8 +91,8 @@ export class OrcaMetrics {
   }
 
   /**
-   * Without Weir's own metrics, the load follows from the utilisation.
-   * @returns `undefined` when they say nothing about load, or one was negative or no number
+   * Builds the load report. If Weir's own metrics are absent, derives the load from the utilisation.
+   * @returns `undefined` if there is no load metric, or a metric was negative or not a finite number
    */
   report(): LoadReport | undefined {
     const inFlight = this.#inFlight ?? inFlightAt(this.#application ?? this.#cpu);
@@ -107,7 +107,7 @@ const SPACE = 32;
 const COLON = 58;
 const EQUALS = 61;
 
-/** Older programs write `name:value`, newer ones `name=value`. */
+/** Parses the text format. Older programs write `name:value`, and newer programs write `name=value`. */
 function readText(text: string, metrics: OrcaMetrics): void {
   for (let at = TEXT.length, end = 0; at < text.length; at = end + 1) {
     end = text.indexOf(",", at);
@@ -115,7 +115,7 @@ function readText(text: string, metrics: OrcaMetrics): void {
     while (text.charCodeAt(at) === SPACE) at++;
     let nameEnd = at;
     while (nameEnd < end && !isSeparator(text.charCodeAt(nameEnd))) nameEnd++;
-    // A number ends in a digit. Without one, `Number` would take spaces for 0.
+    // Require a final non-space character, because `Number` parses a blank string as 0.
     const isNumber = nameEnd + 1 < end && text.charCodeAt(end - 1) > SPACE;
     metrics.set(
       text.slice(at, nameEnd),
@@ -128,7 +128,7 @@ function isSeparator(code: number): boolean {
   return code === COLON || code === EQUALS;
 }
 
-/** `{"cpu_utilization": 0.5, "named_metrics": {"in_flight": 3}}`; protobuf also writes `cpuUtilization`. */
+/** Parses JSON such as `{"cpu_utilization": 0.5, "named_metrics": {"in_flight": 3}}`. Also accepts camelCase. */
 function readJson(text: string, metrics: OrcaMetrics): void {
   for (const [key, value] of entriesOf(parsed(text))) {
     const name = key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
@@ -156,7 +156,7 @@ function inFlightAt(utilization: number | undefined): number | undefined {
   return busy / (1 - busy);
 }
 
-/** The opposite. Divided by it, the rate of requests says how many an instance could take: its weight elsewhere. */
+/** The inverse of `inFlightAt`. Other balancers divide the request rate by this value to get an instance's weight. */
 export function utilizationAt(inFlight: number): number {
   return inFlight / (1 + inFlight);
 }

@@ -1,38 +1,37 @@
 /** Compares a failing endpoint with the endpoints that would take its requests. */
 import type { EndpointLoad } from "./endpoint-load.ts";
 
-/** Failed requests in a row that make an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
+/** The number of consecutive failures that makes an endpoint an outlier. Source: Envoy, `consecutive_5xx`. */
 export const OUTLIER_FAILURES = 5;
 
-/** A row of failures that the alternatives would have with a higher probability may be chance. */
+/** A failure streak is attributed to chance if the alternatives would have it with at least this probability. */
 const MAX_CHANCE = { usual: 1e-3, drastic: 1e-6 };
 
-/** A longer row proves nothing more. Without this limit, it would outweigh any failure rate of the alternatives. */
+/** Caps the streak length. Otherwise a long streak would outweigh any failure rate of the alternatives. */
 const MAX_COUNTED_ROW = 50;
 
 /** A rise of the alternatives' failure rate by this much suggests that they cannot take the load. */
 const HARMFUL_RISE = 0.15;
 
-/** This many alternatives show how all of them do. */
+/** The maximum number of alternative endpoints to sample. */
 const MAX_COMPARED = 16;
 
-/** After this time without a failure, a failing endpoint may have recovered. A backup gets no request that could show it. */
+/** After this time without a failure, an endpoint is presumed recovered, since a backup gets no requests to prove it. */
 const FAILING_FOR_MS = 4_000;
 
-/** The time constant with which the failures of an endpoint without requests are forgotten. */
+/** The time constant with which the failure rate of an endpoint without requests decays. */
 const FORGETTING_MS = 30_000;
 
-/** The mean failure rates of the endpoints that could take the requests of another one. */
+/** The mean failure rates of the endpoints that could take over a failing endpoint's requests. */
 export interface Alternatives {
   readonly measuredRate: number;
-  /** Includes rows of failures, which an average shows only later. */
+  /** Also accounts for current failure streaks, which the measured average reflects only later. */
   readonly expectedRate: number;
 }
 
 /**
- * An endpoint without requests, such as a backup, counts as an alternative that does not fail.
- *
- * @param usable the endpoints that get requests now come first
+ * Computes the mean failure rates of the alternatives. An idle endpoint, such as a backup, counts as not failing.
+ * @param usable the usable endpoints, with those that currently receive requests first
  * @returns `undefined` if all of them are failing
  */
 export function alternativesAmong(
@@ -44,7 +43,7 @@ export function alternativesAmong(
   for (const load of usable) {
     const { failuresInARow: row, failedAtMs, successRate } = load;
     const ageMs = nowMs - failedAtMs;
-    // An outlier counts as failing until its trial, unless no request comes to try it.
+    // An outlier counts as failing until its trial request, unless no request arrives for a long time.
     const failingMs = load.isOnTrial ? 2 * FORGETTING_MS : FAILING_FOR_MS;
     if (load === except || (row >= OUTLIER_FAILURES && ageMs < failingMs)) continue;
     const kept = Math.exp(-ageMs / FORGETTING_MS);
@@ -71,7 +70,7 @@ export function failsUnusually(
   return chance < MAX_CHANCE[isDrastic ? "drastic" : "usual"];
 }
 
-/** Whether ejections do harm, or no longer help. @param former the alternatives at the first of the ejections */
+/** Whether the ejections are harmful or useless. @param former the alternatives at the time of the first ejection */
 export function isEjectionHarmful(former: Alternatives, now: Alternatives | undefined): boolean {
   return now === undefined || now.measuredRate > former.expectedRate + HARMFUL_RISE;
 }

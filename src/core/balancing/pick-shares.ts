@@ -6,36 +6,36 @@ import type { PolicyName } from "./policy.ts";
 import { PolicyByLevel } from "./policy-by-level.ts";
 import { MAX_REPORTS } from "./report-pool.ts";
 
-/** The standard error of a share is at most 0.8 %. */
+/** With this many picks, the standard error of a share is at most 0.8 %. */
 const MAX_PICKS = 4_000;
 
-/** These look at every endpoint for each pick, and an agent serves no requests meanwhile. */
+/** Policies that may scan all endpoints for each pick. Simulating them blocks the agent, so they get fewer picks. */
 const SCANNING: ReadonlySet<PolicyName> = new Set(["least_request_full_scan", "source_hash"]);
 const MAX_ENDPOINTS_SEEN = 500_000;
 
-/** Picks in which `adaptive` learns how many endpoints report, and what is typical of them. */
+/** The number of initial picks in which `adaptive` learns how many endpoints report, and their typical load. */
 const WARM_UP = 250;
 
-/** Any: with the same one, the same state has the same answer. */
+/** An arbitrary fixed seed, so that the same state gives the same result. */
 const SEED = 1;
 
 export interface PickedBy {
   readonly policy: PolicyName;
   readonly nowMs: number;
-  /** Of the agent. Default: unknown. */
+  /** The agent's locality. Default: unknown. */
   readonly locality?: Locality | undefined;
 }
 
 export interface PickShares {
-  /** 0 to 1; endpoints without picks are left out. */
+  /** Each endpoint's share of the picks, 0 to 1. Endpoints that were never picked are omitted. */
   readonly shares: ReadonlyMap<EndpointLoad, number>;
-  /** How many picks they come from. */
+  /** The number of simulated picks. */
   readonly picks: number;
 }
 
 /**
- * How a policy spreads the next request over the candidates: many picks, each as if it were the next one. Clients of a
- * hashing policy are random.
+ * Estimates each candidate's probability of getting the next request, by simulating that pick many times. Hashing
+ * policies get random keys.
  */
 export function pickShares(
   { policy: name, locality, nowMs }: PickedBy,
@@ -47,7 +47,7 @@ export function pickShares(
   const reports = unusedReports(candidates);
   const picker = policies.update(levels);
   const pick = (): EndpointLoad | undefined => {
-    // The former pick used one up.
+    // Restore the reports, because the previous pick consumed one.
     for (const { load, report, atMs } of reports) policies.reported(load, report, atMs);
     return picker.pick(nowMs, random, Math.floor(random() * 2 ** 32));
   };
@@ -66,7 +66,7 @@ function scansOf(endpointCount: number): number {
   return Math.min(MAX_PICKS, Math.ceil(MAX_ENDPOINTS_SEEN / Math.max(1, endpointCount)));
 }
 
-/** Those that a policy still has, the oldest first, as they came. */
+/** Returns the most recent reports that no pick has consumed, oldest first. */
 function unusedReports(candidates: readonly EndpointLoad[]) {
   return candidates
     .flatMap((load) => {

@@ -32,17 +32,17 @@ function countsOf(picker: Picker, requests: number): Map<string, number> {
   return counts;
 }
 
-test.each(POLICY_NAMES)("%s: levels get their shares, and in each all get the same", (name) => {
+test.each(POLICY_NAMES)("%s: each level gets its share, divided evenly among its endpoints", (name) => {
   const loads = newLoads();
   lose(loads, "cd");
   const counts = countsOf(new PolicyByLevel(name).update(selectLevels(loads)), 10_000);
   expect([...counts.keys()].sort().join("")).toBe("abefgh");
-  // 60 % for two masters, 40 % for four backups. Deviations are at most 46: five of them.
+  // 60 % for two masters, 40 % for four backups. The tolerance is five standard deviations (each at most 46).
   for (const id of "ab") expect(Math.abs((counts.get(id) ?? 0) - 3_000)).toBeLessThan(230);
   for (const id of "efgh") expect(Math.abs((counts.get(id) ?? 0) - 1_000)).toBeLessThan(150);
 });
 
-test("clients with an endpoint of their own keep it while others move to backups, and get it back", () => {
+test("with source_hash, clients keep their endpoint while others fail over, and all return after recovery", () => {
   const loads = newLoads();
   const policy = new PolicyByLevel("source_hash");
   const random = seededRandom(1);
@@ -54,7 +54,7 @@ test("clients with an endpoint of their own keep it while others move to backups
   const during = endpointsOf(picker);
   expect(endpointsOf(picker)).toEqual(during);
   const stayed = during.filter((id, i) => id === before[i]).length;
-  // Half of the clients had a or b, and 60 % of these stay with masters.
+  // Half of the clients used a or b, and 60 % of those clients stay with the masters.
   expect(stayed).toBeGreaterThan(120);
   lose(loads, "");
   expect(endpointsOf(policy.update(selectLevels(loads)))).toEqual(before);
@@ -63,7 +63,7 @@ test("clients with an endpoint of their own keep it while others move to backups
 test.each([
   { lost: "a", late: "a" },
   { lost: "abc", late: "c" },
-])("$late is not picked for a report that came after it and others were lost", ({ lost, late }) => {
+])("a late load report from the unhealthy endpoint $late does not cause it to be picked", ({ lost, late }) => {
   const loads = newLoads();
   const policy = new PolicyByLevel("adaptive");
   policy.update(selectLevels(loads));

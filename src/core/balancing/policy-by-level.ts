@@ -11,14 +11,14 @@ import type { Policy, PolicyName } from "./policy.ts";
 /** Picks an endpoint as a `Policy` does. */
 export type Picker = Pick<Policy, "pick">;
 
-/** A policy for each level: requests are divided between levels by share, within a level by the policy. */
+/** Holds one policy per priority level. Divides requests between levels by share, and within a level by policy. */
 export class PolicyByLevel implements Picker {
   readonly #name: PolicyName;
   readonly #context: PolicyContext;
   readonly #hashed: HashedLevels | undefined;
   #levels: readonly Level[] = [];
   #policies: Policy[] = [];
-  /** Not kept with the load, because the subsets of a service share their endpoints with it. */
+  /** Each endpoint's policy. Not stored on the load, because a service and its subsets share load objects. */
   readonly #policyOf = new Map<EndpointLoad, Policy>();
 
   constructor(name: PolicyName, context: PolicyContext = {}) {
@@ -27,12 +27,12 @@ export class PolicyByLevel implements Picker {
     this.#hashed = name === "source_hash" ? new HashedLevels() : undefined;
   }
 
-  /** Whether the policy uses what endpoints report. */
+  /** Whether the policy uses load reports. */
   get readsReports(): boolean {
     return this.#policies[0]?.reported !== undefined;
   }
 
-  /** @returns what picks from now on: a single level's policy itself, so that a pick costs no more */
+  /** @returns the picker to use next. With a single level, this is the level's policy, which avoids overhead. */
   update(levels: readonly Level[]): Picker {
     const former = new Map(this.#levels.map(({ priority }, i) => [priority, this.#policies[i]]));
     const arrivals = this.#forgetLeft(levels);
@@ -68,12 +68,12 @@ export class PolicyByLevel implements Picker {
     this.#policyOf.get(load)?.ended?.(outcome, startedAtMs, responseMs);
   }
 
-  /** Late reports of endpoints that get no more requests are ignored: a policy would pick them again. */
+  /** Passes a report to the endpoint's policy. Ignores removed endpoints, which the policy would pick again. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number): void {
     this.#policyOf.get(load)?.reported?.(load, report, nowMs);
   }
 
-  /** Forgets the loads that may have left their level. @returns for each level, those that may be new to it */
+  /** Forgets the loads that may have left their level. @returns for each level, the loads that may be new to it */
   #forgetLeft(levels: readonly Level[]): (readonly EndpointLoad[])[] {
     const arrivals = levels.map(({ loads }) => loads);
     for (const { priority, loads } of this.#levels) {

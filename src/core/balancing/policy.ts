@@ -9,8 +9,8 @@ import type { LoadReport } from "./load-report.ts";
  */
 export interface Policy {
   /**
-   * Replaces the candidates. A policy keeps its position and its state of the endpoints that remain.
-   * Weights are read here, not in `pick`: call again when one changed.
+   * Replaces the candidates. The policy keeps its position and its state for the remaining endpoints. Weights are read
+   * here, not in `pick`, so call this method again when a weight changes.
    */
   update(candidates: readonly EndpointLoad[]): void;
 
@@ -21,12 +21,12 @@ export interface Policy {
   pick(nowMs: number, random: Random, key: number): EndpointLoad | undefined;
 
   /**
-   * An attempt ended.
-   * @param startedAtMs the time that `pick` was given. @param responseMs until the first byte
+   * Records the end of an attempt.
+   * @param startedAtMs the time that was passed to `pick`. @param responseMs the time to first byte
    */
   ended?(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void;
 
-  /** An endpoint told its load with a response. */
+  /** Records the load report that an endpoint sent with a response. */
   reported?(load: EndpointLoad, report: LoadReport, nowMs: number): void;
 }
 
@@ -43,10 +43,10 @@ export const POLICY_NAMES = [
 
 export type PolicyName = (typeof POLICY_NAMES)[number];
 
-/** Of a service that wants no other. */
+/** The policy for services that do not specify one. */
 export const DEFAULT_POLICY: PolicyName = "adaptive";
 
-/** True for text, for example of a configuration file, that names a policy. */
+/** Whether the text is the name of a policy. */
 export function isPolicyName(text: string): text is PolicyName {
   return (POLICY_NAMES as readonly string[]).includes(text);
 }

@@ -4,7 +4,7 @@ import type { Policy } from "./policy.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
 import { weightsOf, withoutZeroWeights } from "./weights.ts";
 
-/** Any endpoint, with a chance proportional to its weight. Stateless, and agents do not synchronise. */
+/** Picks a random endpoint, with a probability proportional to its weight. Stateless, so agents do not synchronise. */
 export class RandomChoice implements Policy {
   #candidates: readonly EndpointLoad[] = [];
   readonly #lottery = new WeightedLottery();

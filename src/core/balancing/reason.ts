@@ -1,12 +1,12 @@
 import type { EndpointLoad } from "./endpoint-load.ts";
 import type { PolicyName } from "./policy.ts";
 
-/** Why an endpoint gets no requests, or would get none if there were a better one. */
+/** Why an endpoint gets no requests or fewer requests, or is used only as a last resort. */
 export interface Reason {
   /**
-   * `unix-socket`: it is at one that the agent's settings do not allow. `port`: it lacks the port that they name; it is picked
-   * all the same, and the request fails. `weight`: of 0. `subset`: the agent uses only some endpoints.
-   * `loopback`: it is at that of another machine. `strict-mode`: it takes no TLS. `errors`, `slow`: it gets requests, but less than its share.
+   * `unix-socket`: the agent's settings forbid the socket. `port`: the configured port is missing, so requests fail.
+   * `weight`: the weight is 0. `subset`: outside the agent's subset. `loopback`: a loopback address on another machine.
+   * `strict-mode`: the endpoint does not accept TLS. `errors`, `slow`: the endpoint gets less than its share.
    */
   readonly by:
     | "unix-socket"
@@ -21,11 +21,11 @@ export interface Reason {
     | "priority"
     | "errors"
     | "slow";
-  /** For people. */
+  /** A human-readable explanation. */
   readonly why: string;
 }
 
-/** What makes `selectCandidates` prefer other endpoints, the worst first. */
+/** The conditions that make `selectLevels` prefer other endpoints, worst first. */
 const FLAWS = [
   {
     by: "draining",
@@ -47,7 +47,7 @@ const FLAWS = [
   },
 ] as const;
 
-/** Why an endpoint is no candidate. @param candidate any one; `undefined` when there is none */
+/** Explains why an endpoint is not a candidate. @param candidate any current candidate, if there is one */
 export function whyNoCandidate(
   load: EndpointLoad,
   candidate: EndpointLoad | undefined,
@@ -63,13 +63,13 @@ export function whyNoCandidate(
   return { by: "priority", why };
 }
 
-/** What is wrong with a candidate that gets requests for want of better ones; `undefined` for an ordinary one. */
+/** Explains why a candidate is used only as a last resort. Returns `undefined` for an ordinary candidate. */
 export function whyLastResort(load: EndpointLoad, nowMs: number): Reason | undefined {
   const flaw = FLAWS.find(({ has }) => has(load));
   return flaw && { by: flaw.by, why: `${flaw.what(load, nowMs)}; no other endpoint is better` };
 }
 
-/** Policies that go by what `Scorekeeper` found: by errors alone, or also by speed. */
+/** The policies that use the scores of `Scorekeeper`: only errors, or errors and speed. */
 const SCORED: { readonly [Name in PolicyName]?: "errors" | "speed" } = {
   least_request: "errors",
   least_request_full_scan: "errors",
@@ -77,10 +77,10 @@ const SCORED: { readonly [Name in PolicyName]?: "errors" | "speed" } = {
   adaptive: "speed",
 };
 
-/** A smaller loss of weight needs no explanation. */
+/** A score must be below this factor to be reported as a reason. */
 const NOTABLE_FACTOR = 0.7;
 
-/** Why a policy gives an ordinary candidate less than its share, whatever its load. */
+/** Explains why a policy gives an ordinary candidate less than its share, regardless of its load. */
 export function whyAvoided(load: EndpointLoad, policy: PolicyName): Reason | undefined {
   const scored = SCORED[policy];
   if (scored !== undefined && load.reliability < NOTABLE_FACTOR) {

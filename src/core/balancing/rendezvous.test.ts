@@ -17,7 +17,7 @@ function owners(loads: readonly EndpointLoad[], bound?: BoundedLoadOptions): str
 
 const weightLists = fc.array(fc.integer({ min: 1, max: 10_000 }), { minLength: 2, maxLength: 10 });
 
-test("picks the same endpoint for a key whatever the order of the list", () => {
+test("rendezvous hashing picks the same endpoint for a key regardless of the endpoints' order", () => {
   fc.assert(
     fc.property(weightLists, (weights) => {
       const loads = loadsWeighing(...weights);
@@ -40,7 +40,7 @@ test("removing an endpoint moves its keys and no others", () => {
   );
 });
 
-test("a heavier weight only gains keys", () => {
+test("raising an endpoint's weight moves keys only to that endpoint", () => {
   const before = owners(loadsWeighing(100, 100, 100));
   const after = owners(loadsWeighing(200, 100, 100));
   for (const [i, owner] of before.entries()) {
