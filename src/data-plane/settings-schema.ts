@@ -7,12 +7,12 @@ import { DEFAULT_POLICY } from "../core/balancing/policy.ts";
 import { CLOSE_OCCASIONS } from "../core/balancing/unwanted-connections.ts";
 import { readStatusRanges } from "../core/health/status-ranges.ts";
 
-/** Node's timers take at most 31 bits of milliseconds. */
+/** Node's timers accept at most 31 bits of milliseconds. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"] as const;
 
-/** `adaptive`, or `adaptive?session=cookie:cart`. */
+/** A balancing policy, such as `adaptive` or `adaptive?session=cookie:cart`. */
 const policy = z.string().superRefine((text, { addIssue }) => {
   const balancing = readBalancing(text);
   if ("policy" in balancing) return;
@@ -21,7 +21,7 @@ const policy = z.string().superRefine((text, { addIssue }) => {
 });
 const timeout = duration({ minMs: 1, maxMs: MAX_TIMER_MS });
 
-/** What `source_hash` identifies clients by. */
+/** The request attribute by which `source_hash` identifies clients. */
 const hashOn = z.string().refine(isHashOn, {
   error: ({ input }) => `${input} is not ip, path, header:NAME or cookie:NAME`,
 });
@@ -32,7 +32,7 @@ const socketPath = z.string().regex(/^\//, {
   error: "must be the path of a socket, like /run/app.sock, or of a folder, like /run/apps/",
 });
 
-/** `200`, `200-299,401` or a list of such entries. */
+/** A set of HTTP statuses: `200`, `200-299,401` or a list of such entries. */
 export const statusesField = z
   .union([z.string(), z.number(), z.array(z.union([z.string(), z.number()]))])
   .transform(String)
@@ -41,7 +41,7 @@ export const statusesField = z
       `${JSON.stringify(input)} must list HTTP statuses from 200 to 599, like 200 or 200-299,401`,
   });
 
-/** The defaults notice a dead process within 7 s, at the cost of a probe every 2 s. */
+/** A health check. The defaults detect a dead process within 7 s, with one probe every 2 s. */
 export const probeSchema = z.strictObject({
   http: z.string().regex(/^\//, { error: "must be a path, like /healthz" }).optional(),
   tcp: z.boolean().optional(),
@@ -52,7 +52,7 @@ export const probeSchema = z.strictObject({
     .string()
     .regex(/^[A-Za-z0-9.:[\]_-]+$/, { error: "must be a host name, like shop.example.com" })
     .optional(),
-  // For `http`. With `tls`, the certificate is not verified.
+  // Applies to `http` probes. The server's certificate is not verified.
   tls: z.boolean().optional(),
   headers: z
     .record(
@@ -60,7 +60,7 @@ export const probeSchema = z.strictObject({
       z.string().regex(/^[\t\x20-\x7e]*$/, { error: "must be one line of ASCII" }),
     )
     .optional(),
-  // For `http`. Default: 200-399.
+  // The statuses that pass an `http` probe. Default: 200-399.
   statuses: statusesField.optional(),
   // Default: the instance's first port.
   port: wholeNumber(1, 65_535).optional(),
@@ -76,7 +76,7 @@ const port = wholeNumber(1, 65_535);
 export const instanceSchema = z.strictObject({
   service: serviceField,
   id: idField,
-  // Or `auto`. Default: 127.0.0.1 when the control plane runs on this machine, else `auto`.
+  // An address, or `auto`. Default: 127.0.0.1 if the control plane runs on this machine, otherwise `auto`.
   address: z.string().min(1).optional(),
   port: port.optional(),
   ports: z
@@ -85,7 +85,7 @@ export const instanceSchema = z.strictObject({
     .optional(),
   weight: wholeNumber(0, 10_000).default(100),
   priority: wholeNumber(0, 127).default(0),
-  // Renewed after each third, so that two heartbeats may be lost.
+  // The lease is renewed after each third of its duration, so two heartbeats may be lost.
   lease: duration({ minMs: 3_000, maxMs: 300_000 }).default(15_000),
   metadata: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
@@ -96,7 +96,7 @@ export const instanceSchema = z.strictObject({
   probe: probeSchema.optional(),
 });
 
-/** The same with its defaults filled in. */
+/** The settings of a local instance, with defaults applied. */
 export type InstanceSettings = z.infer<typeof instanceSchema>;
 
 const locality = z.strictObject({
@@ -148,7 +148,7 @@ export const dataPlaneShape = {
     "<services> services whose endpoints are watched from startup, or * for all services. Other services are looked up on their first request",
     LIVE,
   ),
-  // The less busy of two random endpoints: close to optimal for all kinds of services.
+  // The default picks the less busy of two random endpoints, which is near optimal for all kinds of services.
   policy: setting(
     policy.default(DEFAULT_POLICY),
     "<policy> load balancing policy for services that do not set their own policy",
@@ -189,12 +189,13 @@ export const dataPlaneShape = {
   pool: setting(
     z
       .strictObject({
-        // As many as there can be requests in flight, so that only an operator's limit makes a request wait.
+        // The default equals the in-flight limit, so requests wait for a connection only if an operator lowers it.
         maxConnectionsPerEndpoint: setting(
           wholeNumber(1, 65_535).default(10_000),
           "<n> maximum number of connections to each instance; further requests wait",
         ),
-        // Of each priority. Default: all. With fewer than 12 one failure would matter. Source: Finagle, minimum aperture.
+        // Applies per priority. Below 12, a single failure would have too much impact. Source: Finagle, minimum
+        // aperture.
         maxEndpoints: setting(
           wholeNumber(12, 65_535).optional(),
           "<n> maximum number of instances per service to which this proxy connects",
@@ -205,13 +206,13 @@ export const dataPlaneShape = {
     "limits of the connection pools",
     LIVE,
   ),
-  // None, because an instance that fails one check may serve its open connections well.
+  // Empty by default, because an instance that fails a health check may still serve its open connections.
   closeConnectionsOn: setting(
     closeOccasions.default([]),
     "<unhealthy,failback> events that close the open connections to an instance: `unhealthy` (the instance fails its health check or is deregistered), `failback` (traffic returns from a backup to a preferred instance)",
     LIVE,
   ),
-  // None but those of its own instances, because registrations also come from other machines.
+  // By default only the sockets of local instances are allowed, because other machines can register paths too.
   unixSockets: setting(
     words.pipe(z.array(socketPath)).default([]),
     "<paths> Unix socket paths that endpoints are allowed to use; a trailing slash allows a whole directory",
@@ -237,5 +238,5 @@ export const dataPlaneShape = {
 
 const dataPlaneSchema = z.strictObject(dataPlaneShape);
 
-/** The same with its defaults filled in. */
+/** The data plane settings, with defaults applied. */
 export type DataPlaneSettings = z.infer<typeof dataPlaneSchema>;

@@ -8,7 +8,7 @@ import type { ServiceSettings } from "./upstream/upstream-service.ts";
 /** The services that are watched from the start, and settings of individual services. */
 export interface WatchPlan {
   readonly subscribe: readonly { readonly namespace: string; readonly service: string }[];
-  /** All services are watched. */
+  /** Whether all services are watched. */
   readonly subscribeAll: boolean;
   readonly services: ReadonlyMap<ServiceKey, DataPlaneSettings["services"][number]>;
 }
@@ -16,7 +16,7 @@ export interface WatchPlan {
 /** The data plane's settings, with services resolved to their keys. */
 export type DataPlaneConfig = Omit<DataPlaneSettings, "subscribe" | "services"> &
   WatchPlan & {
-    /** In a pod that sets no `timeouts.request`: its calls to cluster DNS names had none before it had an agent. */
+    /** Set in a pod without `timeouts.request`, so that calls to cluster DNS names have no timeout, as without an agent. */
     readonly sparesUndeclared?: boolean;
     /** Set if `timeouts.connect` is not the default. See `ServiceSettings`. */
     readonly limitsPoolWait?: boolean;
@@ -39,7 +39,7 @@ export function watchPlan({ namespace, subscribe, services }: DataPlaneSettings)
   };
 }
 
-/** `orders` or `shop/orders`. */
+/** Splits `shop/orders` into namespace and service. A bare `orders` gets the given namespace. */
 export function splitServiceName(text: string, namespace: string) {
   const slash = text.indexOf("/");
   if (slash === -1) return { namespace, service: text };
@@ -47,9 +47,8 @@ export function splitServiceName(text: string, namespace: string) {
 }
 
 /**
- * The configured settings of one service. Its own defaults are applied later.
- *
- * @param seed differs between agents: they use different endpoints when each uses only some
+ * Returns the configured settings of one service. The service's registered defaults are applied later.
+ * @param seed differs between agents, so that agents choose different endpoint subsets
  */
 export function settingsFor(config: DataPlaneConfig, key: ServiceKey, seed = 0): ServiceSettings {
   const { timeouts, retries, pool, locality, poolSharers = 1 } = config;

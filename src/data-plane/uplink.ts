@@ -2,7 +2,7 @@ import type { EndpointWatch, EndpointWatchOptions } from "../client/endpoint-wat
 import type { SharedLimits } from "./limits/shared-limits.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
-/** Where a data plane gets its services and sends its reports: a Watch, or the primary of an agent with workers. */
+/** A data plane's source of services and target for reports: a Watch stream, or a worker's primary process. */
 export type Uplink = Pick<
   EndpointWatch,
   | "state"
@@ -23,7 +23,7 @@ export interface UplinkOptions {
 
 export type WatchParts = Pick<EndpointWatchOptions, "services" | "requests" | "onLimits">;
 
-/** @param openWatch makes the data plane's Watch, for an uplink that needs it */
+/** @param openWatch creates the data plane's Watch stream, if the uplink needs one */
 export type OpenUplink = (
   options: UplinkOptions,
   openWatch: (parts: WatchParts) => EndpointWatch,

@@ -37,12 +37,12 @@ export class RequestRouting<Request extends RouteRequest> {
     this.decision = router.decide(called, rules, request, target, nowMs);
   }
 
-  /** The service that takes the request; `undefined` while it is not known. */
+  /** The service that the rules chose; `undefined` until its endpoints are known. */
   get service(): UpstreamService | undefined {
     return this.#router.serviceOf(this.decision.backend.service, this.#called);
   }
 
-  /** The request has passed the filters of the decision, which change this in it. */
+  /** Adds the changes that the rule's filters made to the request to the routing decision. */
   filtered(changes: MessageChanges | undefined): void {
     this.#ofFilters = changes;
     this.#take(this.decision);
@@ -54,7 +54,7 @@ export class RequestRouting<Request extends RouteRequest> {
   }
 
   /**
-   * Before a retry: stays with the backend while that has another endpoint, and treats it as empty otherwise.
+   * Prepares a retry. Keeps the backend if it has an untried endpoint, and otherwise routes as if it were empty.
    * @returns the service of the next attempt
    */
   again(service: UpstreamService, tried: readonly EndpointLoad[], nowMs: number): UpstreamService {
@@ -72,7 +72,7 @@ export class RequestRouting<Request extends RouteRequest> {
     return next?.service.choiceOf(next.decision.backend.subset).canServe(tried) === true;
   }
 
-  /** Tells the service which other service would take this request, so that it may eject all of its endpoints. Call it before a failure is recorded. */
+  /** Sets `service.fallback`, so that the service may eject all its endpoints. Call before recording a failure. */
   offerFallback(service: UpstreamService, nowMs: number): void {
     const next = this.#alternative([], nowMs, service);
     if (next === undefined || next.service === service) return;
@@ -96,14 +96,14 @@ export class RequestRouting<Request extends RouteRequest> {
       avoided,
     );
     const service = router.serviceOf(next.backend.service, called);
-    // The whole service includes versions that should get nothing; they do not get a retry that the others can take.
+    // Avoid the whole-service backend while a rule's backend is healthy: it includes versions that get no traffic.
     const isWorse = next.backend === next.rules.whole && this.#hasHealthy();
     const isResponse = (next.redirect ?? next.backend.status) !== undefined;
     if (service === undefined || isResponse || isWorse) return undefined;
     return hasSameFilters(this.decision, next) ? { decision: next, service } : undefined;
   }
 
-  /** Whether a session may stay at its endpoint: while that is in any backend of the rule, or its version's sessions drain. */
+  /** Whether a session may keep its endpoint: true if a backend of the rule contains it, or its sessions are draining. */
   keeps({ endpoint }: EndpointLoad, nowMs: number): boolean {
     const { backend: chosen, rule, rules } = this.decision;
     const own = [chosen, ...rule.split.backends].filter(
@@ -130,7 +130,7 @@ export class RequestRouting<Request extends RouteRequest> {
   }
 }
 
-/** Filters are not applied again, so a retry goes only where the request has passed all of them. */
+/** Filters do not run again on a retry, so the retry's rule must have the same filters as the first attempt's. */
 function hasSameFilters({ handling: first }: Decision, { handling: second }: Decision): boolean {
   const [passed = [], needed = []] = [first.filters, second.filters];
   return passed.length === needed.length && passed.every((use, i) => use === needed[i]);

@@ -6,31 +6,30 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 import { IDEMPOTENT, MAX_CONNECT_ATTEMPTS, NOT_PROCESSED } from "./failures.ts";
 import type { RequestRouting } from "./request-routing.ts";
 
-/** A request whose latest attempt has failed, or finds no free connection. */
+/** The state of a request whose latest attempt failed or found no free connection. */
 export interface RetrySituation {
   readonly exchange: Exchange;
   readonly service: UpstreamService;
   readonly routing: RequestRouting<Exchange> | undefined;
-  /** Includes the latest attempt. */
+  /** The number of attempts so far, including the latest. */
   readonly attempts: number;
   readonly tried: readonly EndpointLoad[];
-  /** Whether its upstream selects one instance. */
+  /** Whether the request's destination is one specific instance. */
   readonly isPinned: boolean;
   readonly attemptEndsAtMs: number;
   readonly deadlineAtMs: number;
 }
 
 /**
- * The method, the body, the deadline and the budget must allow a retry. A retry is withdrawn from the budget.
- *
- * @param end `responded` for a status that a rule retries, whatever the method
+ * Returns whether the method, body, deadline and retry budget allow a retry. If so, charges the budget.
+ * @param end `responded` for a status that a rule retries regardless of the method
  */
 export function takesRetry(situation: RetrySituation, end: AttemptEnd, nowMs: number): boolean {
   const { exchange, service, deadlineAtMs } = situation;
   if (!isSafeAfter(situation, end) || !exchange.canReplay || nowMs >= deadlineAtMs) return false;
   if (!hasAttempts(situation, end, nowMs)) return false;
-  // Unprocessed requests cost no budget, because their retries add no load: one dead instance of three would
-  // use it up.
+  // Retries of unprocessed requests add no load, so they cost no budget. Otherwise one dead instance out of three would
+  // exhaust the budget.
   if (!NOT_PROCESSED.has(end) && !service.retryBudget.tryWithdraw(nowMs)) {
     service.stats.retriesRefused += 1;
     return false;
@@ -39,7 +38,7 @@ export function takesRetry(situation: RetrySituation, end: AttemptEnd, nowMs: nu
   return true;
 }
 
-/** A request leaves the queue of its endpoint only for another candidate. A full primary works, so no backup takes its requests. */
+/** Whether a request keeps waiting for a connection. It moves only to an untried candidate, never to a backup. */
 export function staysInQueue(situation: RetrySituation, load: EndpointLoad): boolean {
   const { exchange, service, routing, attempts, tried, isPinned } = situation;
   if (service.settings.limitsPoolWait) return false;
@@ -57,7 +56,7 @@ function isSafeAfter(situation: RetrySituation, end: AttemptEnd): boolean {
   return isIdempotent || routing?.decision.handling.retries?.on?.includes(504) === true;
 }
 
-/** An endpoint that cannot be connected uses up no attempt while others are left. Backups and the other backends of a Route count. */
+/** Connect failures do not use up attempts while untried endpoints remain, including backups and other backends. */
 function hasAttempts(situation: RetrySituation, end: AttemptEnd, nowMs: number): boolean {
   const { service, routing, attempts, tried, isPinned } = situation;
   const retryAttempts = retryAttemptsOf(situation);

@@ -17,7 +17,7 @@ import type { Backend } from "../../core/routing/split.ts";
 import { REDIRECTED } from "../telemetry/route-stats.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
-/** Finds the services that rules name. */
+/** Looks up the services that routing rules refer to. */
 export interface RoutedServices {
   /** @returns `undefined` until the service's endpoints are known. */
   lookup(namespace: string, service: string): UpstreamService | undefined;
@@ -27,21 +27,21 @@ export interface RoutedServices {
 export interface RouterOptions<Request> {
   readonly table: RoutedServices;
   readonly random: Random;
-  /** The service that this process calls others as; `""` when it is not known. */
+  /** Returns the service name under which this process makes calls, or `""` if unknown. */
   readonly caller: () => string;
   readonly stickyKey: RoutingFacts<Request>["stickyKey"];
   readonly appliesFilters?: RoutingFacts<Request>["appliesFilters"];
   readonly takesCookies?: RoutingFacts<Request>["takesCookies"];
 }
 
-/** A request that a program sends itself. */
+/** A request that a program sends directly, without a proxy. */
 export interface OwnRequest extends RouteRequest {
   readonly path: string;
-  /** Stands for every sticky key, if the program gives one. */
+  /** If set, overrides every sticky key. */
   readonly key?: string | undefined;
 }
 
-/** @param identity stands for the client's address, which a program does not have */
+/** Creates a router for a program's own requests. @param identity replaces the client address in sticky keys */
 export function ownRouter(
   options: Omit<RouterOptions<OwnRequest>, "stickyKey" | "appliesFilters">,
   identity: string,
@@ -55,7 +55,7 @@ export function ownRouter(
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-/** Decides by the rules of the services in a table, and by what this process knows of their endpoints. */
+/** Routes requests using the rules of the services in a table and this process's view of their endpoints. */
 export class Router<Request extends RouteRequest> implements RoutingFacts<Request> {
   readonly random: Random;
   readonly caller: () => string;
@@ -63,12 +63,12 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   readonly appliesFilters: RoutingFacts<Request>["appliesFilters"];
   readonly takesCookies: RoutingFacts<Request>["takesCookies"];
   readonly #table: RoutedServices;
-  /** Of the decision that is being made. */
+  /** The called service of the decision in progress. */
   #called: UpstreamService | undefined;
   #tried = NOTHING_TRIED;
   #avoided: UpstreamService | undefined;
   #nowMs = 0;
-  /** One request asks for its backend's service several times, so the parts of the latest key are kept. */
+  /** Caches the last parsed service key, because one request looks up its backend's service several times. */
   #latest = { key: "", namespace: "", service: "" };
 
   constructor(options: RouterOptions<Request>) {
@@ -82,8 +82,8 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
   }
 
   /**
-   * @param rules of `called`
-   * @param tried endpoints that failed this request: a backend that has no others counts as empty
+   * @param rules the rules of `called`
+   * @param tried endpoints that failed this request. A backend without other endpoints counts as empty.
    * @param avoided a service whose backends count as empty
    */
   decide(
@@ -102,14 +102,14 @@ export class Router<Request extends RouteRequest> implements RoutingFacts<Reques
     return decide(rules, request, target, this);
   }
 
-  /** The part of a mirror that gets the copy of a request. */
+  /** Selects the mirror backend that receives the copy of a request. */
   mirrorOf(mirror: Backend, request: Request): Backend {
     this.#tried = NOTHING_TRIED;
     this.#avoided = undefined;
     return mirrorBackend(mirror, request, this);
   }
 
-  /** @returns `undefined` for a service that is not known yet, and is watched from now on */
+  /** Looks up a service. If the service is not known yet, subscribes to it and returns `undefined`. */
   serviceOf(key: ServiceKey, called?: UpstreamService): UpstreamService | undefined {
     if (key === called?.key) return called;
     if (key !== this.#latest.key) this.#latest = { key, ...splitServiceKey(key) };

@@ -2,7 +2,7 @@ import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
 import type { Decision } from "../../core/routing/decide.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 
-/** The response of a rule that sends its request to no instance. */
+/** Returns the redirect or fixed response of a rule, or `undefined` if the rule forwards the request. */
 export function responseOf({
   redirect,
   backend,
@@ -22,7 +22,7 @@ export function responseOf({
   return { status, reason: "NR", message, headers: [], grpcCode, by: `rule:${rule.name}` };
 }
 
-/** Whether no rule of the service that was called takes the request. */
+/** Whether no rule of the called service matches the request. */
 export function isUnmatched({ earlier, rule, rules, backend }: Decision): boolean {
   if (earlier !== undefined) return isUnmatched(earlier);
   return rule === rules.fallback && backend.status === undefined;

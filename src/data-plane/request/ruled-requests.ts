@@ -22,22 +22,22 @@ export interface CalledRequest {
   readonly exchange: Exchange;
   readonly route: RouteMatch;
   readonly called: UpstreamService;
-  /** By a limit of that service. */
+  /** The response to send if a limit of the called service rejected the request. */
   readonly refusal: OwnResponse | undefined;
 }
 
-/** What all requests of a process share. */
+/** State shared by all requests of a process. */
 export interface RuledContext {
   readonly clock: Clock;
   readonly trustedProxies: TrustedProxies;
   readonly origins: Origins;
-  /** Fails the request unless the service becomes known in time. */
+  /** Waits for a service's endpoints and calls `start`. Fails the request on timeout. */
   wait(request: ProxiedRequest, named: NamedService, start: () => void): void;
-  /** Why a service can have no further request in flight; `undefined` when it can. */
+  /** Returns an error message if the service has reached its in-flight limit, otherwise `undefined`. */
   whyFull(service: UpstreamService): string | undefined;
 }
 
-/** Takes a request through the rules of its service: their choice, their filters, and the limits of their backend. */
+/** Applies a service's rules to a request: selects a backend, runs the filters and checks the backend's limits. */
 export class RuledRequests {
   readonly #context: RuledContext;
   readonly #router: Router<Exchange>;
@@ -66,7 +66,7 @@ export class RuledRequests {
     const isRefused = refusal !== undefined || (request.isPublic && isUnmatched(decision));
     if (!isRefused) request.routed(routing);
     if (!isRefused && routing.service === undefined) {
-      // It may have rules of its own, so the decision is made again.
+      // The backend's service may have its own rules, so route again once that service is known.
       const again = (): void => this.start(asked, this.#context.clock.nowMs());
       this.#context.wait(request, splitServiceKey(decision.backend.service), again);
     } else if (target && decision.handling.filters && this.#router.appliesFilters?.(exchange))
@@ -122,7 +122,7 @@ export class RuledRequests {
     }
   }
 
-  /** Ends a request for which another service than the one called has no room or no rate left. */
+  /** Checks the in-flight and rate limits of a backend in another service. Rejects the request if one is exceeded. */
   #enters(
     { request, exchange }: CalledRequest,
     service: UpstreamService,
@@ -144,7 +144,7 @@ export class RuledRequests {
   }
 }
 
-/** For a request over a limit, or one at a public port that no rule takes. */
+/** Rejects a request that exceeds a limit, or that arrived on a public port and matches no rule. */
 function refuse({ request, refusal }: CalledRequest): void {
   if (refusal === undefined) request.fail(404, "NR", "");
   else request.respond(refusal);

@@ -4,29 +4,29 @@ import { serviceCookie } from "../../core/routing/session-cookie.ts";
 import type { Exchange } from "../../ports/exchange.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
-/** A keyed hash in characters that cookies and headers may hold. The same on every agent with the same key. */
+/** Computes a keyed hash that is safe in cookies and headers. Agents with the same key get the same result. */
 export type Signer = (text: string) => string;
 
-/** What a signer makes. Nothing else of a request is copied into a response. */
+/** The format of a session token. Only request values in this format are copied into a response. */
 const TOKEN = /^[\w-]{16}$/;
 
-/** The cookie that keeps such a token when the shared cookie is overwritten. */
+/** The name of the backup cookie that keeps a token when the shared cookie is overwritten. */
 const displaced = (name: string): string => `${name}.previous`;
 
-/** The tokens of a service's endpoints, both ways. */
+/** A two-way mapping between a service's endpoint ids and their session tokens. */
 interface Tokens {
   readonly byId: Map<string, string>;
   readonly ids: Map<string, string>;
-  /** The service's candidates when all tokens were known: a new array after each change. */
+  /** The candidates array for which all tokens were computed. The service replaces the array on every change. */
   knownAsOf: readonly EndpointLoad[] | undefined;
 }
 
 /**
- * Keeps clients at the endpoint that answered them first. The client brings a token back that only agents can make, and that
- * says nothing about the endpoint. It names the instance, not the process, so that a restart does not move its clients.
+ * Session affinity: keeps each client on the endpoint that first served it. The client sends back an opaque token that
+ * only agents can create. The token identifies the instance, not the process, so sessions survive a restart.
  *
- * With `cookie:home` the token is in two cookies: `home`, the only one that older agents read and write, and one with the
- * service's name, which other services behind the same host do not overwrite.
+ * With `cookie:home` the token is stored in two cookies: `home`, the only one that older agents use, and a per-service
+ * cookie, which other services behind the same host do not overwrite.
  */
 export class Sessions {
   readonly #sign: Signer;
@@ -36,14 +36,14 @@ export class Sessions {
     this.#sign = sign;
   }
 
-  /** @returns the endpoint of the client's session; `undefined` for a new client, a false token, and when the endpoint is gone. */
+  /** @returns the session's endpoint; `undefined` for a new client, an invalid token or an unavailable endpoint. */
   endpointOf(
     exchange: Exchange,
     service: UpstreamService,
     field: string,
   ): EndpointLoad | undefined {
     const shared = fieldOf(exchange, field);
-    // First, because an older agent that moves a session updates only this one.
+    // The shared cookie takes precedence, because an older agent that moves a session updates only that cookie.
     const load = this.#homeOf(service, shared);
     if (!field.startsWith("cookie:")) return load;
     const own = fieldOf(exchange, serviceCookie(field, service.key));
@@ -57,7 +57,7 @@ export class Sessions {
     return home;
   }
 
-  /** Gives the client the token of the endpoint that answers it. */
+  /** Adds the endpoint's session token to the response. */
   begin(exchange: Exchange, service: UpstreamService, field: string, load: EndpointLoad): void {
     const token = this.#tokenOf(service, load.endpoint.id);
     const [kind, name = ""] = field.split(":", 2);
@@ -75,7 +75,7 @@ export class Sessions {
     );
   }
 
-  /** Whether the shared cookie may hold another service's token from an older agent, which no other cookie has. */
+  /** Whether the shared cookie may hold the only copy of another service's token, set by an older agent. */
   #mayBeOnlyCopy(exchange: Exchange, service: UpstreamService, token: string): boolean {
     if (!TOKEN.test(token) || this.#tokensOf(service).ids.has(token)) return false;
     const cookies = exchange.header("cookie");
@@ -89,7 +89,7 @@ export class Sessions {
     return load !== undefined && service.takesSessions(load) ? load : undefined;
   }
 
-  /** A token that no client got from this agent: another agent made it, or none did. */
+  /** Finds the endpoint id for a token that is not cached: it was issued by another agent, or is forged. */
   #search(service: UpstreamService, token: string): string | undefined {
     const tokens = this.#tokensOf(service);
     if (tokens.knownAsOf === service.candidates) return undefined;

@@ -7,7 +7,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Exchange, RequestCopy } from "../../ports/exchange.ts";
 import type { Router } from "./router.ts";
 
-/** Copies in flight. More are dropped, so that a slow mirror holds at most 64 MB of bodies, and no client's slot. */
+/** The most mirrored requests in flight. A slow mirror thus holds at most 64 MB of bodies, and no client slots. */
 const MAX_COPIES = 1_000;
 
 const MARKED = {
@@ -20,7 +20,7 @@ const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
 const ignore = (): void => undefined;
 
-/** Sends copies of requests to a rule's mirror: once, and only to healthy instances of it. Their responses are dropped. */
+/** Mirrors requests to healthy instances of a rule's mirror backend, without retries, and discards the responses. */
 export class ShadowCopies {
   readonly #router: Router<Exchange>;
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class ShadowCopies {
     this.#clock = clock;
   }
 
-  /** Call it before the request's first attempt. */
+  /** Mirrors the request if the rule samples it. Call before the request's first attempt. */
   offer(exchange: Exchange, decision: Decision): void {
     const { mirror } = decision.handling;
     if (mirror === undefined || this.#router.random() >= mirror.share) return;

@@ -40,7 +40,7 @@ test.each([
   { where: "in a pod", host: "wiki.shop.svc", isService: false },
   { where: "in a pod", host: "example.com", isService: false },
   { where: "in a pod", host: "web-0.web.edge.svc", isService: false },
-])("$where, $host is a service: $isService", async ({ where, host, isService }) => {
+])("$where, the undeclared host $host is treated as a mesh service: $isService", async ({ where, host, isService }) => {
   const { names, warnings } = namesOf(where === "in a pod", ["web.edge.svc"], SERVICES);
   expect([await names.isService(host), warnings]).toEqual([isService, []]);
 });
@@ -65,7 +65,7 @@ test.each([
   },
 );
 
-test("a service's name that is also a host stays that host, and the log names the flag once", async () => {
+test("a service name that also resolves in DNS bypasses the mesh, with one warning that suggests --upstream", async () => {
   const { names, clock, warnings } = namesOf(false, ["orders"], SERVICES);
   expect(await names.isService("orders:9100")).toBe(false);
   clock.advance(5_000);
@@ -74,7 +74,7 @@ test("a service's name that is also a host stays that host, and the log names th
   expect(warnings).toEqual([expect.stringContaining("--upstream orders:9100")]);
 });
 
-test("without a control plane a pod keeps what it knew, and says what goes around the mesh", async () => {
+test("without a control plane, a pod keeps its earlier name decisions and warns about calls that bypass the mesh", async () => {
   const services = new Map<string, boolean | undefined>(SERVICES);
   const { names, clock, warnings } = namesOf(true, [], services);
   await names.isService("orders");

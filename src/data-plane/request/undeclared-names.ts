@@ -8,10 +8,10 @@ import type { NameResolver } from "../../ports/name-resolver.ts";
 import type { ServiceTable } from "../upstream/service-table.ts";
 import type { UpstreamService } from "../upstream/upstream-service.ts";
 
-/** Clients choose the keys. */
+/** Bounds the cache of decisions, because clients choose the host names. */
 const MAX_NAMES = 1_000;
 
-/** An older decision is still used while the next one is made. */
+/** The age at which a cached decision is refreshed. The stale decision is used during the refresh. */
 const REVIEW_AFTER_MS = 2_000;
 
 export interface UndeclaredNamesOptions {
@@ -20,9 +20,9 @@ export interface UndeclaredNamesOptions {
   readonly resolver: NameResolver;
   readonly namespace: string;
   readonly isInPod: boolean;
-  /** Resolves with `undefined` when no control plane says so in time. */
+  /** Checks whether a service exists. Resolves with `undefined` if the control plane does not respond in time. */
   readonly exists: (named: NamedService) => Promise<boolean | undefined>;
-  /** What this agent knows of a service now. */
+  /** Returns this agent's cached state of a service. */
   readonly known: (named: NamedService) => Pick<UpstreamService, "rules" | "loads"> | undefined;
 }
 
@@ -47,8 +47,9 @@ interface Decision {
 }
 
 /**
- * Decides whether a name that a program asks its proxy for, and that is no declared upstream, means a service of the mesh.
- * In a pod, a Service's DNS names do, unless it has turned to pods outside the mesh. On a machine a short name does unless it resolves, since that host may have other ports.
+ * Decides whether a proxied host name that is not a declared upstream refers to a mesh service. In a pod, a Service's
+ * DNS names do, unless the Service selects only pods outside the mesh. On a machine, a short name does unless it
+ * resolves in DNS, since that host may have other ports.
  */
 export class UndeclaredNames {
   readonly #options: UndeclaredNamesOptions;
@@ -58,7 +59,7 @@ export class UndeclaredNames {
     this.#options = options;
   }
 
-  /** @returns for the first request to a name, a promise that never rejects */
+  /** @returns a cached result, or a promise that never rejects on the first request for a name */
   isService(host: string): boolean | Promise<boolean> {
     const { clock, namespace, isInPod } = this.#options;
     const name = hostName(host);
@@ -78,7 +79,7 @@ export class UndeclaredNames {
     return named !== undefined && this.#isVacated(named);
   }
 
-  /** Asked for each request, so that none goes around the mesh once an instance is there. */
+  /** Whether a Service has no mesh pods left. Not cached, so requests use the mesh as soon as an instance appears. */
   #isVacated(named: NamedService): boolean {
     const service = this.#options.isInPod ? this.#options.known(named) : undefined;
     if (service === undefined || service.rules !== undefined) return false;

@@ -33,12 +33,12 @@ test.each([
   { mode: "errors", status: 404, reason: "NR", wants: true },
   { mode: "errors", status: 0, reason: "DC", wants: true },
   { mode: "all", status: 200, reason: undefined, wants: true },
-] as const)("$mode wants $status with $reason: $wants", ({ mode, status, reason, wants }) => {
+] as const)("access log mode $mode records status $status with flag $reason: $wants", ({ mode, status, reason, wants }) => {
   const log = new AccessLog({ debug() {}, info() {}, warn() {}, error() {} }, mode);
   expect(log.wants(status, reason)).toBe(wants);
 });
 
-test("queries are not logged, because they may contain secrets", () => {
+test("the access log omits query strings, because they may contain secrets", () => {
   expect(JSON.stringify(logOf(RECORD))).not.toContain("secret");
   expect(logOf(RECORD)).toEqual([expect.objectContaining({ path: "/a", ms: 1.235, flags: "" })]);
 });
@@ -47,7 +47,7 @@ test.each([
   { attempts: 1, reason: "UF", flags: "UF" },
   { attempts: 2, reason: undefined, flags: "RX" },
   { attempts: 3, reason: "UR", flags: "UR,RX" },
-] as const)("$attempts attempts and $reason are flagged $flags", ({ flags, ...end }) => {
+] as const)("a request with $attempts attempts and reason $reason is logged with the flags $flags", ({ flags, ...end }) => {
   expect(logOf({ ...RECORD, ...end })).toEqual([expect.objectContaining({ flags })]);
 });
 

@@ -12,7 +12,7 @@ export type Tap = Pick<RequestTap, "isOpen" | "record">;
 
 export type AccessLogMode = (typeof ACCESS_LOG_MODES)[number];
 
-/** Writes one line per request, and shows requests to programs that tap them. */
+/** Writes one log line per request, and passes requests to the live request tap. */
 export class AccessLog {
   readonly #log: Log;
   mode: AccessLogMode;
@@ -22,7 +22,7 @@ export class AccessLog {
   readonly #tap: Tap | undefined;
 
   /**
-   * @param mode off by default: a line costs more than the rest of a request
+   * @param mode off by default, because logging a line costs more than proxying the request
    * @param tap default: requests cannot be tapped
    */
   constructor(log: Log, mode: AccessLogMode = "off", tap?: Tap) {
@@ -31,7 +31,7 @@ export class AccessLog {
     this.#tap = tap;
   }
 
-  /** Whether a request that ended like this is recorded. Ask before building the record. */
+  /** Whether a request with this status and flag would be recorded. Check before building the record. */
   wants(status: number, reason: ReasonFlag | undefined): boolean {
     return this.#tap?.isOpen === true || this.#logs(status, reason);
   }
@@ -41,7 +41,7 @@ export class AccessLog {
     if (this.#logs(entry.status, entry.reason)) this.#write(entry);
   }
 
-  /** Its head is invalid or too large, so nothing of it is shown. */
+  /** Records a request whose head is invalid or too large. The log line has no method, host or path. */
   rejected({ status, reason, clientAddress, caller }: RejectedRequest, isInbound: boolean): void {
     this.rejectedCount += 1;
     if (!this.#logs(status, reason)) return;

@@ -4,47 +4,47 @@ import { grpcStatusName } from "../../core/resilience/grpc-status.ts";
 import { outcomeOfStatus } from "../../core/resilience/outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
-/** How a request ended. */
+/** The access log entry of a finished request. */
 export interface AccessRecord {
-  /** Whether it came from another machine, for an instance of this one. */
+  /** Whether the request came from another machine to a local instance. */
   readonly isInbound: boolean;
   readonly method: string;
   readonly host: string;
-  /** Shown without its query: queries hold secrets. */
+  /** Displayed without the query string, which may contain secrets. */
   readonly path: string;
   /** `undefined` when no route matched. */
   readonly service: ServiceKey | undefined;
   /** The last endpoint's id; `undefined` when none was picked. */
   readonly endpoint: string | undefined;
-  /** Of the client's response; 0 when the client left before it. */
+  /** The status sent to the client; 0 if the client disconnected first. */
   readonly status: number;
   readonly bytes: number;
   readonly durationMs: number;
   readonly attempts: number;
-  /** Why no response was relayed; `undefined` when one was. */
+  /** Why no response was relayed; `undefined` if a response was relayed. */
   readonly reason: ReasonFlag | undefined;
-  /** The client's header; `""` without one. */
+  /** The client's `traceparent` header; `""` if absent. */
   readonly traceparent: string;
-  /** Behind trusted proxies, the address that they passed on. */
+  /** The client's address, taken from X-Forwarded-For behind trusted proxies. */
   readonly clientAddress?: string | undefined;
-  /** Its verified SPIFFE ID for an inbound request; else the service that this process calls as. */
+  /** The caller's verified SPIFFE ID for an inbound request; otherwise this process's service name. */
   readonly caller?: string | undefined;
-  /** Of a Route. */
+  /** The name of the matching Route rule. */
   readonly rule?: string | undefined;
-  /** The name of a call's status. */
+  /** The name of the gRPC status code. */
   readonly grpcCode?: string | undefined;
   readonly operation?: string | undefined;
   readonly outcome?: RequestOutcome | undefined;
   readonly refusedBy?: string | undefined;
   readonly userAgent?: string | undefined;
-  /** That of the rule's filter, or else the client's `x-request-id`. */
+  /** The id that the rule's filter assigned, or else the client's `x-request-id`. */
   readonly requestId?: string | undefined;
 }
 
-/** Of a header that a client chose. */
+/** Client-supplied header values are truncated to this length. */
 const MAX_HEADER_LENGTH = 256;
 
-/** The fields of a record that come from the request itself, and from its result. */
+/** Returns the access record fields that come from the request and its result. */
 export function recordedOf(exchange: Exchange, { outcome, cause }: RequestResult) {
   const { method, host, path, bytesRelayed: bytes, traffic, grpcStatus } = exchange;
   const header = (name: string) => exchange.header(name).slice(0, MAX_HEADER_LENGTH) || undefined;
@@ -62,7 +62,7 @@ export function recordedOf(exchange: Exchange, { outcome, cause }: RequestResult
 /** Added to the flags of a request that was tried more than once. */
 const RETRIED = "RX";
 
-/** Separated by commas; `""` without any. */
+/** Returns a record's flags, separated by commas, or `""` if there are none. */
 export function flagsOf({ reason, attempts }: AccessRecord): string {
   const flags = reason === undefined ? [] : [reason as string];
   if (attempts > 1) flags.push(RETRIED);

@@ -5,11 +5,11 @@ import type { UpstreamService } from "../upstream/upstream-service.ts";
 export interface EndedRequest {
   /** The service that the caller named. */
   readonly called: UpstreamService;
-  /** The service that its rules chose, if they chose one. */
+  /** The service that the routing rules chose, if any. */
   readonly chosen: UpstreamService | undefined;
   readonly decision: Decision | undefined;
   readonly operation: string;
-  /** Of the last attempt; `""` without one. */
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
   readonly endpointId: string;
   readonly result: RequestResult;
   readonly latencyMs: number;
@@ -19,7 +19,7 @@ export interface EndedRequest {
 export function countRequest(request: EndedRequest): void {
   const { called, chosen = called, decision, result, latencyMs } = request;
   chosen.stats.requests.add(request.operation, request.endpointId, result, latencyMs);
-  // Otherwise a service that passes requests on would show only those that it refuses.
+  // Also count for the called service, or a service that only forwards would show only its refused requests.
   if (decision !== undefined && chosen !== called)
     called.stats.requests.add(firstRuleOf(decision), "", result, latencyMs);
 }

@@ -10,7 +10,7 @@ export class InvalidResponses {
     this.#log = log;
   }
 
-  /** Writes one line per service and minute. */
+  /** Logs the problem, at most once per minute for each service. */
   report(service: string, endpoint: string, problem: string, nowMs: number): void {
     if (!this.#reported.isDue(service, nowMs)) return;
     this.#log?.warn(

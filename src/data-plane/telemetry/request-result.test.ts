@@ -17,7 +17,7 @@ test.each([
   [{ halfClosedForMs: 4_000 }, 200, undefined, "abandoned "],
   [{ halfClosedForMs: 4_000 }, 504, "UT", "abandoned "],
   [{ halfClosedForMs: 4_990 }, 200, undefined, "success "],
-] as const)("%j with %i and %s after 5 s is %s", (more, status, reason, result) => {
+] as const)("the result of exchange %j with status %i and flag %s after 5 s is %s", (more, status, reason, result) => {
   const exchange = { traffic: "http", bytesRelayed: 0, ...more } as Exchange;
   const { outcome, cause } = resultOf(exchange, status, reason, 5_000);
   expect(`${outcome} ${cause}`).toBe(result);

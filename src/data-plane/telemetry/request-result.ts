@@ -9,10 +9,10 @@ import { CLIENT_CLOSED_REQUEST } from "../../core/resilience/grpc-status.ts";
 import { resultOfCall, resultOfStatus } from "../../core/resilience/outcome.ts";
 import type { Exchange, ReasonFlag } from "../../ports/exchange.ts";
 
-/** A client that closes its side because it has nothing more to send does so with its request. */
+/** A client that half-closes only because it has finished sending does so within this time of its request. */
 const MAX_HALF_CLOSE_MS = 400;
 
-/** A client's deadline runs while it connects, so it cancels well before the timeout that it sent has passed here. */
+/** A cancel after this share of the timeout counts as a timeout, because the client's deadline includes connecting. */
 const DEADLINE_SHARE = 0.8;
 
 const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
@@ -26,8 +26,8 @@ const NO_RESPONSE: { readonly [Reason in ReasonFlag]?: string } = {
 };
 
 /**
- * The outcome of a request that no rule or limit refused.
- * @param status that the client got; 0 without one. @param reason why no whole response was relayed
+ * Classifies a request that no rule or limit refused.
+ * @param status sent to the client, or 0. @param reason why no complete response was relayed
  */
 export function resultOf(
   exchange: Exchange,
@@ -35,7 +35,7 @@ export function resultOf(
   reason: ReasonFlag | undefined,
   durationMs: number,
 ): RequestResult {
-  // Many servers go on with such a request, and its late response or timeout reaches no caller.
+  // A late half-close means that the client left. Many servers continue, but no caller receives the result.
   if (durationMs - (exchange.halfClosedForMs ?? durationMs) > MAX_HALF_CLOSE_MS) return ABANDONED;
   if (reason === undefined) return resultOfResponse(exchange, status);
   if (reason === "DC") return resultOfLeaving(exchange, status, durationMs);
@@ -49,7 +49,7 @@ function resultOfResponse(exchange: Exchange, status: number): RequestResult {
   const code = exchange.traffic === "grpc" ? exchange.grpcStatus : ofWeb;
   const result = code === undefined ? resultOfStatus(status) : resultOfCall(code);
   if (result !== ABANDONED) return result;
-  // The service said so, and its caller was there to read it.
+  // The service itself returned "cancelled" to a caller that was still connected.
   return { outcome: "client_error", cause: code === undefined ? String(status) : "CANCELLED" };
 }
 
@@ -58,6 +58,6 @@ function resultOfLeaving(exchange: Exchange, status: number, durationMs: number)
   // gRPC clients cancel at their deadline.
   if (durationMs >= DEADLINE_SHARE * timeoutMs) return TIMED_OUT;
   if (bytesRelayed === 0 || hasLength === true) return ABANDONED;
-  // That is how a caller ends a stream of events.
+  // Disconnecting is the normal way for a caller to end an event stream.
   return traffic === "grpc" || status === CLIENT_CLOSED_REQUEST ? SUCCESS : resultOfStatus(status);
 }

@@ -22,7 +22,7 @@ beforeEach(() => {
   log = new AccessLog({ debug: keep, info: keep, warn: keep, error: keep }, "errors", tap);
 });
 
-/** As the request path does. */
+/** Records a request in the same way as the request path. */
 function passes(status = 200, more: Partial<AccessRecord> = {}): void {
   if (!log.wants(status, more.reason)) return;
   log.record({
@@ -42,7 +42,7 @@ function passes(status = 200, more: Partial<AccessRecord> = {}): void {
   });
 }
 
-test("shows what passes between two looks, without queries", () => {
+test("a tap returns the requests since the previous poll, without query strings", () => {
   passes();
   const first = tap.poll(ALL, undefined);
   expect(first).toEqual({ sequence: 0, leftOut: 0, requests: [] });
@@ -60,7 +60,7 @@ test("shows what passes between two looks, without queries", () => {
   expect(tap.poll(ALL, second.sequence).requests).toEqual([]);
 });
 
-test("many requests do not push out the failed ones, and are counted", () => {
+test("a tap keeps failed requests when successful ones overflow, and counts the omitted requests", () => {
   tap.poll(ALL, undefined);
   passes(500);
   for (let i = 0; i < 1_000; i++) passes();
@@ -70,7 +70,7 @@ test("many requests do not push out the failed ones, and are counted", () => {
   expect(leftOut).toBe(900);
 });
 
-test("several programs look at one service, each from where it was", () => {
+test("several clients can tap one service, each from its own sequence number", () => {
   tap.poll(ALL, undefined);
   tap.poll(FAILED, undefined);
   passes();
@@ -82,7 +82,7 @@ test("several programs look at one service, each from where it was", () => {
   expect(tap.poll(FAILED, 0)).toMatchObject({ sequence: 1, requests: [{ status: 500 }] });
 });
 
-test("nothing is recorded once no program looks, and the log stays as it is set", () => {
+test("a tap stops recording when no client polls, and does not affect the access log", () => {
   tap.poll(ALL, undefined);
   passes();
   passes(500);
@@ -91,11 +91,11 @@ test("nothing is recorded once no program looks, and the log stays as it is set"
   passes();
   expect(tap.isOpen).toBe(false);
   expect(log.wants(200, undefined)).toBe(false);
-  // A program that was suspended goes on where the agent begins anew.
+  // A client that resumes after the tap expired continues from sequence 0.
   expect(tap.poll(ALL, 2)).toEqual({ sequence: 0, leftOut: 0, requests: [] });
 });
 
-test("too many services at once are refused", () => {
+test("a tap on more than 20 services at once is rejected", () => {
   const poll = (i: number) => tap.poll({ ...ALL, service: serviceKey("n", `s${i}`) }, undefined);
   for (let i = 0; i < 20; i++) poll(i);
   expect(() => poll(20)).toThrow("end another tap first");
@@ -104,7 +104,7 @@ test("too many services at once are refused", () => {
   poll(20);
 });
 
-test("a refusal by another agent counts as failed and names its cause, unlike the service's own 403", () => {
+test("a tap reports another agent's refusal as failed with its cause, unlike the service's own 403", () => {
   const { sequence } = tap.poll(FAILED, undefined);
   passes(403, { outcome: "client_error" });
   passes(403, { outcome: "refused", refusedBy: "access", grpcCode: "PERMISSION_DENIED" });

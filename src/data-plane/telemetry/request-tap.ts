@@ -11,25 +11,25 @@ import {
 import type { Clock } from "../../ports/clock.ts";
 import { type AccessRecord, flagsOf, hasFailed } from "./access-record.ts";
 
-/** Failed requests, and as many others, that are kept between two looks: more than a person reads in that time. */
+/** The buffer size for failed requests, and for other requests. A person reads fewer between two polls. */
 const MAX_KEPT = 100;
 
-/** Longer paths are cut off, so that an answer stays below half a megabyte. */
+/** Longer paths are truncated, so that a poll response stays below half a megabyte. */
 const MAX_PATH_LENGTH = 2_000;
 
-/** Each costs a comparison a request. */
+/** The most active tap filters. Each filter costs one comparison per request. */
 const MAX_WATCHED = 20;
 
-/** Which requests a program wants to see. */
+/** Selects the requests that a tap client receives. */
 export interface TapFilter {
   readonly service: ServiceKey;
   readonly onlyFailed: boolean;
 }
 
-/** Keeps the last requests for programs that look at them repeatedly. While none does, nothing is recorded. */
+/** Buffers recent requests for clients that poll for them. Records nothing while no client is polling. */
 export class RequestTap {
   readonly #clock: Clock;
-  /** By filter: programs that want the same share it. */
+  /** One buffer per filter. Clients with the same filter share a buffer. */
   readonly #watched = new Map<string, WatchedRequests>();
 
   constructor(clock: Clock) {
@@ -43,7 +43,7 @@ export class RequestTap {
 
   record(entry: AccessRecord): void {
     this.#forgetSilent();
-    // Another agent's refusal comes as a plain 403 or 429.
+    // Check the outcome too, because another agent's refusal arrives as a plain 403 or 429.
     const isFailed =
       entry.outcome !== "success" &&
       (hasFailed(entry.status, entry.reason) || !isAnswered(entry.outcome ?? "success"));
@@ -54,7 +54,7 @@ export class RequestTap {
   }
 
   /**
-   * @param after `sequence` of the last poll; from now on when left out
+   * @param after the `sequence` of the previous poll; if omitted, starts at the current position
    * @throws MeshError LIMIT_REACHED
    */
   poll({ service, onlyFailed }: TapFilter, after: number | undefined): TappedRequests {
@@ -78,7 +78,7 @@ export class RequestTap {
   }
 }
 
-/** Numbers requests, and keeps the last ones. Failed ones have a place of their own, so that others do not push them out. */
+/** A buffer of recent, numbered requests. Failed requests are stored separately, so successes cannot evict them. */
 class WatchedRequests implements TapFilter {
   readonly service: ServiceKey;
   readonly onlyFailed: boolean;
@@ -100,7 +100,7 @@ class WatchedRequests implements TapFilter {
   }
 
   since(after = this.#count): TappedRequests {
-    // An agent that was restarted meanwhile counts from 0.
+    // After an agent restart, sequence numbers start from 0 again.
     const seen = after > this.#count ? 0 : after;
     const found = [...this.#failed, ...this.#others]
       .filter(({ number }) => number > seen)

@@ -35,7 +35,7 @@ const EXCHANGE: Exchange = {
   limitBody: () => true,
 };
 
-/** Ids count up: the first span has the id `1`. */
+/** Creates a tracer with sequential span ids, starting at `1`. */
 function aTracing(rate = 0, random = 0.5) {
   const spans: FinishedSpan[] = [];
   let last = 0;
@@ -73,7 +73,7 @@ interface Ended {
   readonly kind: "client" | "server";
 }
 
-test("a request with one attempt is one span, whose id the endpoint gets", () => {
+test("a request with one attempt produces one span, whose id is sent to the endpoint", () => {
   const { spans, tracing } = aTracing();
   const trace = tracing.begin(EXCHANGE, "client", 10);
   if (trace !== undefined) trace.service = "default/orders";
@@ -98,7 +98,7 @@ test("a request with one attempt is one span, whose id the endpoint gets", () =>
   });
 });
 
-test("after a retry the first attempt keeps its id, below a new span for the request", () => {
+test("after a retry, the first attempt keeps its span id and becomes a child of a new request span", () => {
   const { spans, tracing } = aTracing();
   const trace = tracing.begin(EXCHANGE, "client", 10);
   trace?.attemptBegan("o-1", TARGET, 10);
@@ -129,7 +129,7 @@ test("after a retry the first attempt keeps its id, below a new span for the req
   ]);
 });
 
-test("a request without an endpoint is a span, too", () => {
+test("a request that reaches no endpoint still produces a span", () => {
   const { spans, tracing } = aTracing();
   tracing.begin(EXCHANGE, "client", 0)?.ended(404, "NR", 0);
   expect(spans).toMatchObject([
@@ -143,13 +143,13 @@ test.each<Partial<Ended> & { error: string | undefined }>([
   { status: 500, kind: "server", error: "500" },
   { end: "client-gone", status: 0, error: undefined },
   { end: "connect-failed", status: 0, error: "connect-failed" },
-])("$kind with $end and status $status is the error $error", ({ error, ...ended }) => {
+])("a $kind span that ends with $end and status $status has the error type $error", ({ error, ...ended }) => {
   const span = spanOf({}, ended);
   expect(span?.attributes["error.type"]).toBe(error);
   expect(span?.isError).toBe(error !== undefined);
 });
 
-test("a method of the client's own is no new name", () => {
+test("a non-standard HTTP method is recorded as _OTHER in a span named HTTP", () => {
   const span = spanOf({ method: "PURGE" });
   expect(span).toMatchObject({
     name: "HTTP",
@@ -162,7 +162,7 @@ test.each([
   { grpcStatus: 5, kind: "client", code: "NOT_FOUND", error: "NOT_FOUND" },
   { grpcStatus: 5, kind: "server", code: "NOT_FOUND", error: undefined },
   { grpcStatus: 14, kind: "server", code: "UNAVAILABLE", error: "UNAVAILABLE" },
-] as const)("a $kind's call that ends with $code", ({ grpcStatus, kind, code, error }) => {
+] as const)("the $kind span of a gRPC call records the status $code and the matching error type", ({ grpcStatus, kind, code, error }) => {
   const call = { traffic: "grpc", method: "POST", path: "/shop.Orders/Get", grpcStatus } as const;
   const span = spanOf(call, { kind });
   expect(span?.name).toBe("shop.Orders/Get");
@@ -178,14 +178,14 @@ test.each([
   { what: "not sampled", traceparent: `00-${TRACE}-${CALLER}-00` },
   { what: "invalid", traceparent: "nonsense" },
   { what: "of a connection, which has no headers", traceparent: undefined },
-])("a request that is $what is not traced, whatever the rate", ({ traceparent }) => {
+])("a request whose traceparent is $what is not traced at any sampling rate", ({ traceparent }) => {
   const { tracing } = aTracing(1);
   const { traceparent: _, ...without } = EXCHANGE;
   const exchange = traceparent === undefined ? without : { ...without, traceparent };
   expect(tracing.begin(exchange, "client", 0)).toBeUndefined();
 });
 
-test("the rate decides how many requests without a caller's trace begin one", () => {
+test("the sampling rate decides which requests without a traceparent start a trace", () => {
   const exchange = { ...EXCHANGE, traceparent: "" };
   expect(aTracing(0, 0).tracing.begin(exchange, "client", 0)).toBeUndefined();
   expect(aTracing(0.1, 0.1).tracing.begin(exchange, "client", 0)).toBeUndefined();

@@ -18,7 +18,7 @@ export interface TracingOptions {
   readonly rate: number;
 }
 
-/** Decides which requests are traced: those whose callers record them. */
+/** Decides which requests are traced: those that the caller samples, and a share of those without a trace. */
 export class Tracing {
   readonly writer: SpanWriter;
   readonly clock: Clock;
@@ -32,7 +32,7 @@ export class Tracing {
     this.#rate = rate;
   }
 
-  /** @returns `undefined` for a request whose trace nothing records, and whose headers stay as they are. */
+  /** @returns `undefined` if the request is not sampled. Its headers then stay unchanged. */
   begin(exchange: Exchange, kind: FinishedSpan["kind"], nowMs: number): RequestTrace | undefined {
     const { traceparent } = exchange;
     if (traceparent === undefined) return undefined;
@@ -46,7 +46,7 @@ export class Tracing {
   }
 }
 
-/** What request paths need of `Tracing`. */
+/** The part of `Tracing` that request paths use. */
 export type Tracer = Pick<Tracing, "begin">;
 
 interface Parent {
@@ -75,24 +75,24 @@ type Span = Omit<SpanFacts, "kind" | "exchange" | "service"> & {
 };
 
 /**
- * The spans of one request. With a single attempt it has one span, whose id the endpoint gets. Only a retry shows that the first
- * attempt needs a span of its own: it then keeps that id, and the request gets another one.
+ * The spans of one request. A single attempt produces one span, whose id is sent to the endpoint. On a retry, the first
+ * attempt keeps that id and the request gets a new parent span.
  */
 export class RequestTrace {
-  /** The header for the endpoint of the current attempt. */
+  /** The `traceparent` header to send with the current attempt. */
   traceparent = "";
-  /** `default/orders`; `undefined` for none. */
+  /** The service key, such as `default/orders`, if known. */
   service: string | undefined;
   readonly #tracing: Tracing;
   readonly #exchange: Exchange;
   readonly #kind: FinishedSpan["kind"];
   readonly #parent: Parent;
   readonly #startedAtMs: number;
-  /** Read once, so that the spans of a request fit into each other when the clock is set. */
+  /** Read once, so that a request's spans nest correctly even if the system clock is adjusted. */
   readonly #wallOffsetMs: number;
-  /** Of the current attempt. */
+  /** The span id of the current attempt. */
   #spanId = "";
-  /** Of the request; `""` until a retry. */
+  /** The span id of the whole request; `""` until a retry. */
   #requestId = "";
   #attempt: TracedAttempt | undefined;
   #resendCount = 0;
@@ -114,7 +114,7 @@ export class RequestTrace {
     this.#nextSpan();
   }
 
-  /** @param endpoint its id. */
+  /** @param endpoint the endpoint's id. */
   attemptBegan(endpoint: string, target: AttemptTarget, nowMs: number): void {
     if (this.#attempt !== undefined) {
       if (this.#requestId === "") this.#requestId = this.#tracing.writer.newSpanId();
@@ -142,7 +142,7 @@ export class RequestTrace {
     attempt.endedAtMs = nowMs;
   }
 
-  /** Writes the span of the request. @param status that the client got. */
+  /** Writes the request's span. @param status the status sent to the client. */
   ended(status: number, reason: ReasonFlag | undefined, nowMs: number): void {
     const attempt = this.#attempt;
     if (attempt !== undefined && this.#requestId !== "") this.#writeAttempt(attempt);

@@ -2,10 +2,10 @@ import type { AttemptOutcome } from "../../core/model/attempt-outcome.ts";
 import type { Rule, ServiceRules } from "../../core/routing/service-rules.ts";
 import type { RouteTraffic } from "../../core/telemetry/traffic-report.ts";
 
-/** The backend of requests that a rule answers with a redirect. */
+/** The backend name under which redirected requests are counted. */
 export const REDIRECTED = "redirect";
 
-/** The ended attempts of one rule at one backend. No histogram, because a service may have thousands of these. */
+/** Counts the finished attempts of one rule and backend. Has no histogram, because a service may have thousands. */
 export class RouteCounts implements RouteTraffic {
   readonly rule: string;
   readonly backend: string;
@@ -26,7 +26,7 @@ export class RouteCounts implements RouteTraffic {
     this.latencySumMs += latencyMs;
   }
 
-  /** What was added since the last call; `undefined` for nothing. */
+  /** Returns the increase since the last call, or `undefined` if there is none. */
   takeNew(): RouteTraffic | undefined {
     const { rule, backend, succeeded, failed, latencySumMs } = this;
     const told = this.#told;
@@ -42,7 +42,7 @@ export class RouteCounts implements RouteTraffic {
   }
 }
 
-/** The counters of one service's rules. They grow for as long as their rule and backend keep their names. */
+/** The counters of one service's rules. A counter resets when its rule or backend is renamed. */
 export class RouteStats {
   readonly #byRule = new Map<string, Map<string, RouteCounts>>();
 
@@ -58,7 +58,7 @@ export class RouteStats {
     return counts;
   }
 
-  /** Forgets the counters of rules and backends that are gone. */
+  /** Deletes the counters of rules and backends that are not in `rules`. */
   keepOnly(rules: ServiceRules | undefined): void {
     const all = rules === undefined ? [] : [rules.fallback, ...rules.rules];
     const byName = new Map(all.map((rule) => [rule.name, rule]));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { equalLoads } from "../../../test/support/proxy/loads.ts";
 import { ServiceStats } from "./service-stats.ts";
 
-test("cancelled attempts count, but not in the latency", () => {
+test("cancelled attempts are counted, but excluded from the latency statistics", () => {
   const stats = new ServiceStats();
   for (let i = 0; i < 4; i++) stats.begin();
   stats.end("success", 5);
@@ -14,7 +14,7 @@ test("cancelled attempts count, but not in the latency", () => {
   expect([stats.latency.reduce((a, b) => a + b), stats.latencySumMs]).toEqual([2, 12]);
 });
 
-test("counts each endpoint separately", () => {
+test("service statistics count each endpoint separately", () => {
   const stats = new ServiceStats();
   const [a, b] = equalLoads(2);
   if (a === undefined || b === undefined) throw new Error("two loads expected");

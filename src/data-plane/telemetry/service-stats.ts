@@ -6,11 +6,11 @@ import { ConnectionTracker } from "../../core/telemetry/connection-tracker.ts";
 import { RequestCounter } from "../../core/telemetry/request-counter.ts";
 import { RouteStats } from "./route-stats.ts";
 
-/** What happened to the attempts that went to one endpoint, or to any of a service. */
+/** Attempt counters for one endpoint or for a whole service. */
 export class AttemptStats extends AttemptCounter {
   /** Attempts begun. In flight is `begun - succeeded - failed - cancelled`. */
   begun = 0;
-  /** It is created for the first connection, because most services have none. */
+  /** Created on the first metered connection, because most services have none. */
   connections: ConnectionTracker | undefined;
 
   get inFlight(): number {
@@ -22,13 +22,13 @@ export class AttemptStats extends AttemptCounter {
   }
 }
 
-/** Counters of a service as this agent sees it. They only grow, also when endpoints leave. */
+/** This agent's counters for one service. They never decrease, even when endpoints are removed. */
 export class ServiceStats extends AttemptStats {
-  /** Counted by the request path: attempts beyond a request's first. */
+  /** The number of attempts beyond each request's first. */
   retries = 0;
-  /** Counted by the request path: retries that the budget refused. */
+  /** The number of retries that the retry budget denied. */
   retriesRefused = 0;
-  /** Counted by the request path: requests that found no endpoint. */
+  /** The number of requests that found no endpoint. */
   unavailable = 0;
   /** How often an endpoint was ejected because connecting to it failed. */
   ejections = 0;
@@ -36,7 +36,7 @@ export class ServiceStats extends AttemptStats {
   readonly requests = new RequestCounter();
   readonly #byEndpoint = new WeakMap<EndpointLoad, AttemptStats>();
 
-  /** The attempt that just ended with a 4xx status was refused by the mesh, and so is no success. */
+  /** Reclassifies the last 4xx attempt as a failure, because the mesh refused it. */
   refusedByMesh(load: EndpointLoad): void {
     for (const stats of [this, this.of(load)]) {
       stats.succeeded -= 1;
@@ -56,7 +56,7 @@ export class ServiceStats extends AttemptStats {
     for (const stats of [this, this.of(load)]) stats.connections?.closed(connection, reason);
   }
 
-  /** Attempts to one endpoint; forgotten with its load. */
+  /** Returns one endpoint's counters, which are garbage-collected with `load`. */
   of(load: EndpointLoad): AttemptStats {
     const known = this.#byEndpoint.get(load);
     if (known !== undefined) return known;

@@ -5,7 +5,7 @@ import { withoutQuery } from "../../core/routing/request-target.ts";
 import type { AttemptTarget, Exchange, ReasonFlag } from "../../ports/exchange.ts";
 import type { FinishedSpan } from "../../ports/span-writer.ts";
 
-/** What a span tells of a request or of one attempt. */
+/** The data recorded in the span of a request or of one attempt. */
 export interface SpanFacts {
   readonly kind: FinishedSpan["kind"];
   readonly exchange: Exchange;
@@ -13,10 +13,10 @@ export interface SpanFacts {
   readonly grpcStatus: number | undefined;
   /** 0 without a response. */
   readonly status: number;
-  /** `undefined` if no endpoint was asked. */
+  /** `undefined` if no attempt was made. */
   readonly end: AttemptEnd | undefined;
   readonly target: AttemptTarget | undefined;
-  /** `default/orders`. */
+  /** The service key, such as `default/orders`. */
   readonly service: string | undefined;
   readonly endpoint: string | undefined;
   readonly reason: ReasonFlag | undefined;
@@ -45,7 +45,7 @@ export function spanName({ traffic, method, path }: Exchange): string {
   return METHODS.has(method) ? method : "HTTP";
 }
 
-/** By the stable names of OpenTelemetry's semantic conventions; Weir's own begin with `weir.`. */
+/** Returns span attributes with OpenTelemetry's stable semantic names. Custom attributes start with `weir.`. */
 export function spanAttributes(facts: SpanFacts): Record<string, string | number> {
   const { exchange, target, service, endpoint, reason } = facts;
   const attributes: Record<string, string | number> =
@@ -77,7 +77,7 @@ function requestAttributes(facts: SpanFacts): Record<string, string | number> {
   const { kind, exchange, status, resendCount } = facts;
   const { method, host } = exchange;
   const isKnown = METHODS.has(method);
-  // Without its query: queries hold secrets.
+  // The query string is omitted, because it may contain secrets.
   const path = withoutQuery(exchange.path);
   return {
     "http.request.method": isKnown ? method : OTHER_METHOD,
@@ -90,7 +90,7 @@ function requestAttributes(facts: SpanFacts): Record<string, string | number> {
   };
 }
 
-/** How it failed; `""` if it did not. A client that leaves is no failure, nor is a status that only its client regrets. */
+/** Returns the span's `error.type`, or `""`. Client disconnects, and client errors in a server span, are not errors. */
 function errorTypeOf({ kind, exchange, grpcStatus, status, end }: SpanFacts): string {
   if (end === "client-gone") return "";
   if (end !== undefined && end !== "responded") return end;

@@ -5,7 +5,7 @@ import { serviceKey } from "../../core/model/names.ts";
 import { UpstreamService } from "../upstream/upstream-service.ts";
 import { TrafficReporter } from "./traffic-reporter.ts";
 
-test("requests of an endpoint that has left since are told, and only once", () => {
+test("the requests of a removed endpoint are reported exactly once", () => {
   const service = new UpstreamService(serviceKey("default", "orders"), {
     policy: "round_robin",
     connectTimeoutMs: 1_000,

@@ -17,19 +17,19 @@ interface ToldOfService {
   ended: number;
   retries: number;
   unavailable: number;
-  /** Those that may have left since, with requests that were not told yet. */
+  /** The endpoints at the last report. Some may have been removed since, with requests still to report. */
   readonly loads: ReadonlySet<EndpointLoad>;
 }
 
-/** Tells what happened since it was asked last, from counters that only grow: requests cost nothing more. */
+/** Reports traffic since the previous report as deltas of existing counters, so it adds no per-request cost. */
 export class TrafficReporter {
   readonly #services = new WeakMap<UpstreamService, ToldOfService>();
   readonly #endpoints = new WeakMap<AttemptStats, AttemptCounter>();
   readonly #connections = new WeakMap<AttemptStats, ConnectionCounts>();
 
   /**
-   * @param source the service on whose behalf the requests were sent; `""` when it is not known
-   * @returns services with requests since the last call, or in flight
+   * @param source the service on whose behalf the requests were sent; `""` if unknown
+   * @returns the traffic of services with new or in-flight requests
    */
   take(services: Iterable<UpstreamService>, source: string): ServiceTraffic[] {
     const report: ServiceTraffic[] = [];
@@ -90,7 +90,7 @@ export class TrafficReporter {
   }
 }
 
-/** What a local instance served since the last call: one report, or none. */
+/** Returns the traffic that a local instance served since the last call, as zero or one report. */
 export function servedTraffic(
   { instance }: LocalInstance,
   counter: ServedCounter,
@@ -102,7 +102,7 @@ export function servedTraffic(
   return [{ ...SERVED_NOTHING, namespace, service, endpoints: served ? [served] : [], requests }];
 }
 
-/** For a process whose setting `operations` is off. */
+/** Removes the breakdown by operation from a report. Used when the `operations` setting is off. */
 export function withoutOperations(traffic: ServiceTraffic): ServiceTraffic {
   const rows = new RequestRows();
   for (const row of traffic.requests) rows.add({ ...row, operation: "" });

@@ -1,11 +1,11 @@
 import type { Address } from "../../core/model/instance.ts";
 
-/** Segments that lead elsewhere than the path seems to. */
+/** Matches empty, `.` and `..` path segments, which could escape an allowed directory. */
 const DETOUR = /\/(\.{0,2})(\/|$)/;
 
 /**
- * The unix sockets that requests may go to. Registrations come from other machines, too: without this list, one of them
- * could send this machine's clients to any socket here, such as a container engine's.
+ * The allowlist of Unix sockets that requests may use. Without it, a registration from another machine could direct
+ * local clients to any local socket, such as a container engine's.
  */
 export class AllowedSockets {
   readonly #paths: Set<string>;
@@ -20,14 +20,14 @@ export class AllowedSockets {
     this.#folders = settings.filter((path) => path.endsWith("/"));
   }
 
-  /** Allows the socket of an instance that this process registers itself. @returns whether that is news */
+  /** Allows the socket of an instance that this process registers. @returns whether the socket was newly added */
   add({ kind, value }: Address): boolean {
     if (kind !== "unix" || this.#paths.has(value)) return false;
     this.#paths.add(value);
     return true;
   }
 
-  /** Every address that is no unix socket is allowed. */
+  /** Checks an address against the allowlist. Addresses other than Unix sockets are always allowed. */
   allows({ kind, value }: Address): boolean {
     if (kind !== "unix" || this.#paths.has(value)) return true;
     return this.#folders.some((folder) => value.startsWith(folder)) && !DETOUR.test(value);

@@ -5,8 +5,8 @@ import type { AttemptTarget } from "../../ports/exchange.ts";
 import type { Transport } from "./transport.ts";
 
 /**
- * Key of the connection pool for one process of an endpoint. Retire it when the endpoint drains or leaves.
- * Unambiguous, because names contain no slash.
+ * Returns the connection pool key for one process of an endpoint. Retire the pool when the endpoint drains or is
+ * removed. The key is unambiguous, because names contain no slash.
  */
 export function poolKey(service: ServiceKey, id: string, registrationId: string): string {
   // Unlike a template, `join` gives a flat string, which a Map compares without a call into the runtime.
@@ -18,7 +18,7 @@ type CachedTarget = AttemptTarget & {
   readonly portName: string | undefined;
 };
 
-/** Cache of targets. An endpoint that changes is a new object, so only the TLS of an entry can become stale. */
+/** Cached targets. A changed endpoint is a new object, so only an entry's TLS settings can become stale. */
 const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
   http: new WeakMap(),
   grpc: new WeakMap(),
@@ -26,7 +26,7 @@ const targets: Readonly<Record<Traffic, WeakMap<Endpoint, CachedTarget>>> = {
 };
 
 /**
- * @param portName from the service's settings; without it the traffic decides.
+ * @param portName from the service's settings. If omitted, the traffic type selects the port.
  * @returns `undefined` when the endpoint has no such port.
  */
 export function targetOf(

@@ -17,7 +17,7 @@ test.each([
   ["timed-out", 1_000, { shedAtMs: -100 }, "slow"],
   ["timed-out", 1_000, { succeededAtMs: -100, respondedAtMs: 100 }, undefined],
   ["reset", 1_000, { succeededAtMs: 100, respondedAtMs: 100, shedAtMs: 100 }, undefined],
-] as const)("%s after %d ms with %o has the verdict %s", (end, nowMs, times, verdict) => {
+] as const)("an attempt that ends with %s after %d ms, on an endpoint with %o, has the verdict %s", (end, nowMs, times, verdict) => {
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), times);
   const attempt = { end, status: 0, refusedBy: undefined, beganAtMs: 0, nowMs };
   expect(verdictOnFailure(attempt, load, TIMEOUTS)).toBe(verdict);
@@ -28,7 +28,7 @@ test.each([
   [2_000, 500, undefined],
   [500, -1, undefined],
 ] as const)(
-  "a request abandoned after %d ms, with a response at %d, is %s",
+  "a request abandoned after %d ms, on an endpoint that last responded at %d, has the verdict %s",
   (ms, respondedAtMs, verdict) => {
     const load = Object.assign(new EndpointLoad(endpointNamed("a")), { respondedAtMs });
     expect(verdictOnAbandoned(load, 0, ms)).toBe(verdict);
@@ -46,13 +46,13 @@ test.each([
   ["a reset before any reply", "asked", "reset", 5, false, "silent"],
   ["one-way traffic that the client ends", "asked", "client", 60_000, false, "serving"],
   ["one-way traffic that the instance ends", "asked", "instance", 5, false, undefined],
-] as const)("the verdict on %s", (_, events, closeEvent, durationMs, hasReplies, verdict) => {
+] as const)("verdictOnConnection classifies %s", (_, events, closeEvent, durationMs, hasReplies, verdict) => {
   const [isAsked, isAnswered] = [events.includes("asked"), events.includes("answered")];
   const connection = { sentBytes: 0, receivedBytes: 0, isAsked, isAnswered, closeEvent };
   expect(verdictOnConnection(connection, durationMs, hasReplies)).toBe(verdict);
 });
 
-test("requests that are abandoned together do not complete a row of failures", () => {
+test("requests abandoned at the same time do not complete a run of consecutive failures", () => {
   const row = { failuresInARow: 4, failedAtMs: 2_000 };
   const load = Object.assign(new EndpointLoad(endpointNamed("a")), row);
   expect([2_010, 2_200].map((ms) => verdictOnAbandoned(load, 0, ms))).toEqual([

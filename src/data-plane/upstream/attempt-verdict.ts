@@ -6,16 +6,16 @@ import type { AttemptEnd } from "../../core/resilience/outcome.ts";
 import { closeReasonOf, type MeteredConnection } from "../../core/telemetry/connection-meter.ts";
 
 /**
- * What an attempt shows about its endpoint, where that differs from the outcome in the statistics:
- * - `serving`: the attempt failed, but the application works. It had no room for the request, or broke a connection that it had served.
- *   An ejection would move the load of an overloaded instance to the others.
- * - `slow`: the attempt missed its deadline while other requests succeeded. It lowers the success rate, but ejects nothing.
- * - `silent`: the application sent no response before one side closed the connection. It counts as a failure.
+ * What an attempt shows about its endpoint's health, where that differs from the outcome in the statistics:
+ * - `serving`: the attempt failed, but the application works: it was at capacity, or broke a connection that it had
+ *   served. Ejecting an overloaded instance would shift its load to the others.
+ * - `slow`: the attempt missed its deadline while other requests succeeded. Lowers the success rate only.
+ * - `silent`: the application sent no response before the connection closed. Counts as a failure.
  * - `unknown`: the attempt did not test the application.
  */
 export type Verdict = "serving" | "slow" | "silent" | "unknown";
 
-/** A client that leaves sooner may only be impatient. */
+/** The minimum wait before an endpoint counts as silent. A client that leaves sooner may just be impatient. */
 const MIN_SILENCE_MS = 1_000;
 
 /** Requests that are abandoned within this time may belong to one client that has exited. */
@@ -24,13 +24,13 @@ const SAME_EVENT_MS = 100;
 /** An overloaded process with a low CPU limit can be silent for this long. */
 const MAX_PAUSE_MS = 2_000;
 
-/** Timers may fire this much before their time. */
+/** Timers may fire this much too early. */
 export const TIMER_JITTER_MS = 5;
 
 interface FailedAttempt {
   readonly end: AttemptEnd;
   readonly status: number;
-  /** The cause, if the agent beside the endpoint refused the request. */
+  /** The cause, if the endpoint's agent refused the request. */
   readonly refusedBy: string | undefined;
   readonly beganAtMs: number;
   readonly nowMs: number;
@@ -53,11 +53,11 @@ export function scoredOutcome(
 ): AttemptOutcome {
   if (verdict === "silent") return "failure";
   if (verdict === "unknown") return "cancelled";
-  // Like a 4xx response, this lowers the endpoint's share of the requests without ejecting it.
+  // Like a 4xx response, `client_error` lowers the endpoint's share of requests without ejecting it.
   return verdict === "serving" && outcome === "failure" ? "client_error" : outcome;
 }
 
-/** For a complete request whose client left before the response. Many clients wait less long than the request timeout. */
+/** Judges a fully sent request whose client left before the response. Many clients leave before the timeout. */
 export function verdictOnAbandoned(
   { respondedAtMs, failedAtMs, failuresInARow }: EndpointLoad,
   beganAtMs: number,
@@ -65,12 +65,12 @@ export function verdictOnAbandoned(
 ): Verdict | undefined {
   const isSilent =
     nowMs - beganAtMs + TIMER_JITTER_MS >= MIN_SILENCE_MS && respondedAtMs < beganAtMs;
-  // One event must not complete a row of failures.
+  // Requests abandoned together must not complete a run of consecutive failures.
   const isSameEvent = failuresInARow >= OUTLIER_FAILURES - 1 && nowMs - failedAtMs < SAME_EVENT_MS;
   return isSilent && !isSameEvent ? "silent" : undefined;
 }
 
-/** For a TCP connection that has closed. @param hasReplies whether the service's protocol is known to have replies */
+/** Judges a closed TCP connection. @param hasReplies whether the service's protocol is known to have replies */
 export function verdictOnConnection(
   connection: MeteredConnection,
   durationMs: number,
@@ -87,7 +87,7 @@ export function verdictOnConnection(
   return reason === "unanswered" && hasWaited ? "silent" : "unknown";
 }
 
-/** Distinguishes an overloaded endpoint from a broken one, and notes on `load` that its agent sheds requests. */
+/** Distinguishes an overloaded endpoint from a broken one. Updates `load.shedAtMs` if the request was shed. */
 export function verdictOnFailure(
   attempt: FailedAttempt,
   load: EndpointLoad,
@@ -100,7 +100,7 @@ export function verdictOnFailure(
   }
   if (!isLate(end, status)) {
     if (foundNoRoom(attempt, load, timeouts)) return "serving";
-    // A slow service also fills its pool. If it hangs, the requests that hold the connections show that.
+    // A full pool proves nothing, because a slow service also fills it. The pending requests reveal a hang.
     return end === "pool-full" ? "unknown" : undefined;
   }
   const { shedAtMs, succeededAtMs, endpoint } = load;
@@ -118,8 +118,8 @@ function foundNoRoom(
   const isAlive = hasResponded || nowMs - respondedAtMs < MAX_PAUSE_MS;
   if (end !== "connect-failed") return end === "pool-full" && isAlive;
   const waitedMs = nowMs - beganAtMs + TIMER_JITTER_MS;
-  // An endpoint that is stopping also finishes its other requests, but it refuses connections at once.
+  // A fast connect failure is not overload: a stopping endpoint refuses connections while finishing its requests.
   if (waitedMs < quickConnectMs) return false;
-  // A dead machine misses the shorter timeout of a TCP connect. A longer wait was for the process.
+  // A dead machine fails at the shorter TCP connect timeout. A longer wait means the process was slow to accept.
   return waitedMs >= settings.connectTimeoutMs ? isAlive : hasResponded;
 }

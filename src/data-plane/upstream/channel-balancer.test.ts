@@ -31,7 +31,7 @@ function only(service: ChannelService): ChannelEndpoint {
 
 const DRAINING = { state: "draining", revision: 1 } as const;
 
-test("a service is waiting, then overdue after 5 s, then known with the first answer", () => {
+test("a channel's service is waiting at first, overdue after 5 s, and known once its endpoints arrive", () => {
   const { clock, mesh, service, changeCount } = opened();
   expect(mesh.asked).toEqual(["default/orders"]);
   expect(service.state).toBe("waiting");
@@ -44,7 +44,7 @@ test("a service is waiting, then overdue after 5 s, then known with the first an
   expect(ids(service.endpoints())).toEqual(["a"]);
 });
 
-test("a service that another channel uses is known at once, and leaves no timer", () => {
+test("a service that another channel uses is known immediately, and starts no timer", () => {
   const { clock, mesh } = opened();
   mesh.has([endpoint("a")]);
   const second = mesh.services.open("default", "orders");
@@ -58,11 +58,11 @@ test("a service that another channel uses is known at once, and leaves no timer"
   expect(changes).toBe(0);
 });
 
-test("an invalid name opens no service", () => {
+test("opening a channel service with an invalid name returns undefined", () => {
   expect(opened().mesh.services.open(undefined, "Orders")).toBeUndefined();
 });
 
-test("an endpoint keeps its object while its process and address stay the same", () => {
+test("a channel endpoint object is reused while its process and address stay the same", () => {
   const { mesh, service } = opened();
   mesh.has([endpoint("a")]);
   const first = only(service);
@@ -148,7 +148,7 @@ test.each([
     outcome: "failure",
     observedMs: 0,
   },
-] as const)("$what counts as $observedMs ms", ({ respondsMs, endsMs, outcome, observedMs }) => {
+] as const)("the latency recorded for $what is $observedMs ms", ({ respondsMs, endsMs, outcome, observedMs }) => {
   const { clock, mesh, service } = opened("peak_ewma");
   mesh.has([endpoint("a")]);
   clock.advance(1_000);
@@ -162,7 +162,7 @@ test.each([
   expect(load?.ewmaMs).toBe(observedMs);
 });
 
-test("a closed channel gets no updates, and its calls still end", () => {
+test("a closed channel gets no updates, but its open calls can still finish", () => {
   const { clock, mesh, service, changeCount } = opened();
   mesh.has([endpoint("a")]);
   const a = only(service);
@@ -178,7 +178,7 @@ test("a closed channel gets no updates, and its calls still end", () => {
 test.each([
   [undefined, ["b"]],
   ["overload", ["a", "b"]],
-])("after calls that failed with the cause %s, %o remain in use", (cause, inUse) => {
+])("after repeated call failures with the cause %s, the endpoints %o are not ejected", (cause, inUse) => {
   const { mesh, service } = opened();
   mesh.has([endpoint("a"), endpoint("b")]);
   const first = only(service);

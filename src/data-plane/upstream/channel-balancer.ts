@@ -25,7 +25,7 @@ import { RoutedEntries } from "./routed-entries.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** A running control plane answers within milliseconds, a starting one within seconds. */
+/** The timeout for a service's first update. A running control plane needs milliseconds, a starting one seconds. */
 export const FIRST_ANSWER_MS = 5_000;
 
 export interface ChannelBalancerOptions {
@@ -34,11 +34,11 @@ export interface ChannelBalancerOptions {
   readonly random: Random;
   /** Default for services named without a namespace. */
   readonly namespace: string;
-  /** The service that this process calls others as. Default: none. */
+  /** Returns the service name under which this process makes calls. Default: none. */
   readonly caller?: () => string;
 }
 
-/** Balances the calls of channels over the services of a table. */
+/** Balances gRPC channel calls across the endpoints of the services in a table. */
 export class ChannelBalancer implements ChannelServices {
   readonly #options: ChannelBalancerOptions;
   /**
@@ -62,7 +62,7 @@ export class ChannelBalancer implements ChannelServices {
 
 const NOTHING_TRIED: readonly EndpointLoad[] = [];
 
-/** A service as one channel sees it. Load and policy are shared by the whole process. */
+/** One channel's view of a service. Load and policy are shared by the whole process. */
 class BalancedService implements ChannelService, CalledService {
   readonly key: ServiceKey;
   readonly #entry: ServiceEntry;
