@@ -195,7 +195,10 @@ export class AdmissionQueue {
     if (preferred !== undefined) this.#preferred.atLastStart = preferred.#total;
   }
 
-  /** A busy queue uses up a quota within two turns. One turn would not do, because a request and its response arrive in different turns. */
+  /**
+   * Marks the preferred queue as busy if it used a full quota within two turns. One turn is too short, because a
+   * request and its response arrive in different turns.
+   */
   #observePreferred(): void {
     const preferred = this.#loop.yieldsTo?.();
     if (preferred === undefined) return;

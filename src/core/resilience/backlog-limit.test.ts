@@ -22,7 +22,7 @@ function aPort() {
   return { run, lengths, turns };
 }
 
-test("a flood shortens the queue to 200 ms of work until the port mostly keeps up", () => {
+test("a connection flood shortens the accept queue to 200 ms of work until the port mostly keeps up", () => {
   const { run, lengths, turns } = aPort();
   run(50, 8);
   run(25, 8, 20);

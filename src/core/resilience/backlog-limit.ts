@@ -31,7 +31,7 @@ export class BacklogLimit {
   #acceptedBeforeTurn = 0;
   #isLimited = false;
   #turnAtMs = 0;
-  /** How long the port has not kept up since the last review. */
+  /** The total time since the last review during which connections arrived faster than they were accepted. */
   #behindMs = 0;
 
   /** @param resize sets the length of the queue. `Infinity` restores its full length. */
@@ -70,7 +70,10 @@ export class BacklogLimit {
     this.#loop.nextTurn(this.#turn);
   };
 
-  /** The short queue sometimes runs empty during a flood. Restoring it then would let in seconds of repeated connection requests. */
+  /**
+   * Keeps the short backlog until a review finds that the flood has ended. Restoring the backlog whenever it runs empty
+   * would admit seconds of retransmitted connection requests.
+   */
   #keepLimited(): void {
     this.#isLimited = true;
     this.#behindMs = 0;

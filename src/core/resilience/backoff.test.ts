@@ -19,7 +19,7 @@ test.each([
   expect(waitAfter(attempt, () => 0.5)).toBe(boundMs / 2);
 });
 
-test("is never negative, infinite or above the cap", () => {
+test("the backoff delay is never negative, infinite or above the cap", () => {
   fc.assert(
     fc.property(fc.nat(10_000), fc.double({ min: 0, max: 0.999, noNaN: true }), (attempt, draw) => {
       const waitMs = waitAfter(attempt, () => draw, { baseMs: 50, capMs: 2_000 });
@@ -28,7 +28,7 @@ test("is never negative, infinite or above the cap", () => {
   );
 });
 
-test("a success starts again at the first wait, which includes the minimum", () => {
+test("a reset restarts the backoff at the first delay, and every delay includes the minimum", () => {
   const backoff = new Backoff(NO_JITTER, { minMs: 10, baseMs: 100, capMs: 1_000 });
   expect([backoff.nextMs(), backoff.nextMs(), backoff.failures]).toEqual([110, 210, 2]);
   backoff.reset();

@@ -26,7 +26,7 @@ export class Backoff {
     this.#options = options;
   }
 
-  /** Since the last `reset`. */
+  /** The number of failures since the last `reset`. */
   get failures(): number {
     return this.#failures;
   }
@@ -37,11 +37,11 @@ export class Backoff {
     return minMs + this.#random() * Math.min(capMs, baseMs * 2 ** this.#failures++);
   }
 
-  /** After a success. */
+  /** Restarts the backoff. Call this after a success. */
   reset(): void {
     this.#failures = 0;
   }
 }
 
-/** In place of randomness, for a loop that has no others to spread from: every wait is its bound. */
+/** Disables jitter, so that every delay equals its upper bound. For retry loops with a single client. */
 export const NO_JITTER: Random = () => 1;

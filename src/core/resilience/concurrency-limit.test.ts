@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 
-test("the limit follows the requests that were not shed, grows while it is needed, and then ends", () => {
+test("shed requests lower the concurrency limit, which grows while it is reached and is lifted otherwise", () => {
   const limit = new ConcurrencyLimit();
   expect(limit.allows(5_000)).toBe(true);
   for (let inFlight = 300; inFlight > 200; inFlight--) limit.requestShed(inFlight);
@@ -14,7 +14,7 @@ test("the limit follows the requests that were not shed, grows while it is neede
   expect(limit.isActive).toBe(false);
 });
 
-test("a caller with few requests is not limited further", () => {
+test("shedding never lowers the concurrency limit below its minimum", () => {
   const limit = new ConcurrencyLimit();
   limit.requestShed(1);
   expect(limit.allows(31)).toBe(true);

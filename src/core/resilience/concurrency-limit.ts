@@ -18,7 +18,7 @@ export class ConcurrencyLimit {
     return inFlight < this.#limit;
   }
 
-  /** No other request takes the place of one that was shed. @param inFlight includes that request */
+  /** Lowers the limit so that no new request replaces the shed one. @param inFlight includes the shed request */
   requestShed(inFlight: number): void {
     this.#limit = Math.max(MIN_LIMIT, Math.min(this.#limit, inFlight) - 1);
     this.#wasReached = true;

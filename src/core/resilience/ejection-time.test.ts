@@ -8,11 +8,11 @@ test.each([
   { failures: 6, random: 0, ms: 30_000 },
   { failures: 5_000, random: 0, ms: 30_000 },
   { failures: 1, random: 0.5, ms: 900 },
-])("after $failures failures an endpoint is left alone for $ms ms", ({ failures, random, ms }) => {
+])("after $failures failures an endpoint is ejected for $ms ms", ({ failures, random, ms }) => {
   expect(ejectionMs(failures, () => random)).toBe(ms);
 });
 
-test("a failure soon after a return continues the row, a later one begins a new row", () => {
+test("a failure soon after an ejection ends counts as consecutive, and a later one resets the count", () => {
   expect(failuresInARow(3, 29_999)).toBe(4);
   expect(failuresInARow(3, 30_000)).toBe(1);
   expect(failuresInARow(0, Number.POSITIVE_INFINITY)).toBe(1);

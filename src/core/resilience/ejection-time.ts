@@ -1,18 +1,20 @@
 import type { Random } from "../model/random.ts";
 
-/** A process that restarts is back within seconds, and one connect a second costs nothing. */
+/** The first ejection is short: a restarting process is back within seconds, and one connect per second is cheap. */
 export const FIRST_EJECTION_MS = 1_000;
 
-/** A machine that returns after an hour gets requests again within this time. Envoy waits up to 300 s, but tests with requests. */
+/**
+ * The longest ejection, which bounds how long a recovered endpoint goes unused. Envoy's is 300 s, but Envoy probes with
+ * real requests.
+ */
 export const LONGEST_EJECTION_MS = 30_000;
 
 /** Agents that saw the same machine die should not all connect to it in the same millisecond. */
 const JITTER = 0.2;
 
 /**
- * How long an endpoint is left alone before it is tried again: doubles with each failure.
- *
- * @param failures in a row, 1 for the first one.
+ * Returns how long an endpoint is ejected before it is tried again. The time doubles with each failure.
+ * @param failures the number of consecutive failures, starting at 1
  */
 export function ejectionMs(failures: number, random: Random): number {
   const fullMs = Math.min(LONGEST_EJECTION_MS, FIRST_EJECTION_MS * 2 ** (failures - 1));
@@ -20,11 +22,10 @@ export function ejectionMs(failures: number, random: Random): number {
 }
 
 /**
- * The number of failures in a row, this one included. An endpoint that accepts a connection now and then has not
- * recovered, so a failure soon after its return continues the row.
- *
- * @param former failures before its last return; 0 when it never failed.
- * @param sinceReturnMs time since that return.
+ * Returns the number of consecutive failures, including this one. An endpoint that only occasionally accepts a
+ * connection has not recovered, so a failure soon after an ejection ends counts as consecutive.
+ * @param former the failures before the last ejection ended; 0 if the endpoint never failed
+ * @param sinceReturnMs the time since that ejection ended
  */
 export function failuresInARow(former: number, sinceReturnMs: number): number {
   return sinceReturnMs < LONGEST_EJECTION_MS ? former + 1 : 1;

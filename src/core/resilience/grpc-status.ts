@@ -13,7 +13,7 @@ export const GRPC_UNAUTHENTICATED = 16;
 /** The client closed the request. Source: google/rpc/code.proto, and nginx. */
 export const CLIENT_CLOSED_REQUEST = 499;
 
-/** By code. Source: the HTTP mapping in google/rpc/code.proto. */
+/** HTTP statuses, indexed by gRPC code. Source: the HTTP mapping in google/rpc/code.proto. */
 const HTTP_STATUSES = [
   200,
   CLIENT_CLOSED_REQUEST,
@@ -54,17 +54,17 @@ const NAMES = [
   "UNAUTHENTICATED",
 ];
 
-/** `UNAVAILABLE` for 14. An undefined code is UNKNOWN. */
+/** Returns the name of a gRPC code, such as `UNAVAILABLE` for 14. Unrecognized codes give `UNKNOWN`. */
 export function grpcStatusName(code: number): string {
   return NAMES[code] ?? "UNKNOWN";
 }
 
-/** A gRPC code as an HTTP status, so that calls count and are logged like requests. An undefined code is UNKNOWN. */
+/** Maps a gRPC code to an HTTP status for metrics and logs. Unrecognized codes give 500. */
 export function httpStatusOf(grpcCode: number): number {
   return HTTP_STATUSES[grpcCode] ?? 500;
 }
 
-/** The code that `httpStatusOf` turns into this status; INTERNAL for 500, and UNAVAILABLE where there is none. */
+/** The inverse of `httpStatusOf`. Returns INTERNAL for 500, and UNAVAILABLE for a status without a gRPC code. */
 export function grpcCodeOfStatus(httpStatus: number): number {
   const code = httpStatus === 500 ? GRPC_INTERNAL : HTTP_STATUSES.indexOf(httpStatus);
   return code === -1 ? GRPC_UNAVAILABLE : code;

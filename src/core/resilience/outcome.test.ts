@@ -23,7 +23,7 @@ test.each([
   ["client-slow", 0, "cancelled"],
   ["client-invalid", 0, "cancelled"],
 ] satisfies [AttemptEnd, number, AttemptOutcome][])(
-  "%s with status %i is a %s",
+  "an attempt that ends as %s with status %i has the outcome %s",
   (end, status, outcome) => {
     expect(outcomeOfAttempt(end, status, Number.POSITIVE_INFINITY, 60_000)).toBe(outcome);
   },
@@ -36,7 +36,7 @@ test.each([
   { timeoutMs: 10_000, elapsedMs: 9_800, outcome: "cancelled" },
   { timeoutMs: 10_000, elapsedMs: 12_000, outcome: "failure" },
 ] as const)(
-  "a client that waits $timeoutMs ms and leaves after $elapsedMs ms makes it a $outcome",
+  "a client with a $timeoutMs ms timeout that disconnects after $elapsedMs ms counts as $outcome",
   ({ timeoutMs, elapsedMs, outcome }) => {
     expect(outcomeOfAttempt("client-gone", 0, timeoutMs, elapsedMs)).toBe(outcome);
   },

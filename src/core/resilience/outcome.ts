@@ -40,7 +40,7 @@ export type AttemptEnd =
   | "body-too-large"
   | "too-large";
 
-/** @param status of a complete HTTP response; 0 for a TCP connection. */
+/** @param status the status of a complete HTTP response; 0 for a TCP connection */
 export function outcomeOfStatus(status: number): AttemptOutcome {
   if (status === CLIENT_CLOSED_REQUEST) return "cancelled";
   if (status >= 500) return "failure";
@@ -60,7 +60,7 @@ export function resultOfStatus(status: number): RequestResult {
 }
 
 export function resultOfCall(code: number): RequestResult {
-  // Caller, agents and server all watch the deadline, and any of them may be first.
+  // // The caller, the agents and the server all enforce the deadline, and any of them may report it first.
   if (code === GRPC_DEADLINE_EXCEEDED) return TIMED_OUT;
   const result = resultOfStatus(httpStatusOf(code));
   return result.cause === "" ? result : { outcome: result.outcome, cause: grpcStatusName(code) };

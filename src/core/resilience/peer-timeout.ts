@@ -4,9 +4,8 @@ const PARTS = 4;
 const LAST_STEP_MS = 1;
 
 /**
- * Divides the wait for a peer into consecutive timers whose delays add up to `timeoutMs`. A pause of this process uses up
- * only one of them, however long the pause is, so the peer keeps the rest of its time.
- *
+ * Divides a timeout into consecutive timers whose delays add up to `timeoutMs`. A pause of this process, however long,
+ * consumes only one timer, so the peer keeps the rest of its time.
  * @param step counts from 0
  * @returns the delay of that step, or `undefined` when the peer has timed out
  */

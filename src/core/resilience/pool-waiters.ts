@@ -7,8 +7,8 @@ export interface Waiter {
 const LONG_WAIT_MS = 250;
 
 /**
- * HTTP requests announce no deadline, so long waits count as late only after several requests have given up. The period
- * expires by itself, because reordering causes failures that the order of arrival might avoid.
+ * HTTP requests carry no deadline, so long waits count as late only after several waiting requests were cancelled. This
+ * congestion mode expires by itself, because reordering causes failures that FIFO order might avoid.
  */
 const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
 
@@ -18,7 +18,7 @@ const CONGESTION = { losses: 8, withinMs: 1_000, forMs: 5_000 };
  */
 export class PoolWaiters<Item extends Waiter> {
   readonly #nowMs: () => number;
-  /** With their times of arrival. */
+  /** The requests that are not late, with their arrival times. */
   readonly #fresh = new Map<Item, number>();
   readonly #late = new Set<Item>();
   #losses = { count: 0, sinceMs: Number.NEGATIVE_INFINITY };
@@ -36,7 +36,7 @@ export class PoolWaiters<Item extends Waiter> {
     this.#fresh.set(waiter, this.#nowMs());
   }
 
-  /** Removes a request that has given up. */
+  /** Removes a cancelled request. */
   delete(waiter: Item): void {
     const sinceMs = this.#fresh.get(waiter);
     if (sinceMs === undefined) return void this.#late.delete(waiter);

@@ -9,11 +9,11 @@ function withdrawAll(budget: RetryBudget, nowMs: number): number {
 }
 
 describe("retry budget", () => {
-  test("a quiet service may retry ten times a second over the window", () => {
+  test("the retry budget of an idle service allows ten retries per second of its window", () => {
     expect(withdrawAll(new RetryBudget(), 0)).toBe(100);
   });
 
-  test("every five requests add one retry", () => {
+  test("every five requests add one retry to the budget", () => {
     const budget = new RetryBudget({ percent: 20, minPerSecond: 0, ttlMs: 10_000 });
     for (let i = 0; i < 4; i++) budget.deposit(0);
     expect(budget.tryWithdraw(0)).toBe(false);
@@ -22,7 +22,7 @@ describe("retry budget", () => {
     expect(budget.tryWithdraw(0)).toBe(false);
   });
 
-  test("forgets requests and retries older than the window", () => {
+  test("the retry budget forgets requests and retries older than its window", () => {
     const budget = new RetryBudget({ percent: 20, minPerSecond: 1, ttlMs: 10_000 });
     for (let i = 0; i < 1_000; i++) budget.deposit(500);
     expect(withdrawAll(budget, 9_000)).toBe(210);
@@ -30,20 +30,20 @@ describe("retry budget", () => {
     expect(withdrawAll(budget, 30_000)).toBe(10);
   });
 
-  test("percent 0 without reserve never retries", () => {
+  test("a retry budget of 0 percent without a reserve allows no retries", () => {
     const budget = new RetryBudget({ percent: 0, minPerSecond: 0, ttlMs: 10_000 });
     for (let i = 0; i < 1_000; i++) budget.deposit(i);
     expect(budget.tryWithdraw(1_000)).toBe(false);
   });
 
-  test("works from any start time, and when time stands still or jumps ahead", () => {
+  test("the retry budget works from any start time, and when time stands still or jumps ahead", () => {
     const budget = new RetryBudget({ percent: 20, minPerSecond: 10, ttlMs: 10_000 });
     budget.deposit(5e9);
     expect(withdrawAll(budget, 5e9)).toBe(100);
     expect(withdrawAll(budget, 9e9)).toBe(100);
   });
 
-  test("retries of any window stay below a fifth of its requests and the reserve", () => {
+  test("retries never exceed a fifth of the requests plus the reserve", () => {
     const steps = fc.array(fc.record({ afterMs: fc.nat(3_000), requests: fc.nat(50) }), {
       maxLength: 40,
     });
@@ -58,7 +58,7 @@ describe("retry budget", () => {
           requests += step.requests;
           for (let i = 0; i < step.requests; i++) budget.deposit(nowMs);
           retries += withdrawAll(budget, nowMs);
-          // The window slides in steps of a second, so a retry may count one second short.
+          // // The window slides in one-second steps, so a retry may expire up to one second early.
           const windows = 1 + nowMs / 9_000;
           expect(retries).toBeLessThanOrEqual(requests / 5 + 10 * windows);
         }

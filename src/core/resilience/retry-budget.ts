@@ -8,7 +8,7 @@ export interface RetryBudgetOptions {
   readonly percent: number;
   /** Retries allowed each second whatever the traffic, so that a quiet service can retry too. */
   readonly minPerSecond: number;
-  /** How long a request keeps counting. */
+  /** How long a request counts towards the budget. */
   readonly ttlMs: number;
 }
 
@@ -37,7 +37,7 @@ export class RetryBudget {
     this.#sliceMs = options.ttlMs / SLICES;
   }
 
-  /** Keeps what was deposited, and the time for which that counts. */
+  /** Updates the rates, but keeps the existing deposits and `ttlMs`. */
   setOptions({ percent, minPerSecond }: RetryBudgetOptions): void {
     this.#options = { ...this.#options, percent, minPerSecond };
   }

@@ -4,8 +4,8 @@ const PERIOD_MS = 5_000;
 const MAX_IDLE_SHARE = 0.1;
 
 /**
- * Detects that a process has no time to spare. Its admission queues stay short if its callers limit their connections, because the
- * backlog then waits in the callers.
+ * Detects that the event loop is almost never idle. Queue lengths do not show this when callers limit their
+ * connections, because the backlog then builds up in the callers.
  */
 export class Saturation {
   readonly #idleMs: () => number;

@@ -18,23 +18,23 @@ export interface DeliveredResource {
   readonly revision: number;
 }
 
-/** How new the resources of a service are, in a store that replicas share. */
+/** The version of a service's resources in the replicas' shared store. */
 export interface ResourcesPosition {
-  /** Revisions of different stores cannot be compared. */
+  /** Identifies the store. Revisions of different stores cannot be compared. */
   readonly store: number;
-  /** Of their last change, which may be a deletion. */
+  /** The revision of the last change to the resources, which may be a deletion. */
   readonly revision: number;
 }
 
 export const MAX_RESOURCES = 20_000;
 
-/** Of one spec, as compact JSON. */
+/** The maximum size of one spec, as compact JSON. */
 export const MAX_SPEC_BYTES = 256 * 1024;
 
-/** Of all specs in force. */
+/** The maximum total size of all active specs. */
 export const MAX_TOTAL_BYTES = 64 * 1024 * 1024;
 
-/** The etag of a missing resource: a change that expects it only creates. */
+/** The etag of a missing resource. A write that expects this etag succeeds only if it creates the resource. */
 export const ETAG_OF_NONE = "none";
 
 export function isKindName(text: string): boolean {

@@ -2,13 +2,13 @@
 
 type Header = readonly [name: string, value: string];
 
-/** For a response to which the mesh adds a session cookie. */
+/** Prevents shared caching of a response to which the mesh adds a session cookie. */
 export const PRIVATE: Header = ["cache-control", "private"];
 
-/** For a response that may be shared without its cookie. Source: RFC 9111, 5.2.2.7 and 7.3. */
+/** Lets shared caches store a response without its cookie. Source: RFC 9111, 5.2.2.7 and 7.3. */
 export const PRIVATE_COOKIE: Header = ["cache-control", 'private="set-cookie"'];
 
-/** For a response whose CORS headers depend on the page that asked. */
+/** Marks a response whose CORS headers depend on the request's origin. */
 export const VARY_ORIGIN: Header = ["vary", "origin"];
 
 /** A CDN that reads one of these ignores Cache-Control. Source: RFC 9213. */
@@ -16,12 +16,12 @@ export const CDN_HEADERS: ReadonlySet<string> = new Set(["cdn-cache-control", "s
 
 const SHARING_DIRECTIVE = /^\s*(?:public|s-maxage=.*)\s*$/i;
 
-/** Whether this is one of the constants above, and not merely a header with the same text. */
+/** Whether the header is one of the mesh's own cache protection constants, compared by identity. */
 export function isCacheProtection(header: Header): boolean {
   return header === PRIVATE || header === PRIVATE_COOKIE || header === VARY_ORIGIN;
 }
 
-/** If the headers include `PRIVATE`, removes whatever contradicts it. */
+/** If the headers include `CACHE_CONTROL_PRIVATE`, removes the headers and directives that allow shared caching. */
 export function withoutSharing(headers: readonly Header[]): readonly Header[] {
   if (!headers.includes(PRIVATE)) return headers;
   return headers.flatMap((header): Header[] => {

@@ -22,34 +22,36 @@ export interface RoutingFacts<Request> extends ChoiceFacts<Request> {
   rulesOf(service: ServiceKey): ServiceRules | undefined;
   /** Whether a backend has a healthy instance. */
   canServe(backend: Backend): boolean;
-  /** @param field as in `sticky`. @returns `""` when the request has no such key */
+  /**
+   * @param field `header:NAME` or `cookie:NAME`, as in `sticky`
+   * @returns `""` if the request lacks the field
+   */
   stickyKey(request: Request, field: string): string;
   /** Whether the response can give the client a cookie. Default: it cannot. */
   readonly takesCookies?: ((request: Request) => boolean) | undefined;
 }
 
-/** Where a request goes, and how. Its `path` is the one to send. */
+/** The result of routing a request: its backend and handling. `path` is the path to forward. */
 export interface Decision extends RoutedTarget {
   readonly rules: ServiceRules;
   readonly rule: Rule;
   readonly backend: Backend;
-  /** That of `backend`, or the one that `earlier` named for its service. */
+  /** The backend's port name, or else the port that the `earlier` decision named for the same service. */
   readonly port: string | undefined;
-  /** That of `rule`, completed by that of `earlier`. */
+  /** The rule's handling, with unset fields taken from the `earlier` decision. */
   readonly handling: Handling;
-  /** `handling.changes`. */
+  /** A shortcut for `handling.changes`. */
   readonly changes: MessageChanges | undefined;
-  /** The request is answered with this, and not sent. */
+  /** If set, the client receives this redirect and the request is not forwarded. */
   readonly redirect: { readonly status: number; readonly location: string } | undefined;
-  /** The decision of the service that was called, if that passed the request on to this one. */
+  /** The preceding decision, if another service's rules forwarded the request to this service. */
   readonly earlier: Decision | undefined;
 }
 
 /**
- * Routes a request by a service's rules. A backend that is another whole service applies its own rules in turn, but only
- * once, so that rules cannot form a loop. Within a subset of another service, only its rollout applies.
- *
- * @param target `undefined` for a connection, to which only the document's own backends apply
+ * Routes a request by a service's rules. If the backend is another service, that service's rules apply too, but only
+ * for one hop, so that rules cannot loop. If the backend is a subset of another service, only its rollout applies.
+ * @param target `undefined` for a TCP connection, to which only the Route's top-level backends apply
  */
 export function decide<Request extends RouteRequest>(
   rules: ServiceRules,
@@ -69,7 +71,7 @@ export function decide<Request extends RouteRequest>(
   return decision;
 }
 
-/** The instances of a mirror that get a copy. The rollout of its service holds for copies too. */
+/** Chooses the backend for a mirrored request. The mirror service's rollout also applies to mirrored requests. */
 export function mirrorBackend<Request extends RouteRequest>(
   mirror: Backend,
   request: Request,
@@ -80,7 +82,7 @@ export function mirrorBackend<Request extends RouteRequest>(
   return backendOf(rules, rules.fallback, stickyKeyOf(rules.fallback.split, request, facts), facts);
 }
 
-/** The text by which a split chooses the request's backend; `""` when the choice is random. */
+/** Returns the sticky key by which a split chooses the request's backend; `""` if the choice is random. */
 export function stickyKeyOf<Request>(
   { sticky, visitorField }: Split,
   request: Request,
@@ -145,7 +147,7 @@ function handlingOf(
   return earlier === undefined ? own : joined(earlier.handling, own);
 }
 
-/** The backend of a request that its rule must not serve. */
+/** Returns an error backend if the request must be rejected: its path is ambiguous, or its filters cannot be applied. */
 function refusalOf<Request>(
   { service }: ServiceRules,
   choice: RuleChoice | undefined,
@@ -192,7 +194,7 @@ function backendOf<Request>(
   return chooseBackend(fallback.split.backends, key, random, isEligible) ?? whole;
 }
 
-/** The later rule is nearer to the instances, so its settings count. */
+/** Merges the handling of two rules. The second rule wins, because it is closer to the instances. */
 function joined(first: Handling, second: Handling): Handling {
   return {
     timeoutMs: second.timeoutMs ?? first.timeoutMs,

@@ -11,7 +11,7 @@ export interface ErrorPage {
   readonly text: string;
 }
 
-/** Finds the page for a response that a gateway generates. @param request its `path` is as the client sent it */
+/** Finds the custom page for an error that a gateway generates. @param request has the client's original path */
 export type ErrorPages = (
   request: RouteRequest & { readonly path: string },
   status: number,

@@ -1,6 +1,6 @@
 import type { Random } from "../model/random.ts";
 
-/** Injected before each attempt. Shares are 0 to 1. */
+/** A delay or abort that is injected before each attempt. Shares range from 0 to 1. */
 export interface Fault {
   readonly delayMs: number;
   readonly delayShare: number;
@@ -8,10 +8,13 @@ export interface Fault {
   readonly abortShare: number;
 }
 
-/** In place of a status: the delay uses up the attempt's time. */
+/** A pseudo-status: the injected delay exceeds the attempt's remaining time. */
 export const LATE = -1;
 
-/** @param leftMs of the attempt. @returns how long it waits, and the status that ends it then; 0 when it is sent */
+/**
+ * Randomly decides the fault for one attempt. @param leftMs the attempt's remaining time
+ * @returns the delay, and the status with which the attempt then fails; 0 if the request is sent
+ */
 export function drawFault(
   fault: Fault,
   leftMs: number,

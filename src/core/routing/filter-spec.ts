@@ -1,6 +1,6 @@
 /** The fields of a rule that agents and gateways apply before they send a request. docs/tasks/gateway-rules.md describes them. */
 
-/** As the Gateway API's CORS filter. */
+/** CORS settings, with the same fields as the Gateway API's CORS filter. */
 export interface CorsSpec {
   readonly allowOrigins: readonly string[];
   readonly allowMethods?: readonly string[] | undefined;
@@ -12,16 +12,16 @@ export interface CorsSpec {
 }
 
 export interface NetworksSpec {
-  /** Default: all. */
+  /** The allowed client networks. Default: all. */
   readonly allow?: readonly string[] | undefined;
-  /** Counts before `allow`. */
+  /** The denied client networks. Takes precedence over `allow`. */
   readonly deny?: readonly string[] | undefined;
 }
 
 /** Claims are compared as text. */
 export type ClaimValue = string | number | boolean;
 
-/** What a claim must be, or what a list of values in the claim must contain. */
+/** The value that a claim must have, or the values that a list claim must contain. */
 export type ClaimRequirement =
   | ClaimValue
   | {
@@ -32,18 +32,18 @@ export type ClaimRequirement =
 /** An identity provider, and what its tokens must contain. */
 export interface IssuerSpec {
   readonly issuer: string;
-  /** The token must name one of them. */
+  /** The token must name one of these audiences. */
   readonly audiences?: readonly string[] | undefined;
   readonly jwksUri: string;
-  /** By the name or path of the claim. */
+  /** The requirements, keyed by the claim's name or path. */
   readonly requiredClaims?: Readonly<Record<string, ClaimRequirement>> | undefined;
-  /** The claim for each header of the request. */
+  /** Maps request header names to the claims that are copied into them. */
   readonly claimHeaders?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface JwtSpec extends IssuerSpec {
   readonly audiences: readonly string[];
-  /** Each inherits the fields that it does not set. */
+  /** Additional issuers. Each inherits the fields that it does not set. */
   readonly otherIssuers?: readonly IssuerSpec[] | undefined;
   /** `header:NAME` or `cookie:NAME`. Default: the bearer token of Authorization. */
   readonly from?: string | undefined;
@@ -54,11 +54,11 @@ export interface JwtSpec extends IssuerSpec {
 export interface ExternalAuthSpec {
   readonly service: string;
   readonly port?: string | undefined;
-  /** With its query. */
+  /** The path of the authorization request, including its query. */
   readonly path?: string | undefined;
-  /** Further headers of the client that the service gets. */
+  /** Additional client headers that are sent to the authorization service. */
   readonly allowedHeaders?: readonly string[] | undefined;
-  /** Headers of its response that the backend gets. */
+  /** Headers of the authorization response that are forwarded to the backend. */
   readonly allowedResponseHeaders?: readonly string[] | undefined;
   readonly timeout?: string | undefined;
 }
@@ -69,11 +69,11 @@ export interface ResponseSpec {
   readonly contentType?: string | undefined;
 }
 
-/** Rules inherit these from their document. */
+/** The filters that rules inherit from their Route document. */
 export interface CommonFilters {
   readonly requestId?: boolean | undefined;
   readonly cors?: CorsSpec | undefined;
-  /** In bytes. */
+  /** The maximum size of a request body, in bytes. */
   readonly maxBody?: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 import type { MatchSpec, TextSpec } from "./route-spec.ts";
 
-/** Syntax of other engines that JavaScript accepts, but reads as plain characters. */
+/** Regular expression syntax of other engines, which JavaScript accepts but treats as literal characters. */
 const FOREIGN: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/\[:\^?[a-z]+:\]/, "write a class such as [0-9] or [A-Za-z]"],
   [/\\[pP](?:\{[^}]*\}|[A-Z])/, "write a class such as [A-Za-z]"],
@@ -8,7 +8,7 @@ const FOREIGN: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/\\[QEhHRKGXae]|\\x\{\w*\}/, "write the characters themselves"],
 ];
 
-/** Why the regular expressions of these matches do not mean what they seem to. */
+/** Returns a message for each construct of another regex engine that JavaScript would treat as literal text. */
 export function foreignSyntax(matches: readonly MatchSpec[] = []): string[] {
   const texts = matches.flatMap(({ path, headers = {}, query = {} }) => [
     path,
@@ -28,7 +28,7 @@ function faultsOf(text: string | TextSpec | undefined): string[] {
   });
 }
 
-/** The same match for JavaScript, spelled so that `foreignSyntax` finds nothing in it. */
+/** Rewrites a match's regular expressions so that `findForeignRegexSyntax` accepts them, without changing behaviour. */
 export function withoutForeignSyntax(match: MatchSpec): MatchSpec {
   const ofFields = (fields: MatchSpec["headers"]): MatchSpec["headers"] =>
     fields &&

@@ -4,21 +4,21 @@ import { rulesWithClosedGuards, unavailableRule } from "./guards-as-rules.ts";
 import { FILTER_FIELDS, guardsOf } from "./route-fields.ts";
 import type { BackendSpec, HeaderSpec, RouteSpec, RuleSpec } from "./route-spec.ts";
 
-/** The forms of a Route for callers that lack some or all filters. None of them serves a request without its protection. */
+/** Downgrades a Route for callers that lack some or all filters. Protected requests fail instead of passing unchecked. */
 
 const CLOSED: readonly BackendSpec[] = [{ status: 503 }];
 
-/** Clients send these themselves to other rules. */
+/** Credential headers are never stripped, because clients send them directly to other rules. */
 const CREDENTIALS = ["authorization", "cookie"];
 
-/** The fields of a document that came with filters. */
+/** The Route fields that require the capability `route-filters`. */
 const COMMON_FIELDS = [...FILTER_FIELDS, "requestHeaders", "responseHeaders", "mergeSlashes"];
 
 export function hasGuards({ rules = [], guards = [] }: RouteSpec): boolean {
   return guards.length > 0 || rules.some((rule) => guardsOf(rule).length > 0);
 }
 
-/** Whether a release without the capability `route-guards` refuses the document. */
+/** Whether the Route has fields that a release without the capability `route-guards` rejects. */
 export function hasGuardFields(route: RouteSpec): boolean {
   const { guards, errorPages, rules = [] } = route;
   const hasAppOrigin = [route, ...rules].some(({ cors }) => cors?.allowOrigins?.some(isAppOrigin));
@@ -29,13 +29,16 @@ export function hasGuardFields(route: RouteSpec): boolean {
   );
 }
 
-/** The form for such a release. It fails requests that need a guard or a required claim, and admits only the first issuer. */
+/**
+ * Downgrades a Route for a release without `route-guards`. The result fails requests that need a guard or a required
+ * claim, and accepts only the first issuer.
+ */
 export function withoutGuardFields(route: RouteSpec): RouteSpec {
   const rules = rulesWithClosedGuards(route)?.map((rule) => {
     if (rule.jwt?.requiredClaims !== undefined) return unavailableRule(rule);
     return {
       ...rule,
-      // A closed guard copies the matches of open rules, for which the schema is less strict.
+      // // A rule that replaces a guard copies the matches of unguarded rules, whose schema is less strict.
       matches: rule.response ? rule.matches?.map(withoutForeignSyntax) : rule.matches,
       cors: withoutAppOrigins(rule.cors),
       jwt: rule.jwt && { ...rule.jwt, otherIssuers: undefined },
@@ -57,18 +60,18 @@ function withoutAppOrigins(cors: CorsSpec | undefined): CorsSpec | undefined {
   return cors && { ...cors, allowOrigins: cors.allowOrigins.filter((one) => !isAppOrigin(one)) };
 }
 
-/** Whether a release without the capability `route-filters` refuses the document. */
+/** Whether the Route has fields that a release without the capability `route-filters` rejects. */
 export function hasFilterFields(route: RouteSpec): boolean {
   const has = (spec: object, fields: readonly string[]) => fields.some((field) => field in spec);
   return has(route, COMMON_FIELDS) || (route.rules ?? []).some((rule) => has(rule, FILTER_FIELDS));
 }
 
-/** Whether `withoutGuards` has made this rule. */
+/** Whether `withoutGuards` replaced this rule with one that fails all its requests. */
 export function isClosed({ backends }: RuleSpec): boolean {
   return backends === CLOSED;
 }
 
-/** CGI, and the frameworks that follow it, read `x-user` and `x_user` as one header. */
+/** Returns every hyphen and underscore spelling of a header name. CGI-style servers treat `x-user` as `x_user`. */
 export function spellingsOf(name: string): string[] {
   const [first = "", ...words] = name.toLowerCase().split(/[-_]/);
   return words.reduce(
@@ -77,7 +80,10 @@ export function spellingsOf(name: string): string[] {
   );
 }
 
-/** What all rules change in a request. Each removes the headers that any guard sets: an open rule may have the same backend. */
+/**
+ * Returns the request header changes for all rules. Every rule strips the headers that any guard sets, because an
+ * unguarded rule may share the backend.
+ */
 export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
   const { requestHeaders, rules = [], guards = [] } = route;
   const names = [...guards, ...rules].flatMap(({ jwt, externalAuth }) => [
@@ -91,7 +97,7 @@ export function commonRequestHeaders(route: RouteSpec): HeaderSpec | undefined {
   );
 }
 
-/** Guarded rules keep their requests, and fail them. */
+/** Removes a Route's guards. Guarded rules still match their requests, but fail them with 503. */
 export function withoutGuards(route: RouteSpec): RouteSpec {
   const close = ({ name, matches }: RuleSpec): RuleSpec => ({
     name,
@@ -109,7 +115,7 @@ export function withoutGuards(route: RouteSpec): RouteSpec {
   };
 }
 
-/** For a release that would refuse the document, and go on with the rules that it had before the guard. */
+/** Downgrades a Route for a release without `route-filters`, which would reject it and keep its old, unguarded rules. */
 export function withoutFilterFields(route: RouteSpec): RouteSpec {
   const guardless = withoutGuards(route);
   const { set = {}, remove = [] } = guardless.requestHeaders ?? {};

@@ -8,7 +8,7 @@ import {
 } from "./route-spec.ts";
 import { looseMatch, normalMatch } from "./rule-path.ts";
 
-/** Limits the growth of a Route, in characters of JSON. Beyond it, all requests fail. */
+/** The maximum JSON length that converted guards may add to a Route. Above this limit, all requests fail. */
 const MAX_ADDED_LENGTH = 128 * 1_024;
 
 /** A match, with its host and path as lenient servers read them. */
@@ -20,14 +20,14 @@ interface Area {
   readonly isExact: boolean;
 }
 
-/** A rule that keeps its requests and fails them. */
+/** Returns a rule that matches the same requests and responds with 503. */
 export function unavailableRule({ name, matches }: RuleSpec): RuleSpec {
   return { name, matches, response: { status: 503 } };
 }
 
 /**
- * The rules of a Route for clients that know no `guards`. Each guard becomes a rule that fails, and that takes precedence
- * over every match with which the guard overlaps. It may fail more requests than the guard protects, but never fewer.
+ * Returns a Route's rules for clients that do not support `guards`. Each guard becomes a failing rule that outranks
+ * every match that it overlaps. The rule may fail more requests than the guard protects, but never fewer.
  */
 export function rulesWithClosedGuards({
   rules: given,
@@ -35,7 +35,7 @@ export function rulesWithClosedGuards({
 }: RouteSpec): RouteSpec["rules"] {
   if (guards.length === 0) return given;
   const rules = (given ?? []).map((rule, i) => ({ ...rule, name: ruleName(rule, i) }));
-  // The empty match stands for the requests that no rule takes.
+  // // The empty match represents the requests that match no rule.
   const rivals = [{}, ...rules.flatMap(({ matches = [] }) => matches)].map(areaOf);
   const closed: RuleSpec[] = [];
   let addedLength = 0;
@@ -60,7 +60,7 @@ function areaOf(spec: MatchSpec): Area {
   return { spec, host: spec.host?.toLowerCase() ?? "*", path, isExact: exact !== undefined };
 }
 
-/** Narrows each rival to each guarded area. A narrower host or path never has a lower precedence. */
+/** Yields the intersection of each competing match with each guarded area. Narrowing never lowers precedence. */
 function* overlaps(guarded: readonly Area[], rivals: readonly Area[]): Generator<MatchSpec> {
   for (const area of guarded) {
     for (const rival of rivals) {

@@ -1,7 +1,7 @@
 import type { Metadata } from "../model/instance.ts";
 import type { Labels } from "./route-spec.ts";
 
-/** The instances that have `labels`, and none of the sets in `without`. */
+/** Selects the instances that have `labels` and match none of the label sets in `without`. */
 export interface LabelSubset {
   readonly labels: Labels;
   readonly without: readonly Labels[];
@@ -18,7 +18,7 @@ export function isInSubset(metadata: Metadata, subset: LabelSubset | undefined):
   return hasLabels(metadata, labels) && !without.some((other) => hasLabels(metadata, other));
 }
 
-/** `track=canary,version=v2`, in the order of the keys. */
+/** Formats labels as `track=canary,version=v2`, sorted by key. */
 export function labelsText(labels: Labels): string {
   return Object.keys(labels)
     .sort()

@@ -7,7 +7,7 @@ import { looseMatch, normalMatch, withLowerCase } from "./rule-path.ts";
 /** Tests the host of a request and its path. @param path normalised, without its query */
 export type LocationTest = (request: RouteRequest, path: string) => boolean;
 
-/** Like `LocationTest`. @param readings the `loosePaths` of the path, which all guards share */
+/** Tests whether a guard covers a request. @param readings the result of `loosePaths(path)`, shared by all guards */
 export type GuardScope = (
   request: RouteRequest,
   path: string,
@@ -16,10 +16,10 @@ export type GuardScope = (
 
 const NO_CALLER = (): string => "";
 
-/** Some servers split a path at these, and others do not. */
+/** Characters that only some servers treat as path separators. */
 const UNCERTAIN_SEPARATOR = /[;\\]|%2F|%5C/;
 
-/** Whether a request is at any of the locations. */
+/** Builds a test of whether a request matches any of the locations. */
 export function locationTest(
   locations: readonly LocationSpec[],
   service: ServiceKey,
@@ -33,8 +33,8 @@ export function locationTest(
 }
 
 /**
- * Whether a guard applies to a request. In doubt it does: the guard covers every spelling that a lenient server takes for a
- * protected path, while an exception covers only its own spelling.
+ * Builds a test of whether a guard applies to a request. The test fails safe: a guard covers every spelling that a
+ * lenient server could resolve to a protected path, while an exception covers only its exact spelling.
  */
 export function guardScope(
   { matches = [{}], except = [] }: GuardSpec,

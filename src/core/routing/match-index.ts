@@ -8,12 +8,12 @@ import {
 } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 
-/** Finds the first match by precedence, in a time that does not grow with their number, except for regular expressions. */
+/** Finds the match with the highest precedence. Lookup time grows only with the number of regular expressions. */
 export class MatchIndex<Target> {
   /** In the order of precedence. */
   readonly matches: readonly Match<Target>[];
   readonly #anyHost: PathIndex<Target> | undefined;
-  /** By name, or by `.example.com` for `*.example.com`. */
+  /** Keyed by host name; the key of `*.example.com` is `.example.com`. */
   readonly #byHost = new Map<string, PathIndex<Target>>();
 
   constructor(matches: readonly Match<Target>[]) {
@@ -24,7 +24,10 @@ export class MatchIndex<Target> {
     }
   }
 
-  /** @param path with its query. @param caller gives the calling service, if a match asks for it */
+  /**
+   * @param path includes the query
+   * @param caller returns the calling service; called only if a match needs it
+   */
   find(request: RouteRequest, path: string, caller: () => string): Match<Target> | undefined {
     if (this.#byHost.size > 0) {
       const host = hostName(request.host);
@@ -70,14 +73,14 @@ class PathIndex<Target> {
   }
 }
 
-/** So many matches are quicker tried than looked up. */
+/** Up to this many matches, a linear scan is faster than an index. */
 const MAX_SCANNED = 4;
 
-/** Matches of one host and path. Many of them mostly differ in one field, such as a tenant's header, and are indexed by it. */
+/** The matches that share a host and path. Large sets are indexed by one field, such as a tenant header. */
 class SamePath<Target> {
   readonly #field: Field | undefined;
   readonly #byValue = new Map<string, Match<Target>[]>();
-  /** Those that want no particular value of the field. */
+  /** The matches that require no exact value of the indexed field. */
   readonly #others: Match<Target>[] = [];
   readonly #ranks: ReadonlyMap<Match<Target>, number> | undefined;
 
@@ -105,7 +108,7 @@ class SamePath<Target> {
   }
 }
 
-/** The field with the most different exact values. */
+/** Returns the field with the most distinct exact values. */
 function mostTellingField(matches: readonly Match<unknown>[]): Field | undefined {
   const exact = matches.flatMap(({ conditions }) => conditions.filter(({ text }) => text.exact));
   const groups = [...Map.groupBy(exact, ({ source, name }) => `${source} ${name}`).values()];

@@ -68,7 +68,7 @@ test.each([
   { host: "localhost.evil.example", answers: false },
   { host: "x.shop.example.com", answers: false },
   { host: "agent", answers: false },
-])("a route by path answers to $host: $answers", ({ host, answers }) => {
+])("a path route accepts the host $host: $answers", ({ host, answers }) => {
   const table = routeTable(
     "default",
     TABLE.paths.matches.map(({ target }) => target),

@@ -19,7 +19,7 @@ import {
 
 /** Routes requests whose path starts with a prefix to a service. */
 export interface PathRoute {
-  /** Starts with a slash; matches whole segments: `/orders` takes `/orders/7`, not `/orders7`. */
+  /** Starts with a slash, and matches whole segments: `/orders` matches `/orders/7`, but not `/orders7`. */
   readonly pathPrefix: string;
   readonly namespace: string;
   readonly service: string;
@@ -35,13 +35,13 @@ export interface RouteMatch {
   readonly path: string;
   /** The prefix that was removed; `""` when none was. */
   readonly strippedPrefix: string;
-  /** See `RoutedTarget`. */
+  /** Whether the request arrived through a public gateway. See `RoutedTarget`. */
   readonly isPublic?: boolean;
   /** The name of the instances' port, unless a rule names one. Default: as in the caller's settings. */
   readonly port?: string | undefined;
-  /** For a declared upstream or a real host name, whose port number has a meaning. */
+  /** The called port. Set for a declared upstream or a real host name, where the port number is significant. */
   readonly destination?: Destination | undefined;
-  /** The program called a name that also works without the mesh, and that no setting lists. */
+  /** The application called a host name that also resolves without the mesh and is not declared in any setting. */
   readonly isUndeclared?: boolean;
 }
 
@@ -52,7 +52,7 @@ export interface RouteTable {
   /** Used for hosts without a namespace, such as `orders.weir`. */
   readonly namespace: string;
   readonly paths: MatchIndex<PathRoute>;
-  /** Names under which the path routes answer, besides addresses, `localhost` and names of the mesh. */
+  /** The host names that path routes accept, besides IP addresses, `localhost` and mesh names. */
   readonly names: ReadonlySet<string>;
   /** By `host:port` in lower case. */
   readonly upstreams: ReadonlyMap<string, CalledService>;
@@ -63,17 +63,17 @@ export interface RouteTable {
 /** Bounds the cache of hosts, because clients choose the keys. */
 const MAX_HOSTS = 1_000;
 
-/** The top-level name of all services. */
+/** The top-level domain of all service names. */
 export const MESH_DOMAIN = "weir";
 
 const SUFFIX = `.${MESH_DOMAIN}`;
 
-/** Stands for every name in `RouteTable.names`. */
+/** The wildcard in `RouteTable.names` that accepts any host. */
 export const ANY_HOST = "*";
 
 /**
- * @param namespace the agent's own, for hosts without one.
- * @param names in any case, without ports; `*` for all.
+ * @param namespace the agent's namespace, used for hosts that name none
+ * @param names the host names that path routes accept, in any case and without ports; `*` for all
  */
 export function routeTable(
   namespace: string,
@@ -92,9 +92,9 @@ export function routeTable(
 }
 
 /**
- * @param host a Host header's value: any case, with an optional port and trailing dot.
- * @param path origin-form, with its query.
- * @returns `undefined` when no route takes the request.
+ * @param host a Host header's value: any case, with an optional port and trailing dot
+ * @param path origin-form, with its query
+ * @returns `undefined` if no route matches
  */
 export function matchRoute(table: RouteTable, host: string, path: string): RouteMatch | undefined {
   const named = matchHost(table, host, path);
@@ -104,9 +104,10 @@ export function matchRoute(table: RouteTable, host: string, path: string): Route
 }
 
 /**
- * For a request on a connection that was opened for one host: a tunnel, or the port of an upstream. That host decides, since
- * a program may pass on the Host of its own client. Only a tunnel to a name of the mesh takes requests for other services.
- * @returns `undefined` for a foreign name at a local port, which a web page could have pointed there
+ * Routes a request on a connection that was opened for the host `via`: a tunnel or an upstream's port. `via` wins over
+ * the Host header, which an application may have copied from its own client. Only a tunnel to a mesh name can reach
+ * other services.
+ * @returns `undefined` for an unknown host name at a local port, which could be DNS rebinding
  */
 export function matchVia(
   table: RouteTable,
@@ -122,21 +123,21 @@ export function matchVia(
   return matchHost(table, via, path) ?? matchName(table, via, path);
 }
 
-/** Matches a name that is no declared upstream, once it is known to mean a service of the mesh. */
+/** Matches a host name that is not a declared upstream, but is known to refer to a mesh service. */
 export function matchName(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
   const named = serviceOfName(hostName(host), table.namespace);
   const destination = { calledPort: portOf(host) ?? 80 };
   return named && { ...named, path, strippedPrefix: "", isUndeclared: true, destination };
 }
 
-/** Whether a route by path would take the request, if its host were a name of this agent. */
+/** Whether a path route matches the request, but its host is not one of this agent's names. */
 export function isRefusedHost(table: RouteTable, host: string, path: string): boolean {
   return !isOwnHost(table, host) && matchPath(table, path) !== undefined;
 }
 
 /**
- * Whether a host can only mean this agent. A web page can point its own domain at this machine (DNS rebinding), and its
- * scripts may then read what that domain answers. No page can own an address, `localhost` or a name of the mesh.
+ * Whether a host can only refer to this agent. With DNS rebinding, a web page can point its own domain at this machine
+ * and read the responses. No page can control an IP address, `localhost` or a mesh name.
  */
 function isOwnHost({ names }: RouteTable, host: string): boolean {
   // Browsers always send a host.
@@ -145,7 +146,7 @@ function isOwnHost({ names }: RouteTable, host: string): boolean {
   return /^[\d.]+$/.test(name) || name === "localhost" || name.endsWith(SUFFIX) || names.has(name);
 }
 
-/** Matches by host alone, as connections without a path need. @returns `undefined` when the host names no service. */
+/** Matches by host alone, for connections that have no path. @returns `undefined` if the host names no service */
 export function matchHost(table: RouteTable, host: string, path = ""): RouteMatch | undefined {
   const named = table.hosts.get(host) ?? nameService(table, host);
   if (named === undefined) return undefined;
@@ -179,7 +180,7 @@ export function meshServiceOf(name: string, ownNamespace: string): NamedService 
   return isName(service) && isName(namespace) ? { namespace, service } : undefined;
 }
 
-/** These routes match by path alone. */
+/** A placeholder request, because path routes match by path alone. */
 const ANY_REQUEST: RouteRequest = { method: "", host: "", header: () => "" };
 const NO_CALLER = (): string => "";
 

@@ -3,17 +3,17 @@ import { hostName } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { HeaderSpec, RedirectSpec, RewriteSpec } from "./route-spec.ts";
 
-/** Names are in lower case. */
+/** Headers as name-value pairs, with lower-case names. */
 export type HeaderList = readonly (readonly [name: string, value: string])[];
 
 /** Changes of a message's headers. Names are in lower case. */
 export interface HeaderChanges {
   readonly removed: ReadonlySet<string>;
-  /** After the removal. */
+  /** The headers to add after the removals. */
   readonly added: HeaderList;
   /** In a response, the members of `added` that precede the backend's headers. Clients keep the last cookie of a name. */
   readonly leading?: HeaderList;
-  /** The other members of `added` as lines of HTTP/1.1, made once. */
+  /** The entries of `added` that are not in `leading`, preformatted as HTTP/1.1 lines. */
   readonly lines: string;
 }
 
@@ -34,7 +34,7 @@ export function headerChanges(spec: HeaderSpec | undefined): HeaderChanges | und
   );
 }
 
-/** The changes of two rules that a request passes in this order. Its response passes them in the other. */
+/** Combines the changes of two rules. Requests get `first` and then `second`; responses get the reverse order. */
 export function bothChanges(
   first: MessageChanges | undefined,
   second: MessageChanges | undefined,
@@ -83,7 +83,7 @@ export function headerLines(headers: HeaderList): string {
   return headers.map(([name, value]) => `${name}: ${value}\r\n`).join("");
 }
 
-/** `headers`, and those of `defaults` whose names they lack or that protect against shared caches. Cookies count by their own names. */
+/** Adds each default header that is missing, and always the cache protection headers. Cookies are compared by name. */
 export function withDefaults(headers: HeaderList, defaults: HeaderList = []): HeaderList {
   const isMissing = (header: HeaderList[number]): boolean =>
     isCacheProtection(header)
@@ -96,7 +96,10 @@ function subjectOf([name, value]: HeaderList[number]): string {
   return name === "set-cookie" ? `${name} ${value.split("=", 1)[0]}` : name;
 }
 
-/** @param target a path with its query, which stays. @param prefix that matched, without a slash at its end */
+/**
+ * @param target a path with its query, which is preserved
+ * @param prefix the matched prefix, without a trailing slash
+ */
 export function rewrittenPath(target: string, prefix: string, rewrite: RewriteSpec): string {
   if (rewrite.path !== undefined) return rewrite.path + target.slice(withoutQuery(target).length);
   if (rewrite.prefix === undefined) return target;
@@ -106,7 +109,7 @@ export function rewrittenPath(target: string, prefix: string, rewrite: RewriteSp
 
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { http: ":80", https: ":443" };
 
-/** The value of Location. Source: Gateway API, HTTPRequestRedirectFilter. @param from the request's own */
+/** Builds the Location header. Source: Gateway API, HTTPRequestRedirectFilter. @param from the request's URL */
 export function redirectLocation(
   redirect: RedirectSpec,
   from: { readonly scheme: string; readonly host: string; readonly path: string },
@@ -114,7 +117,7 @@ export function redirectLocation(
   const { scheme = from.scheme, host = hostName(from.host) } = redirect;
   const ownPort = redirect.scheme === undefined ? (/:\d+$/.exec(from.host)?.[0] ?? "") : "";
   const port = redirect.port === undefined ? ownPort : `:${redirect.port}`;
-  // Without a host, a path that begins with two slashes would name one.
+  // // Without a host, clients would read a path that starts with two slashes as a host name.
   if (host === "") return from.path.replace(/^[/\\]+/, "/");
   return `${scheme}://${host}${port === DEFAULT_PORTS[scheme] ? "" : port}${from.path}`;
 }

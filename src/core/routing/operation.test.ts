@@ -23,7 +23,7 @@ test.each([
   expect(operationOf("http", "GET", path)).toBe(`GET ${folded}`);
 });
 
-test("a call is its method, and what has no usable name is among the others", () => {
+test("a gRPC call is named after its method, and a request without a usable name counts as other", () => {
   expect(operationOf("grpc", "POST", "/shop.v1.Orders/Get")).toBe("shop.v1.Orders/Get");
   expect(operationOf("tcp", "CONNECT", "")).toBe("");
   expect([

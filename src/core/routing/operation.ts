@@ -11,13 +11,16 @@ const METHOD = /^[A-Z-]{1,16}$/;
 const GRPC_PATH = /^\/[\w.]+\/\w+$/;
 const WORD = /^(?:[A-Za-z_.$~-][\w.:$~-]{0,63})?$/;
 
-/** Three digits, a long run with a digit, or the many capitals of a random token. */
+/** Matches likely ids: three digits, a long alphanumeric run with a digit, or a random token with many capitals. */
 const LOOKS_LIKE_ID = /\d\D*\d\D*\d|(?=[A-Za-z\d]{16})[A-Za-z]*\d|(?:[A-Z][a-z]{0,2}){7}/;
 
-/** Consecutive requests often have the same target. Reusing the name also reuses the hash by which the counters look it up. */
+/**
+ * Caches the last operation name, because consecutive requests often repeat a target. Reusing the string also reuses
+ * its hash in counter lookups.
+ */
 const latest = { traffic: "", method: "", target: "", name: "" };
 
-/** `shop.v1.Orders/Get`, or `GET /orders/:id`; `""` for a TCP connection. */
+/** Returns a request's operation name, such as `shop.v1.Orders/Get` or `GET /orders/:id`; `""` for TCP. */
 export function operationOf(traffic: Traffic, method: string, target: string): string {
   if (traffic === "tcp") return "";
   if (target === latest.target && method === latest.method && traffic === latest.traffic)
@@ -30,7 +33,7 @@ export function operationOf(traffic: Traffic, method: string, target: string): s
   return latest.name;
 }
 
-/** A named rule that matches paths by an expression names its requests: that is how to fold what looks like no id. */
+/** Names the operation after a named rule with a regex path. Users can thereby group paths whose ids are not detected. */
 export function operationOfRule({ rule }: Decision): string | undefined {
   const { name, matches } = rule.spec;
   const isPattern = matches?.some(({ path }) => path?.regex !== undefined) === true;
@@ -41,7 +44,7 @@ function callName(path: string): string {
   return GRPC_PATH.test(path) ? path.slice(1) : OTHER;
 }
 
-/** One pass without a split, because every request takes this way. */
+/** Replaces the ids in a path with `:id`. Uses one pass without `split`, because it runs for every request. */
 function requestName(method: string, path: string): string {
   if (path.charCodeAt(0) !== SLASH || (method !== "GET" && !METHOD.test(method))) return OTHER;
   let name = `${method} `;
@@ -59,7 +62,7 @@ function requestName(method: string, path: string): string {
   return name + path.slice(copiedTo);
 }
 
-/** Decides numbers and short words in lower case without an expression. */
+/** Whether a path segment looks like an id. Numbers and short lower-case words skip the regular expressions. */
 function isId(path: string, start: number, end: number): boolean {
   let digitCount = 0;
   let isPlain = end - start < 16;

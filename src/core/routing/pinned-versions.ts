@@ -3,9 +3,9 @@ import { labelsText, sharesKey } from "./label-subset.ts";
 import { type RolloutTraffic, type RouteSpec, ruleName } from "./route-spec.ts";
 import { serviceNamed } from "./split.ts";
 
-/** Where Routes choose a version themselves, so that a rollout's share does not hold. */
+/** Finds Routes that select a version themselves and thereby bypass a rollout's traffic share. */
 
-/** @returns `undefined` unless the service's own Route takes all requests out of the rollout's hands */
+/** @returns an error message if the service's own Route overrides the rollout for all requests */
 export function whyOverruled(
   service: ServiceKey,
   { backends = [] }: RouteSpec,
@@ -15,7 +15,7 @@ export function whyOverruled(
   return `the backends of the Route of ${service} choose by this label, in place of the rollout to ${labelsText(to)}; remove them first`;
 }
 
-/** The rules of `owner` whose requests to `service` stay with a version: any during a rollout, a retired one after it. */
+/** Describes the rules of `owner` that pin `service` to a version: any version during a rollout, or a retired one. */
 export function pinnedRules(
   owner: ServiceKey,
   route: RouteSpec,

@@ -18,7 +18,7 @@ test.each([
   { traffic: "grpc", ports: "api metrics", to: "api" },
   { traffic: "tcp", ports: "api metrics", to: "metrics" },
   { traffic: "tcp", ports: "api calls", to: "api" },
-] as const)("$traffic goes to $to of $ports", ({ traffic, ports, to }) => {
+] as const)("$traffic traffic chooses the port $to from $ports", ({ traffic, ports, to }) => {
   expect(choosePort(portsOf(ports), traffic, undefined)?.name).toBe(to);
 });
 
@@ -42,7 +42,7 @@ test.each([
   { traffic: "http", registered: "http2", spoken: "http2" },
   { traffic: "grpc", registered: "http1", spoken: "grpc" },
   { traffic: "tcp", registered: "tcp", spoken: "tcp" },
-] as const)("$traffic on a port of $registered is $spoken", ({ traffic, registered, spoken }) => {
+] as const)("$traffic traffic on a port registered as $registered uses $spoken", ({ traffic, registered, spoken }) => {
   expect(spokenOn({ name: "main", port: 7, protocol: registered }, traffic)).toBe(spoken);
 });
 

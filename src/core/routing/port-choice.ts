@@ -1,7 +1,7 @@
 import { PORTS_LABEL } from "../model/agent-labels.ts";
 import type { Instance, Port, Protocol } from "../model/instance.ts";
 
-/** What a client sends to an instance. */
+/** The kind of traffic that a client sends to an instance. */
 export type Traffic = "http" | "grpc" | "tcp";
 
 /** The protocols that can carry each kind of traffic, the best first. */
@@ -12,11 +12,10 @@ const WANTED: Readonly<Record<Traffic, readonly Protocol[]>> = {
 };
 
 /**
- * The port of an endpoint that takes a kind of traffic.
- *
- * @param name from the service's settings. Without one it is the port whose protocol fits best, or the first
- *   port, because many are registered without a protocol.
- * @returns `undefined` when no port has that name.
+ * Chooses the endpoint's port for a kind of traffic.
+ * @param name the port name in the service's settings. Without a name, the port with the best protocol is chosen, or
+ * else the first port, because many ports are registered without a protocol.
+ * @returns `undefined` if no port has that name
  */
 export function choosePort(
   ports: readonly Port[],
@@ -38,7 +37,7 @@ export function spokenOn(port: Port, traffic: Traffic): Protocol {
   return traffic === "grpc" ? "grpc" : port.protocol;
 }
 
-/** Which port and instance of a service a caller means. */
+/** The port and instance of a service that a caller addresses. */
 export interface Destination {
   /** The port number that the application called. */
   readonly calledPort?: number | undefined;
@@ -73,7 +72,7 @@ export function portNameFor(
     : undefined;
 }
 
-/** Behind an agent, the registered numbers are those of inbound ports, which no application calls. */
+/** Finds a port by the application's own port number. Behind an agent, the registered numbers are the agent's ports. */
 function portNumbered({ ports, metadata }: PortsOf, number: number): Port | undefined {
   const own = metadata.get(PORTS_LABEL);
   return own === undefined

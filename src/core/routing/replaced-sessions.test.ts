@@ -12,7 +12,7 @@ const PROMOTED = { to: v2, state: "promoted", retired: [v0, v1], changedAtMs: 0 
 const ABORTED = { to: v2, state: "aborted", retired: [v0, v2] };
 const NEXT = { to: { version: "v3" }, percent: 1, retired: [v0, v1] };
 
-/** @param states by the time at which they arrive */
+/** @param states rollout states, keyed by their arrival time */
 function after(states: Record<number, RolloutTraffic>): ReplacedSessions {
   const sessions = new ReplacedSessions();
   for (const [time, rollout] of Object.entries(states))
@@ -26,7 +26,7 @@ test.each([
   ["a repeated last step", { 0: FULL, 10: HALF, 30: FULL }, 90],
   ["a promotion that another rollout follows", { 0: HALF, 10: PROMOTED, 20: NEXT }, 70],
   ["a promotion before the process started", { 40: PROMOTED }, 60],
-])("only the replaced version keeps its sessions, for one period from %s", (_, states, endMs) => {
+])("only the replaced version keeps its sessions, for one drain period after %s", (_, states, endMs) => {
   const sessions = after(states);
   expect(IDS.filter((id) => sessions.keeps(id, endMs - 1))).toEqual(["v1"]);
   expect(sessions.keeps("v1", endMs)).toBe(false);

@@ -5,7 +5,7 @@ import type { RolloutTraffic } from "./route-spec.ts";
 
 type Instance = Pick<Endpoint, "id" | "metadata">;
 
-/** The period of an instance that still has a share of the traffic has not begun. */
+/** The end time for an instance that still has a traffic share, and whose drain period has therefore not begun. */
 const HAS_SHARE = Number.POSITIVE_INFINITY;
 
 /**
@@ -13,10 +13,10 @@ const HAS_SHARE = Number.POSITIVE_INFINITY;
  * loses its share. A version that is rolled back or aborted gets no period, because its users must leave it at once.
  */
 export class ReplacedSessions {
-  /** The end of each period on the monotonic clock, by instance id. */
+  /** The end of each instance's drain period on the monotonic clock, by instance id. */
   #endsMs = new Map<string, number>();
 
-  /** Call it after each change of the rollout or of the instances. */
+  /** Updates the drain periods. Call this after each change of the rollout or of the instances. */
   follow(
     rollout: RolloutTraffic,
     instances: readonly Instance[],
@@ -41,7 +41,7 @@ export class ReplacedSessions {
     }
   }
 
-  /** Whether an instance has lost its share, and its sessions may still stay. */
+  /** Whether an instance has lost its traffic share but may still serve its existing sessions. */
   keeps(id: string, nowMs: number): boolean {
     const endMs = this.#endsMs.get(id) ?? nowMs;
     return endMs !== HAS_SHARE && endMs > nowMs;

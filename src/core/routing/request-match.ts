@@ -2,12 +2,15 @@ import type { ServiceKey } from "../model/names.ts";
 import type { MatchSpec, SpecReaders, TextSpec } from "./route-spec.ts";
 import { serviceNamed } from "./split.ts";
 
-/** What rules see of a request, besides its path. */
+/** The parts of a request that rules can match, apart from its path. */
 export interface RouteRequest {
   readonly method: string;
-  /** As the client sent it, with its port. */
+  /** The host as the client sent it, including the port. */
   readonly host: string;
-  /** @param name in lower case. @returns `""` when it is absent */
+  /**
+   * @param name in lower case
+   * @returns `""` if the header is absent
+   */
   header(name: string): string;
 }
 
@@ -22,19 +25,19 @@ export interface Condition extends Field {
   readonly holds: (value: string) => boolean;
 }
 
-/** One way in which a request selects `target`. */
+/** A compiled set of conditions under which a request is routed to `target`. */
 export interface Match<Target> {
   readonly target: Target;
   /** In lower case: a name, `*.example.com`, or `*`. */
   readonly host: string;
   readonly pathKind: "exact" | "regex" | "prefix";
-  /** A prefix has no slash at its end, so that `""` matches every path. */
+  /** The path, regex or prefix. A prefix has no trailing slash, so `""` matches every path. */
   readonly path: string;
   readonly pattern: RegExp | undefined;
   readonly conditions: readonly Condition[];
 }
 
-/** @param own the service of the document, whose namespace is that of a caller without one */
+/** @param own the Route's service, whose namespace is the default for `caller` */
 export function compileMatch<Target>(
   spec: MatchSpec,
   target: Target,
@@ -64,13 +67,13 @@ export function compileMatch<Target>(
   };
 }
 
-/** A match by host and path prefix alone, as the routes of an agent's settings and of gateway files are. */
+/** Builds a match on host and path prefix only, for the routes in agent settings and gateway files. */
 export function prefixMatch<Target>(target: Target, prefix: string, host = "*"): Match<Target> {
   const path = prefix.replace(/\/+$/, "");
   return { target, host, pathKind: "prefix", path, pattern: undefined, conditions: [] };
 }
 
-/** The path condition of a match, which a gRPC method also is. */
+/** Returns the path condition of a match. A gRPC method condition is converted to a path. */
 export function pathOf({ path = {}, grpc }: MatchSpec): TextSpec {
   if (grpc === undefined) return path;
   const { service, method } = grpc;
@@ -90,8 +93,8 @@ function predicateOf(text: TextSpec, regExp: SpecReaders["regExp"]): Condition["
 const PATH_KINDS = ["exact", "regex", "prefix"];
 
 /**
- * The order in which matches are tried: host, path, method, most headers, most query parameters, caller; then as given.
- * Source: Gateway API, HTTPRouteRule.matches. It leaves the place of regular expressions open.
+ * Sorts matches by precedence: host, path, method, most headers, most query parameters, caller, then input order.
+ * Source: Gateway API, HTTPRouteRule.matches, which leaves the rank of regular expressions open.
  */
 export function inPrecedence<Target>(matches: readonly Match<Target>[]): Match<Target>[] {
   const keyed = matches.map((match) => {
@@ -107,7 +110,10 @@ export function inPrecedence<Target>(matches: readonly Match<Target>[]): Match<T
   return keyed.map(({ match }) => match);
 }
 
-/** @param path with its query. @param caller the calling service; `""` when it is not known */
+/**
+ * @param path includes the query
+ * @param caller returns the calling service; `""` if it is unknown
+ */
 export function readField(
   { source, name }: Field,
   request: RouteRequest,
@@ -176,7 +182,7 @@ export function narrowestHostFirst(a: string, b: string): number {
   return Number(a.startsWith("*")) - Number(b.startsWith("*")) || b.length - a.length;
 }
 
-/** Lower case, without port and trailing dot. */
+/** Normalises a host: lower case, without port and trailing dot. */
 export function hostName(host: string): string {
   const colon = host.indexOf(":", host.lastIndexOf("]") + 1);
   const name = (colon === -1 ? host : host.slice(0, colon)).toLowerCase();

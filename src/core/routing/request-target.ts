@@ -16,7 +16,7 @@ const AUTHORITY = /^(?:[A-Za-z0-9._~!$&'()*+;=%-]+|\[[0-9A-Fa-f:.]+\])(?::[0-9]{
 /** DNS allows 253 characters; the rest is room for a port. */
 const MAX_AUTHORITY_LENGTH = 260;
 
-/** Certificate authorities fetch these over HTTP, before there is a valid certificate. Source: RFC 8555, 8.3. */
+/** The path of ACME challenges, which are fetched over HTTP before a certificate exists. Source: RFC 8555, 8.3. */
 export const ACME_PREFIX = "/.well-known/acme-challenge/";
 
 const HTTP_SCHEME = "http://";
@@ -52,7 +52,7 @@ export function connectTarget(target: string): RequestTarget | string {
   return { host: target, path: "", isForAnyHost: true };
 }
 
-/** @param path as the client sent it. @returns what stands before the query, or before a fragment, which no client should send. */
+/** Strips the query from a path, and also a fragment, which no client should send. */
 export function withoutQuery(path: string): string {
   const end = path.search(/[?#]/);
   return end === -1 ? path : path.slice(0, end);

@@ -1,7 +1,7 @@
 import type { FilterField } from "./filter-spec.ts";
 import type { RuleSpec } from "./route-spec.ts";
 
-/** Those that route requests, each with code of its own. */
+/** The kinds of client that route requests, each with its own implementation. */
 export const CALLERS = {
   proxy: "agent, gateway",
   libraryFetch: "library `fetch`",
@@ -14,8 +14,8 @@ export const CALLERS = {
 export type Caller = keyof typeof CALLERS;
 
 /**
- * `ignores` a field silently at run time, so `weir apply` warns of it. `closes` fails the requests of a rule that has it.
- * `but` names the part that does not hold.
+ * How a kind of client treats a Route field. `ignores`: silently skips the field, so `weir apply` warns.
+ * `closes`: fails the requests of a rule with the field. `but`: applies the field, with the stated exception.
  */
 export type FieldSupport = "applies" | "ignores" | "closes" | { readonly but: string };
 
@@ -28,7 +28,7 @@ const ALL = {
   envoy: "applies",
 } as const;
 
-/** `pick` sends nothing, and gRPC's xDS clients change no message. */
+/** Support for fields that modify messages: `pick` sends no request, and gRPC's xDS clients cannot modify one. */
 const CHANGES_MESSAGES = { ...ALL, pick: "ignores", xdsGrpc: "ignores" } as const;
 
 function filter(others: "ignores" | "closes"): Record<Caller, FieldSupport> {
