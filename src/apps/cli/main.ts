@@ -130,7 +130,7 @@ async function agentPage(address: string, path: string, settings: ControlPlaneAc
   return ask(address, path, { certificate, serverName, authorization });
 }
 
-/** Returns the Authorization header for an address. A token is never sent over a network in plaintext. */
+/** Returns the Authorization header. A token is not sent to another machine in plaintext unless `insecure` is set. */
 async function authorizationFor(address: string, settings: ControlPlaneAccessSettings) {
   if (settings.token === undefined && settings.tokenFile === undefined) return undefined;
   const { controlPlaneAccess } = await import("../../io/control-plane-access.ts");

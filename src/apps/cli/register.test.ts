@@ -8,13 +8,13 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-/** Lets everything run that waits for nothing but other promises. */
+/** Waits until all pending promise callbacks have run. */
 async function settled(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
 
 describe("register", () => {
-  test("auto is the address that reaches the control plane, also in the id", async () => {
+  test("`weir register` resolves `auto` to the address that reaches the control plane, and uses it in the id", async () => {
     expect(await cli.run("register orders auto:8081 --once --server cp:7400")).toBe(0);
     expect(cli.api.registrations[0]?.instance).toMatchObject({
       id: "10.0.0.7:8081",
@@ -26,12 +26,12 @@ describe("register", () => {
     ["cp:7400", true],
     ["10.0.0.7:7400", false],
     ["127.0.0.1:7400", false],
-  ])("loopback with a control plane at %s is warned of: %s", async (server, isWarned) => {
+  ])("registering a loopback address with a control plane at %s prints a warning: %s", async (server, isWarned) => {
     expect(await cli.run(`register orders 127.0.0.1:8081 --once --server ${server}`)).toBe(0);
     expect(cli.said.includes("register auto:8081")).toBe(isWarned);
   });
 
-  test("--once leaves the registration id to the server, so that repeating it changes nothing", async () => {
+  test("`weir register --once` lets the server derive the registration id, so the command is idempotent", async () => {
     const line =
       "register orders 127.0.0.1:8081 --once --weight 50 --metadata version=v2 --lease 30s";
     expect(await cli.run(line)).toBe(0);
@@ -65,7 +65,7 @@ describe("register", () => {
   test.each([
     ["SIGINT", 130],
     ["SIGTERM", 0],
-  ] as const)("stays until %s, then deregisters", async (signal, exit) => {
+  ] as const)("`weir register` runs until %s, then deregisters", async (signal, exit) => {
     const { ended, session } = await registered();
     cli.press(signal);
     expect(await ended).toBe(exit);
@@ -76,7 +76,7 @@ describe("register", () => {
     );
   });
 
-  test("after an outage it registers the same process again, with its lease token", async () => {
+  test("after an outage, `weir register` re-registers with the same registration id and lease token", async () => {
     await registered();
     const session = reconnected();
     session.accept();
@@ -92,7 +92,7 @@ describe("register", () => {
   test.each([
     ["superseded", /--id \(SUPERSEDED\)/],
     ["evicted", /by an operator \(EVICTED\)/],
-  ] as const)("ends when it is %s", async (kind, says) => {
+  ] as const)("`weir register` exits when the instance is %s", async (kind, says) => {
     const { ended, session } = await registered();
     const lease = { namespace: "default", service: "orders", instanceId: "orders-1" };
     session.listener.notice({
@@ -108,7 +108,7 @@ describe("register", () => {
     { code: 3, reason: "INVALID_ARGUMENT", exit: 2 },
     { code: 7, reason: "PERMISSION_DENIED", exit: 5 },
     { code: 8, reason: "LIMIT_REACHED", exit: 1 },
-  ])("a first registration that is refused with $reason ends it", async ({ exit, ...refusal }) => {
+  ])("`weir register` exits when the first registration is rejected with $reason", async ({ exit, ...refusal }) => {
     const ended = cli.run("register orders 127.0.0.1:8081");
     await settled();
     cli.attachments.last.welcome();
@@ -116,7 +116,7 @@ describe("register", () => {
     expect(await ended).toBe(exit);
   });
 
-  test("a server that is full later on is tried again", async () => {
+  test("`weir register` retries when a re-registration hits the server's limit", async () => {
     const { ended } = await registered();
     const session = reconnected();
     session.listener.registered(2, [
@@ -129,7 +129,7 @@ describe("register", () => {
     expect(cli.said).toContain("full; trying again\nrenewing again\n");
   });
 
-  test("a deregistration that no replica confirms is a failure", async () => {
+  test("`weir register` fails if no replica confirms the deregistration", async () => {
     const { ended, session } = await registered();
     session.answersGoodbye = false;
     cli.press("SIGTERM");

@@ -116,7 +116,7 @@ async function registerOnce(
   }
 }
 
-/** Replaces the host `auto`, and warns of loopback when the control plane runs on another machine. */
+/** Resolves the host `auto`. Warns about a loopback address if the control plane runs on another machine. */
 async function withOwnAddress(
   context: CliContext,
   options: RegisterOptions,
@@ -130,7 +130,7 @@ async function withOwnAddress(
   }
   const server = servers.find((one) => !isLoopback(one));
   if (!isThisMachine(address.value) || server === undefined) return where;
-  // A server without a route is reported by the call itself.
+  // // Ignore routing errors here: the registration call reports them.
   const route = await (await context.network()).routeTo(server).catch(() => undefined);
   if (route?.isLocal === false) {
     context.terminal.say(
@@ -159,7 +159,7 @@ function registrationOf(
       locality: NO_LOCALITY,
       metadata: metadata ?? NO_METADATA,
       health: "healthy",
-      // With --once the server derives it, so that repeating the command changes nothing.
+      // // With --once the server derives the id, which makes the command idempotent.
       registrationId: "" as RegistrationId,
       generation: 0,
       leaseMs: lease,

@@ -8,21 +8,21 @@ import type { StartedCommand } from "./started-command.ts";
 
 /**
  * - `none`: the agent has no terminal.
- * - `agent`: the terminal's signals reach only the agent, so that Ctrl-C drains first. The program can read and write there.
- * - `shared`: it is the program's controlling terminal too, and its signals are the program's business.
+ * - `agent`: only the agent receives terminal signals, so Ctrl-C drains first. The program can still read and write.
+ * - `shared`: the program shares the controlling terminal and handles terminal signals itself.
  */
 export type TerminalUse = "none" | "agent" | "shared";
 
-/** What a terminal sends to all processes of its foreground job. */
+/** The signals that a terminal sends to all processes of its foreground job. */
 const FROM_TERMINAL: readonly string[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
 
-/** The signals that begin the stop of an agent with a command. */
+/** Returns the signals that shut down an agent that wraps a command. */
 export function stopSignalsOf(more: readonly StopSignal[], terminal: TerminalUse): StopSignal[] {
   const all = [...new Set([...STOP_SIGNALS, ...more])];
   return terminal === "shared" ? all.filter((name) => !FROM_TERMINAL.includes(name)) : all;
 }
 
-/** Passes the signals that do not stop the agent on to its command. Until that has started, they are dropped. */
+/** Forwards non-stop signals to the wrapped command. Signals that arrive before the command starts are dropped. */
 export class CommandSignals {
   readonly #terminal: TerminalUse;
   #command: StartedCommand | undefined;
@@ -48,11 +48,11 @@ export class CommandSignals {
     else if (this.#terminal === "agent") this.#command?.signalAll(name);
   }
 
-  /** Ctrl-Z. The command gets SIGSTOP, because the kernel discards SIGTSTP in a session without a shell that could continue it. */
+  /** Handles Ctrl-Z. Sends SIGSTOP to the command, because the kernel discards SIGTSTP in a session without job control. */
   readonly #suspend = (): void => {
     this.#command?.signalAll("SIGSTOP");
     process.off("SIGTSTP", this.#suspend);
-    // Returns after `fg` or `bg`.
+    // // This call returns when the user resumes the job with `fg` or `bg`.
     process.kill(process.pid, "SIGTSTP");
     process.on("SIGTSTP", this.#suspend);
     this.#command?.signalAll("SIGCONT");

@@ -21,10 +21,9 @@ import {
 import type { Configured, Flags, Programs, Setting } from "./programs.ts";
 import { type OwnProcess, withCommand } from "./run-command.ts";
 
-/** What `loadablePrograms` needs. */
 export interface ProgramOptions {
   readonly context: CliContext;
-  /** @throws Error as `node:fs` does. */
+  /** Reads a text file. @throws Error from `node:fs` */
   readonly readText: (path: string) => string;
   readonly own: OwnProcess;
 }
@@ -36,8 +35,8 @@ type Input = {
 };
 
 /**
- * The programs that `weir` can run. Each is loaded only when it is started, because its packages would
- * slow down every other verb.
+ * The programs that `weir` can run. Each program is imported when it starts, because loading its dependencies would
+ * slow down all other commands.
  */
 export function loadablePrograms(options: ProgramOptions): Programs {
   const { context, readText } = options;
@@ -48,7 +47,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     const path = config ?? env[variable];
     if (typeof path !== "string" || path === "") return { flags, env };
     const text = readSettings(readText, path);
-    // A pipe can be read only once, and defaults would take all instances away.
+    // // A pipe is empty on the second read, and reloading with defaults would deregister all instances.
     if (hadSettings && text.trim() === "")
       throw new MeshError(
         "INVALID_ARGUMENT",
@@ -61,7 +60,7 @@ export function loadablePrograms(options: ProgramOptions): Programs {
     withEnvironment: (env) => loadablePrograms({ ...options, context: { ...context, env } }),
     async server(flags) {
       const { serverConfigFrom } = await import("../../control-plane/config.ts");
-      // Not WEIR_CONFIG, which often names the agent's file for a whole machine.
+      // // The server ignores WEIR_CONFIG, which is often set machine-wide to the agent's file.
       const { isInitialised, ownNatsMemberIn } = await context.localIdentity();
       const read = () =>
         serverConfigFrom(inputOf(flags, "WEIR_SERVER_CONFIG"), isInitialised, ownNatsMemberIn);
@@ -274,7 +273,7 @@ function configured(
   env: CliContext["env"],
   start: Configured["start"],
 ): Configured {
-  // Checked here, so that `weir config` refuses what the start would.
+  // // Validate the log level here, so that `weir config` rejects the same values as startup.
   logLevelOf(env);
   const names = sources.map(({ name }) => name);
   const warnings = misspeltVariables(env, names);

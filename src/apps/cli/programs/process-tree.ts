@@ -2,33 +2,35 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 
-/** A variable with a unique value, inherited by everything that a command starts: finds processes that left its session. */
+/**
+ * The name of a variable that all descendants of a command inherit. Its unique value identifies processes that left the
+ * session.
+ */
 export const COMMAND_MARK = "WEIR_COMMAND";
 
-/** `sigignore` in /proc/PID/stat, counted from the state. */
+/** The index of `sigignore` in /proc/PID/stat, counted from the state field. */
 const IGNORED_FIELD = 30;
 
-/** A login shell has a dash in front. */
+/** Matches shell program names. Login shells have a leading dash. */
 const SHELL = /^-?(a|ba|da|k|z)?sh$/;
 
-/** One process, with what is needed to find its parent and its children. */
+/** An entry of the system's process table. */
 export interface Process {
   readonly pid: number;
   readonly parent: number;
-  /** The id of its session, or of its process group where `ps` does not show sessions. */
+  /** The session id, or the process group id on systems where `ps` does not show sessions. */
   readonly session: number;
   readonly isMarked: boolean;
   readonly isShell: boolean;
-  /** The signals that it ignores; the lowest bit is signal 1. */
+  /** A bit mask of the ignored signals; the lowest bit is signal 1. */
   readonly ignored: bigint;
 }
 
 /**
- * A command and all its descendants, even if the processes in between have ended: found by session, mark and parent.
+ * Finds a command and all its descendants, including orphans, by session, marker variable and parent.
  * Synchronous, so that it also works in an exit handler.
- *
- * @param command process id of the command, which leads its session unless it shares the agent's terminal.
- * @param isRunning whether that id is still the command's.
+ * @param command the command's process id, which is also its session id unless it shares the agent's terminal
+ * @param isRunning whether the command is still running under that process id
  */
 export function processesOf(command: number, mark: string, isRunning: boolean): Process[] {
   const all = process.platform === "linux" ? linuxProcesses(mark) : listedProcesses();
@@ -42,13 +44,13 @@ export function processesOf(command: number, mark: string, isRunning: boolean): 
   return all.filter(({ pid }) => found.has(pid));
 }
 
-/** The processes whose parent is not among them, or has ended. */
+/** Returns the processes whose parent is not in the list. */
 export function topsOf(processes: readonly Process[]): Process[] {
   const pids = new Set(processes.map(({ pid }) => pid));
   return processes.filter(({ parent }) => !pids.has(parent));
 }
 
-/** Shells do not forward signals, unless their script does. */
+/** Returns the processes whose parent is a shell. Shells do not forward signals by default. */
 export function childrenOfShells(processes: readonly Process[]): Process[] {
   const shells = new Set(processes.filter(({ isShell }) => isShell).map(({ pid }) => pid));
   return processes.filter(({ parent }) => shells.has(parent));
@@ -59,7 +61,7 @@ function linuxProcesses(mark: string): Process[] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     const stat = readOrEmpty(`/proc/${pid}/stat`);
-    // The process name in front may contain anything, including brackets.
+    // // Skip the process name, which may contain any character, including parentheses.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const [state, parent, , session] = fields;
     if (stat === "" || state === "Z") return [];
@@ -71,7 +73,7 @@ function linuxProcesses(mark: string): Process[] {
   });
 }
 
-/** @returns an empty text when the process has ended or belongs to another user. */
+/** @returns an empty string if the process has exited or belongs to another user. */
 function readOrEmpty(path: string): string {
   try {
     return readFileSync(path, "latin1");
@@ -80,7 +82,7 @@ function readOrEmpty(path: string): string {
   }
 }
 
-/** All processes, from `ps`, for every other Unix. */
+/** Lists all processes with `ps`, for Unix systems other than Linux. */
 export function listedProcesses(): Process[] {
   const lines = execFileSync("ps", ["-A", "-o", "pid=,ppid=,pgid=,stat=,args="], {
     encoding: "utf8",

@@ -5,7 +5,7 @@ import { type DeclaredSetting, settingsOf } from "../../../config/setting.ts";
 import { GENERAL_OPTIONS } from "../connection.ts";
 import { COMMON, groupSettings, INTERNAL } from "../help/setting-groups.ts";
 
-/** The schemas of each program that has settings. They are loaded on demand, as the programs are. */
+/** The settings schemas of each program, imported on demand. */
 export const PROGRAM_SCHEMAS = {
   server: async () => [(await import("../../control-plane/config.ts")).schema],
   agent: async () => (await import("../../agent/config.ts")).SCHEMAS.agent,
@@ -16,7 +16,7 @@ export const PROGRAM_SCHEMAS = {
 
 export type ProgramName = keyof typeof PROGRAM_SCHEMAS;
 
-/** @returns what adds the program's flags to a command */
+/** @returns a function that adds the program's flags to a command */
 export async function flagsOf(name: ProgramName): Promise<(command: Command) => Command> {
   const schemas = await PROGRAM_SCHEMAS[name]();
   return (command) => {
@@ -30,7 +30,7 @@ export async function flagsOf(name: ProgramName): Promise<(command: Command) => 
   };
 }
 
-/** Adds the flags of every program that runs until it is stopped. */
+/** Adds the logging flags that all long-running programs share. */
 export function withLogFlags(command: Command): Command {
   for (const option of settingsOf(z.object(logShape)).flatMap(optionsOf))
     command.addOption(option.helpGroup(GENERAL_OPTIONS));
@@ -58,7 +58,7 @@ function optionsOf(setting: DeclaredSetting): Option[] {
   else if (kind === "list")
     option.argParser((one, former?: string) => (former ? `${former},${one}` : one));
   if (value !== "" || shown === "") return [option];
-  // The help of a switch begins with a verb, so its first clause can be negated.
+  // // The help text of a boolean flag starts with a verb, so "do not" negates its first clause.
   const [action] = help.split(/[.,;] /);
   return [option, new Option(`--no-${flag.slice(2)}`, `do not ${action}`)];
 }

@@ -1,4 +1,4 @@
-/** What a program prints once it is up: its addresses, and what to try next. */
+/** The server addresses that the startup message shows. */
 
 import type { CompatListenerAddresses } from "../../../core/model/compat-listeners.ts";
 import { joinHostPort, splitHostPort } from "../../../core/model/host-port.ts";
@@ -23,7 +23,7 @@ export function scheme({ isTls }: { readonly isTls: boolean }): "http" | "https"
   return isTls ? "https" : "http";
 }
 
-/** For `weir server`. */
+/** The startup message of `weir server`. */
 export function serverLines(addresses: ServerAddresses): string[] {
   const { grpcAddress, adminAddress, isTls } = addresses;
   return [
@@ -55,8 +55,8 @@ function firstSteps(grpcAddress: string, isTls: boolean): string[] {
 }
 
 /**
- * For `weir agent`.
- * @param hasCommand whether the agent starts a program; then nothing else is suggested
+ * The startup message of `weir agent`.
+ * @param hasCommand whether the agent wraps a command; if so, no next steps are suggested
  */
 export function agentLines(
   addresses: AgentAddresses & {
@@ -86,7 +86,7 @@ export function agentLines(
   ];
 }
 
-/** For `weir agent` with `programs`. */
+/** The startup message of `weir agent` with the `programs` setting. */
 export function machineLines(machine: {
   readonly adminAddress: string;
   readonly isTls: boolean;
@@ -102,7 +102,7 @@ export function machineLines(machine: {
   ];
 }
 
-/** For `weir gateway`. */
+/** The startup message of `weir gateway`. */
 export function gatewayLines(
   gateway: Omit<AgentAddresses, "listenAddress"> & { readonly publicUrls: readonly string[] },
 ): string[] {
@@ -112,7 +112,7 @@ export function gatewayLines(
   ];
 }
 
-/** For `weir haproxy`. */
+/** The startup message of `weir haproxy`. */
 export function haproxyLines(settings: {
   readonly backends: readonly { readonly service: string; readonly backend: string }[];
   readonly sockets: readonly string[];
@@ -124,14 +124,14 @@ export function haproxyLines(settings: {
   );
 }
 
-/** For `weir demo`, before the demonstration. */
+/** The startup message of `weir demo`. */
 export function demoLines(): string[] {
   return [
     "Starting a control plane and an agent on free ports. The demo takes a minute; Ctrl-C ends it.",
   ];
 }
 
-/** For `weir dev`: commands that lead to a balanced request by copy and paste. */
+/** The startup message of `weir dev`, with commands that users can paste to send a first balanced request. */
 export function devLines(dev: {
   readonly server: ServerAddresses;
   readonly agent: AgentAddresses;
@@ -154,7 +154,7 @@ export function devLines(dev: {
   ];
 }
 
-/** What programs that were written for another registry are given. */
+/** The addresses to configure in DNS, Consul, Eureka and Nacos clients. */
 function compatListenerLines(server: ServerAddresses): (readonly [title: string, url: string])[] {
   const { dns, consul, eureka, nacos, nacosHttp } = server.compatListeners;
   const url = (address: string) => `${scheme(server)}://${address}`;
@@ -167,7 +167,7 @@ function compatListenerLines(server: ServerAddresses): (readonly [title: string,
   ];
 }
 
-/** Clients of Nacos connect to the port that is higher by 1000 than the one they are given. */
+/** Returns the address to configure in Nacos clients, which connect to the configured port plus 1000. */
 function nacosServer(address: string): string {
   const { host, port } = splitHostPort(address);
   return joinHostPort(host, port - 1_000);
@@ -175,13 +175,13 @@ function nacosServer(address: string): string {
 
 const DEFAULT_GRPC = "127.0.0.1:7400";
 
-/** The flag by which other verbs find a server that does not listen on the default address. */
+/** Returns the `--server` flag for suggested commands, or `""` for the default address. */
 function serverFlag(grpcAddress: string): string {
   const local = grpcAddress.replace(/^0\.0\.0\.0:/, "127.0.0.1:");
   return local === DEFAULT_GRPC ? "" : ` --server ${local}`;
 }
 
-/** For `weir mirror`: which list follows which. */
+/** The startup message of `weir mirror`, which shows the sync direction of each pair. */
 export function mirrorLines({ pairs, direction, registry }: MirrorConfig): string[] {
   const arrow = { to: "->", from: "<-", both: "<->" }[direction];
   return pairs.map(
@@ -189,7 +189,7 @@ export function mirrorLines({ pairs, direction, registry }: MirrorConfig): strin
   );
 }
 
-/** For `weir kubernetes`. */
+/** The startup message of `weir kubernetes`. */
 export function controllerLines(of: {
   readonly server: string;
   readonly adminUrl: string;
@@ -197,7 +197,7 @@ export function controllerLines(of: {
   return [`Kubernetes             ${of.server}`, `readiness, metrics     ${of.adminUrl}`];
 }
 
-/** For `weir migrate ... --run` and `--remove`. */
+/** The startup message of `weir migrate` with `--run` or `--remove`. */
 export function migrationLines({ servers, from, isRemoval }: MigrationConfig): string[] {
   const server = servers.join(", ");
   if (isRemoval) return [`removing what was copied between ${from.url} and ${server}`];

@@ -40,7 +40,7 @@ const LISTING: InstanceListing = {
   defaults: undefined,
 };
 
-describe("words", () => {
+describe("command line parsing", () => {
   test.each([
     ["frobnicate", "unknown command"],
     ["drian orders orders-1", "Did you mean drain?"],
@@ -57,14 +57,14 @@ describe("words", () => {
     ["register orders 8081", "HOST:PORT"],
     ["register orders 127.0.0.1:1 --weight many", "whole number"],
     ["register orders 127.0.0.1:1 --policy luck", "is unknown; use one of adaptive, random"],
-  ])("weir %s ends with 2 and says: %s", async (line, says) => {
+  ])("`weir %s` exits with 2 and prints: %s", async (line, says) => {
     expect(await cli.run(line)).toBe(2);
     expect(cli.said).toContain(says);
     expect(cli.out).toBe("");
     expect(cli.api.calls).toEqual([]);
   });
 
-  test("help and version go to standard output and end well", async () => {
+  test("--help and --version print to stdout and exit with 0", async () => {
     expect(await cli.run("--version")).toBe(0);
     expect(cli.out).toBe("1.2.3\n");
     expect(await cli.run("drain --help")).toBe(0);
@@ -94,22 +94,22 @@ describe("the address of the control plane", () => {
       address: "b:2",
       because: "the flag is stronger",
     },
-  ])("$address, because $because", async ({ line, env, address }) => {
+  ])("the CLI connects to $address, because $because", async ({ line, env, address }) => {
     Object.assign(cli.env, env);
     expect(await cli.run(line)).toBe(0);
     expect(cli.connected).toEqual([address]);
     expect(cli.api.isClosed).toBe(true);
   });
 
-  test("an invalid address in a variable is reported with its name", async () => {
+  test("the error for an invalid address in an environment variable names the variable", async () => {
     cli.env["WEIR_SERVER"] = "nowhere";
     expect(await cli.run("services")).toBe(2);
     expect(cli.said).toContain("WEIR_SERVER");
   });
 });
 
-describe("lists", () => {
-  test("services of every namespace, or of one", async () => {
+describe("listing commands", () => {
+  test("`weir services` lists all namespaces, or only the selected namespace", async () => {
     await cli.run("services");
     await cli.run("services -n shop");
     cli.env["WEIR_NAMESPACE"] = "stage";
@@ -117,7 +117,7 @@ describe("lists", () => {
     expect(cli.api.calls).toEqual(["listServices ", "listServices shop", "listServices stage"]);
   });
 
-  test("an empty list says what to do next, and its JSON is a list", async () => {
+  test("without services, `weir services` prints a hint, or an empty JSON list", async () => {
     await cli.run("services");
     expect(cli.out).toBe("");
     expect(cli.said).toContain("weir register");
@@ -125,7 +125,7 @@ describe("lists", () => {
     expect(JSON.parse(cli.out)).toEqual({ apiVersion: "weir/v1", services: [] });
   });
 
-  test("endpoints as a table", async () => {
+  test("`weir endpoints` prints a table", async () => {
     cli.api.instances = [LISTING];
     expect(await cli.run("endpoints shop/orders -l version=v2 -l zone=a")).toBe(0);
     expect(cli.api.calls).toEqual(['listInstances shop/orders {"version":"v2","zone":"a"}']);
@@ -142,7 +142,7 @@ describe("lists", () => {
     ]);
   });
 
-  test("endpoints once there are enough healthy ones", async () => {
+  test("`weir endpoints --wait` returns once enough instances are healthy", async () => {
     cli.api.instances = [LISTING, { ...LISTING, state: "unhealthy" }];
     const exit = await cli.runToEnd("endpoints orders --wait 2", () => {
       if (cli.api.calls.length === 3) cli.api.instances = [LISTING, LISTING];
@@ -154,7 +154,7 @@ describe("lists", () => {
   test.each([
     new MeshError("SERVICE_NOT_FOUND", "no such service"),
     new MeshError("UNREACHABLE", "no answer"),
-  ])("endpoints of what is there a moment later: $message", async (failure) => {
+  ])("`weir endpoints --wait` retries after the error: $message", async (failure) => {
     cli.api.failure = failure;
     cli.api.instances = [LISTING];
     const exit = await cli.runToEnd("endpoints orders --wait 1", () => {
@@ -166,13 +166,13 @@ describe("lists", () => {
     expect(cli.said).toContain(`0 of 1 instances are healthy after a minute; ${failure.message}`);
   });
 
-  test("a wait for endpoints that never come ends with 7, and says what to do", async () => {
+  test("`weir endpoints --wait` exits with 7 and a hint on timeout", async () => {
     cli.api.instances = [LISTING];
     expect(await cli.runToEnd("endpoints orders --wait 2")).toBe(7);
     expect(cli.said).toContain("1 of 2 instances are healthy after a minute; weir check");
   });
 
-  test("endpoints as JSON", async () => {
+  test("`weir endpoints -o json` prints the endpoints as JSON", async () => {
     cli.api.instances = [LISTING];
     await cli.run("endpoints orders -o json");
     expect(JSON.parse(cli.out)).toMatchObject({
@@ -190,7 +190,7 @@ describe("lists", () => {
     });
   });
 
-  test("what an operator decided is shown instead of what instances say", async () => {
+  test("listings show an operator's policy instead of the policy that instances registered", async () => {
     const decided = { namespace: "default", service: "orders", balancing: "peak_ewma" };
     cli.api.policies.present = [aPolicy(decided)];
     const service = { namespace: "default", protocol: "http1", policy: "random" };
@@ -208,12 +208,12 @@ describe("lists", () => {
     expect(cli.said).toBe("");
   });
 
-  test("a caller that may not list policies still sees services", async () => {
+  test("`weir services` works without permission to list policies", async () => {
     cli.api.policies.listPolicies = () => Promise.reject(new MeshError("PERMISSION_DENIED", "no"));
     expect(await cli.run("services")).toBe(0);
   });
 
-  test("a lease that is overdue while expiry is frozen says so", async () => {
+  test("`weir endpoints` marks a lease as overdue while expiry is frozen", async () => {
     cli.api.instances = [{ ...LISTING, leaseRemainingMs: -5 }];
     await cli.run("endpoints orders");
     expect(cli.out).toContain("overdue");
@@ -221,13 +221,13 @@ describe("lists", () => {
 });
 
 describe("drain", () => {
-  test("SAFE ends with 0", async () => {
+  test("`weir drain` prints SAFE and exits with 0", async () => {
     expect(await cli.run("drain orders orders-1")).toBe(0);
     expect(cli.api.calls).toEqual(["drain default/orders orders-1 30000"]);
     expect(cli.out).toMatch(/^SAFE after 12ms/);
   });
 
-  test("DEADLINE ends with 7 and lists the agents that hold it up", async () => {
+  test("at the deadline, `weir drain` exits with 7 and lists the pending agents", async () => {
     const pending = [{ agentId: "web-1", reason: "in-flight", detail: "2 requests" }] as const;
     cli.api.report = { outcome: "deadline", pending, waitedMs: 5_000, agentCount: 3 };
     expect(await cli.run("drain orders orders-1 --deadline 5s")).toBe(7);
@@ -242,7 +242,7 @@ describe("drain", () => {
     });
   });
 
-  test("undrain and evict act on the instance that was named", async () => {
+  test("`weir undrain` and `weir evict` act on the named instance", async () => {
     expect(await cli.run("undrain orders orders-1")).toBe(0);
     expect(await cli.run("evict orders orders-2 -o json")).toBe(0);
     expect(cli.api.calls).toEqual(["undrain orders-1", "evict orders-2"]);
@@ -254,7 +254,7 @@ test.each([
   ["UNREACHABLE", 4],
   ["PERMISSION_DENIED", 5],
   ["SUPERSEDED", 6],
-] as const)("%s ends with %i, prints why, and closes the connection", async (code, exitCode) => {
+] as const)("after a %s error, a command exits with %i, prints the reason and closes the connection", async (code, exitCode) => {
   cli.api.failure = new MeshError(code, "so it is");
   expect(await cli.run("undrain orders orders-1")).toBe(exitCode);
   expect(cli.said).toBe(`weir: so it is (${code})\n`);
@@ -272,14 +272,14 @@ describe("health", () => {
     expect(await cli.run("health")).toBe(1);
   });
 
-  test("a degraded control plane fails and says what does not work", async () => {
+  test("`weir health` fails for a degraded control plane, and prints the problem", async () => {
     expect(await cli.run("health")).toBe(0);
     cli.api.state = { ...cli.api.state, degraded: ["/var/weir cannot be written"] };
     expect(await cli.run("health")).toBe(1);
     expect(cli.out).toContain("degraded: /var/weir cannot be written");
   });
 
-  test("an agent that is not ready fails and says why", async () => {
+  test("`weir health --agent` fails for an agent that is not ready, and prints the reason", async () => {
     expect(await cli.run("health --agent 127.0.0.1:15000")).toBe(0);
     cli.agentIsReady = false;
     expect(await cli.run("health --agent 127.0.0.1:15000")).toBe(1);

@@ -46,7 +46,10 @@ export async function runCli(
   }
 }
 
-/** A unit cannot list the usual codes in RestartPreventExitStatus, because a wrapped command may use them too. */
+/**
+ * Returns the exit code for a failure. Under systemd, permanent errors get a dedicated code: RestartPreventExitStatus
+ * cannot list the usual codes, because a wrapped command may use them too.
+ */
 function failureCode(
   { systemd }: CliContext,
   [verb = ""]: readonly string[],
@@ -56,7 +59,7 @@ function failureCode(
   return isService && isPermanent(error) ? EXIT.permanent : exitCodeOf(error);
 }
 
-/** The parser prints help on request, and when a subcommand is missing. Other runs need not load the examples. */
+/** Whether the arguments request help or lack a subcommand. Other invocations skip loading the help examples. */
 function mayPrintHelp(command: Command, args: readonly string[]): boolean {
   if (command.commands.length === 0) return args.some((arg) => /^(--help|-\w*h)$/.test(arg));
   const child = command.commands.find((one) => one.name() === args[0]);
@@ -70,7 +73,10 @@ async function findServer(context: CliContext, command: Command): Promise<void> 
   if (found !== undefined) command.setOptionValue("server", [found.server]);
 }
 
-/** A command that changes something goes only to a named or the default control plane, and says where another one is. */
+/**
+ * If the default control plane is unreachable, suggests a local agent's control plane. Mutating commands never switch
+ * automatically.
+ */
 async function adviseServer(context: CliContext, command: Command, error: unknown): Promise<void> {
   const isUnreachable = error instanceof MeshError && error.code === "UNREACHABLE";
   if (!isUnreachable || error.detail.info?.["address"] !== DEFAULT_SERVER) return;
@@ -81,7 +87,7 @@ async function adviseServer(context: CliContext, command: Command, error: unknow
   );
 }
 
-/** The program with the names of all verbs; their options are defined only when they are needed. */
+/** Creates the root command with all subcommand names. Subcommand options are defined on demand. */
 function newProgram({ version, terminal }: CliContext): Command {
   const program = new Command("weir")
     .description("Weir is a service mesh: service discovery, load balancing and mutual TLS.")
@@ -91,7 +97,7 @@ function newProgram({ version, terminal }: CliContext): Command {
     .configureOutput({
       writeOut: (text) => terminal.out(text),
       writeErr: (text) => terminal.say(text.trimEnd()),
-      // The parser quotes the argument that it refuses.
+      // // Parser errors quote the rejected argument, which may be a secret.
       outputError: (text, write) => write(textWithoutSecrets(text)),
       getOutHasColors: () => terminal.hasColours,
       getErrHasColors: () => false,
@@ -112,7 +118,7 @@ function newProgram({ version, terminal }: CliContext): Command {
   return program;
 }
 
-/** Commands and programs name the control plane and its CA differently, and each accepts the other's flag. */
+/** Flag aliases. Commands and programs name these flags differently, and each accepts both names. */
 const SYNONYMS = [
   ["--server", "--control-plane"],
   ["--ca", "--control-plane-tls-ca"],
@@ -130,7 +136,7 @@ function addSynonyms(command: Command): void {
   }
 }
 
-/** The parser has already printed its own errors, but not those that an action threw. */
+/** Returns the exit code for a Commander error. Prints errors thrown by actions, which Commander does not print. */
 function commanderExit({ terminal }: CliContext, error: CommanderError): number {
   if (error.exitCode === EXIT.ok) return EXIT.ok;
   if (error.code === "commander.invalidArgument" && !error.message.startsWith("error:")) {
@@ -142,7 +148,7 @@ function commanderExit({ terminal }: CliContext, error: CommanderError): number 
 function inWords(error: unknown): string {
   const text = errorMessage(error);
   const code = error instanceof MeshError ? ` (${error.code})` : "";
-  // Each of its problems begins with two spaces.
+  // // Each settings problem starts on a line indented by two spaces.
   const lines = hasCondition(error, "INVALID_SETTINGS") ? text.split(/\n(?= {2})/) : [text];
   return `${lines.map(printable).join("\n")}${code}`;
 }

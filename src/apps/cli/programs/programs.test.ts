@@ -10,7 +10,7 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-/** Lets everything run that waits for nothing but other promises. */
+/** Waits until all pending promise callbacks have run. */
 async function settled(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
@@ -27,7 +27,7 @@ describe("programs", () => {
     cli.configured = { settings, start: async () => ({ lines: ["listening"], stop }) };
   });
 
-  test("run until a signal comes, then stop cleanly", async () => {
+  test("a program runs until it receives a signal, then stops cleanly", async () => {
     const ended = cli.run("server --listen 127.0.0.1:1 --settle-after 1s --insecure");
     await settled();
     expect(cli.out).toBe("listening\n");
@@ -39,7 +39,7 @@ describe("programs", () => {
     expect(cli.started).toEqual([{ program: "server", flags, command: [] }]);
   });
 
-  test("an agent gets its command with the command's own flags, and its flags before it", async () => {
+  test("flags before -- go to the agent, and flags after -- go to the wrapped command", async () => {
     const ended = cli.run("agent --id web-1 --take-over -- node app.js --id 7");
     await settled();
     cli.press("SIGTERM");
@@ -53,7 +53,7 @@ describe("programs", () => {
     ]);
   });
 
-  test("a repeated list keeps all its values", async () => {
+  test("a repeated list flag accumulates all values", async () => {
     const ended = cli.run("agent --server a:1 --server b:1 --subscribe x,y --subscribe z");
     await settled();
     cli.press("SIGTERM");
@@ -61,7 +61,7 @@ describe("programs", () => {
     expect(cli.started[0]?.flags).toMatchObject({ controlPlane: "a:1,b:1", subscribe: "x,y,z" });
   });
 
-  test("a program that ends by itself passes its exit code on", async () => {
+  test("`weir` returns the exit code of a program that ends by itself", async () => {
     const ended = Promise.resolve(3);
     const stop = async (): Promise<void> => undefined;
     cli.configured = { settings, start: async () => ({ lines: [], stop, ended }) };
@@ -70,7 +70,7 @@ describe("programs", () => {
     expect(await cli.run("agent --insecure -- false")).toBe(3);
   });
 
-  test("invalid settings end with 64, and each problem gets a line", async () => {
+  test("invalid settings exit with 64 and print one line per problem", async () => {
     cli.configured = new MeshError(
       "INVALID_ARGUMENT",
       "settings cannot be used:\n  lisen: what?",
@@ -80,7 +80,7 @@ describe("programs", () => {
     expect(cli.said).toBe("weir: settings cannot be used:\n  lisen: what?\n");
   });
 
-  test("a program that cannot start ends with 1", async () => {
+  test("a program that cannot start exits with 1", async () => {
     const start = (): never => {
       throw new MeshError("STORAGE_FAILED", "port 7400 is in use; name another with --listen");
     };
@@ -89,7 +89,7 @@ describe("programs", () => {
     expect(cli.said).toContain("port 7400 is in use");
   });
 
-  test("systemd learns what a program waits for, and that it is ready only afterwards", async () => {
+  test("a program sends its not-ready reasons to systemd, and READY=1 only once it is ready", async () => {
     const sent: string[] = [];
     let reasons = ["no peers\nREADY=1"];
     cli.systemd = { ...cli.systemd, notify: async (lines) => void sent.push(...lines) };
@@ -115,14 +115,14 @@ describe("programs", () => {
     [new MeshError("STORAGE_FAILED", "a full disk", { cause: { code: "ENOSPC" } }), 1, 1],
     [new MeshError("INVALID_ARGUMENT", "no route yet"), 2, 2],
     [new MeshError("UNREACHABLE", "no replica yet"), 4, 4],
-  ])("%s ends a start with %i, and with %i in a unit", async (error, usual, inUnit) => {
+  ])("the startup error %s exits with %i, or with %i under systemd", async (error, usual, inUnit) => {
     cli.configured = { settings, start: () => Promise.reject(error) };
     expect(await cli.run("agent")).toBe(usual);
     cli.systemd = { ...cli.systemd, notify: async () => undefined };
     expect(await cli.run("agent")).toBe(inUnit);
   });
 
-  test("config shows the unit's settings, unless the user gives others", async () => {
+  test("`weir config` shows the systemd unit's settings, unless the user passes flags", async () => {
     const command = ["/usr/bin/env", "weir", "agent", "--config", "/etc/weir/agent.yaml"];
     cli.systemd = { ...cli.systemd, unitSettings: async () => ({ env: {}, command }) };
     await cli.run("config agent");
@@ -130,7 +130,7 @@ describe("programs", () => {
     expect(cli.started.map(({ flags }) => flags)).toEqual([{ config: command[4] }, { id: "own" }]);
   });
 
-  test("SIGHUP reloads where there is something to reload", async () => {
+  test("SIGHUP reloads a program and reports the result", async () => {
     let reloads = 0;
     const reload = async () => {
       reloads++;
@@ -153,7 +153,7 @@ describe("programs", () => {
     expect(cli.said).toContain("not reloaded, the previous files stay in use: the file is gone");
   });
 
-  test("config shows every setting with its source, and starts nothing", async () => {
+  test("`weir config` shows every setting with its source, and starts nothing", async () => {
     expect(await cli.run("config server --listen 127.0.0.1:1")).toBe(0);
     expect(cli.out).toMatch(/listen +127\.0\.0\.1:1 +flag/);
     cli.out = "";

@@ -22,7 +22,7 @@ export type Flags = Readonly<Record<string, string | boolean | readonly string[]
 export interface Setting {
   readonly name: string;
   readonly value: string;
-  /** For people, where it differs. */
+  /** The display form of the value, if it differs from `value`. */
   readonly text?: string;
   /** For example `flag`, `WEIR_LISTEN`, `agent.yaml` or `default`. */
   readonly source: string;
@@ -31,24 +31,24 @@ export interface Setting {
 /** A program with valid settings, ready to start. */
 export interface Configured {
   readonly settings: readonly Setting[];
-  /** About settings that have no effect. */
+  /** Warnings about settings that have no effect. */
   readonly warnings?: readonly string[];
   /** Whether standard output belongs to a wrapped command, whose output may be data such as a backup. */
   readonly hasCommand?: boolean;
   /** Default: `STOP_SIGNALS`. */
   readonly stopSignals?: readonly StopSignal[];
-  /** @param signal aborts at a stop signal. A start that gives up cleans up, and rejects with its reason. */
+  /** @param signal aborts on a stop signal. An aborted start cleans up and rejects with the signal's reason. */
   start(signal: AbortSignal): Promise<RunningProgram>;
 }
 
 export interface RunningProgram {
-  /** Its addresses, and what to try next. */
+  /** The startup message: the program's addresses and suggested next steps. */
   readonly lines: readonly string[];
-  /** What the program waits for; empty when it is ready. Default: it is ready once it has started. */
+  /** Returns why the program is not ready; empty when ready. If omitted, the program is ready once started. */
   readonly whyNotReady?: () => readonly string[];
-  /** Drains the program and stops it. @param signal that asked for it. @returns the exit code, if the stop decides it. */
+  /** Drains and stops the program. @param signal the signal that requested the stop @returns the exit code, if any */
   stop(signal?: StopSignal): Promise<void> | Promise<number>;
-  /** Reads its files again, on SIGHUP; left out when the program has nothing to reload. */
+  /** Rereads the program's files on SIGHUP. Omitted if the program has nothing to reload. */
   readonly reload?: () => Promise<Reloaded>;
   /** The exit code of a program that can end by itself, such as an agent with a command. */
   readonly ended?: Promise<number>;
@@ -61,21 +61,21 @@ export interface Programs {
   server(flags: Flags): Promise<Configured>;
   /** @param command program and arguments to start once the agent is ready; empty for none. */
   agent(flags: Flags, command: readonly string[]): Promise<Configured>;
-  /** Sets the rules of an agent's `--capture`, then ends. */
+  /** Installs the rules for an agent's `--capture`, then exits. */
   capture(flags: Flags): Promise<Configured>;
   gateway(flags: Flags): Promise<Configured>;
   kubernetes(flags: Flags): Promise<Configured>;
   dev(flags: Flags): Promise<Configured>;
   haproxy(settings: HaproxySettings): Promise<Configured>;
-  /** Demonstrates a mesh of its own, then ends. */
+  /** Runs the demo on a temporary mesh, then exits. */
   demo(): Promise<Configured>;
   mirror(config: MirrorConfig): Promise<Configured>;
   migrate(config: MigrationConfig): Promise<Configured>;
-  /** Changes nothing. */
+  /** Computes a migration plan without changing either registry. */
   planMigration(config: MigrationConfig): Promise<MigrationPlan>;
 }
 
-/** `weir server`, `weir agent` with or without a command to start, and the other programs that have settings. */
+/** Defines the command for a program that has settings, such as `weir server` or `weir agent`. */
 export async function defineProgram(name: ProgramName) {
   const withFlags = await flagsOf(name);
   return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
@@ -90,7 +90,7 @@ export async function defineProgram(name: ProgramName) {
   };
 }
 
-/** @throws UsageError for `--insecure false`, which would turn the switch on and run the program `false` */
+/** Returns the wrapped command. @throws UsageError for `--insecure false`, which would enable the flag and run `false` */
 function programOf({ args, parent }: Command): string[] {
   const [first = ""] = args;
   const words = parent?.args ?? [];
@@ -110,7 +110,7 @@ function programOf({ args, parent }: Command): string[] {
 /** The agent flags that the help of `weir capture` lists. */
 const CAPTURE_FLAGS = ["config", "config-text", "service", "port", "upstream", "capture-allow"];
 
-/** `weir capture`, which takes the settings of an agent. */
+/** `weir capture`, which accepts the agent's settings. */
 export async function defineCapture() {
   const withFlags = await flagsOf("agent");
   return (command: Command, context: CliContext, verdict: Verdict, programs: Programs): void => {
@@ -135,7 +135,7 @@ export function defineDemo(
   command.action(() => runProgram(context, verdict, () => programs.demo()));
 }
 
-/** Starts a program, and stops it at a signal. */
+/** Starts a program, and stops it on a stop signal. */
 export async function runProgram(
   context: CliContext,
   verdict: Verdict,
@@ -159,7 +159,7 @@ export async function runProgram(
   } catch (error) {
     if (!starting.signal.aborted || error !== starting.signal.reason) throw error;
     context.terminal.say("weir: stopped during start-up");
-    // A script must not take a command that never ran for one that succeeded.
+    // // Exit with a failure, so that scripts do not treat a command that never ran as successful.
     if (configured.hasCommand) verdict.exitCode = 128 + constants.signals[await stopped];
     return;
   }

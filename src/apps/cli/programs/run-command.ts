@@ -10,15 +10,15 @@ import { StartedCommand } from "./started-command.ts";
 /** How often the readiness of a starting agent is checked. */
 const READY_POLL_MS = 100;
 
-/** After this time, a message explains why nothing happens. */
+/** The delay before the agent prints why the command has not started yet. */
 const SAY_WAITING_AFTER_MS = 5_000;
 
-/** What an agent with a command needs to know of its own process. */
+/** Queries about the agent's own process, used when the agent wraps a command. */
 export interface OwnProcess {
   hasTerminal(): boolean;
-  /** Whether its input is a terminal, and it is the foreground job there. */
+  /** Whether stdin is a terminal and this process is its foreground job. */
   isInteractive(): boolean;
-  /** Does not return in process 1, which starts again below an init. @returns whether orphans are reaped. */
+  /** As PID 1, restarts the agent under an init process and does not return. @returns whether orphans are reaped */
   ensureReaper(): boolean;
 }
 
@@ -34,9 +34,9 @@ export interface RunCommandOptions {
 }
 
 /**
- * Starts the command of `weir agent -- CMD` once the agent is ready. The two stop together: the agent
- * first takes the program out of the mesh, then ends it, and stops last with the program's exit code.
- * The program can use its agent until its own end.
+ * Starts the command of `weir agent -- CMD` once the agent is ready. On shutdown, the agent removes the program from
+ * the mesh, stops the program, and then exits with the program's exit code. The program can use the agent until the
+ * program exits.
  */
 export function withCommand(options: RunCommandOptions): Omit<Configured, "settings"> {
   const { context, own, config, command } = options;
@@ -99,7 +99,7 @@ function terminalUse({ shareTerminal, instances }: AgentConfig, own: OwnProcess)
   return (shareTerminal ?? (instances.length === 0 && own.isInteractive())) ? "shared" : "agent";
 }
 
-/** @returns `false` when the agent is stopped first. */
+/** Waits until the agent is ready. @returns `false` if the agent is stopped first. */
 async function untilReady(
   { clock, terminal }: CliContext,
   agent: RunningAgent,

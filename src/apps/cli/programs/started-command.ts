@@ -14,23 +14,26 @@ import {
   topsOf,
 } from "./process-tree.ts";
 
-/** Pause between looks at the processes: short compared with a shutdown, long compared with one look. */
+/** The interval between process scans: short compared with a shutdown, long compared with one scan. */
 const POLL_MS = 50;
 
 /** A shell that still runs after this time, or after half the stop timeout, has probably not forwarded the signal. */
 const PASS_SHELLS_AFTER_MS = 10_000;
 
-/** What still runs so long after SIGKILL cannot be killed, because it belongs to another user. */
+/** The wait after SIGKILL. A process that survives longer belongs to another user and cannot be killed. */
 const GIVE_UP_AFTER_MS = 2_000;
 
-/** Each round finds processes that were forked during the previous one. */
+/** The maximum number of SIGKILL rounds. Each round kills processes forked during the previous round. */
 const KILL_ROUNDS = 5;
 
 export interface StartedCommandOptions {
   /** Program and arguments. */
   readonly command: readonly string[];
   readonly env: CliContext["env"];
-  /** Whether it stays in the agent's process group. Otherwise it gets a session, so that Ctrl-C reaches only the agent. */
+  /**
+   * Whether the command stays in the agent's process group. Otherwise it gets its own session, so Ctrl-C reaches only
+   * the agent.
+   */
   readonly sharesTerminal: boolean;
   readonly context: CliContext;
   readonly log: Log;
@@ -83,17 +86,16 @@ export class StartedCommand {
   }
 
   /**
-   * Ends the command and everything that it started. Each process gets one signal, and only after its parent has ended:
-   * npm, gunicorn and others forward signals, and a second one would interrupt the shutdown of their children.
-   *
-   * @returns the exit code; 1 when the program cannot be ended.
+   * Stops the command and its descendants. Each process gets one signal, and only after its parent has exited: npm,
+   * gunicorn and others forward signals, and a second signal would interrupt their children's shutdown.
+   * @returns the exit code; 1 if the program cannot be stopped.
    */
   async stop(signal: StopSignal, timeoutMs: number): Promise<number> {
     const { log } = this.#options;
-    // A shell that gets SIGINT waits for its child, because Ctrl-C would have reached both.
+    // // On SIGINT, a shell only waits for its child, assuming that Ctrl-C reached both processes.
     const passShellsMs = signal === "SIGINT" ? 0 : Math.min(PASS_SHELLS_AFTER_MS, timeoutMs / 2);
     const asked = new Set<number>();
-    // What a shell starts later is part of its shutdown.
+    // // Processes that a shell starts after this point belong to its shutdown, and are not signalled early.
     const earlier = new Set(this.#processes().map(({ pid }) => pid));
     const left = await this.#whileRunning(timeoutMs, (running, waitedMs) => {
       const behindShells = waitedMs < passShellsMs ? [] : childrenOfShells(running);
@@ -117,7 +119,10 @@ export class StartedCommand {
     return isStuck ? 1 : this.ended;
   }
 
-  /** Shells start background jobs with SIGINT and SIGQUIT ignored. */
+  /**
+   * Falls back to SIGTERM for a descendant that ignores the signal, as shell background jobs do with SIGINT and
+   * SIGQUIT.
+   */
   #signalFor({ pid, ignored }: Process, signal: StopSignal): StopSignal {
     if (pid === this.#child.pid) return signal;
     const isIgnored = ((ignored >> BigInt(constants.signals[signal] - 1)) & 1n) === 1n;
@@ -156,8 +161,8 @@ export class StartedCommand {
 }
 
 /**
- * If this process is killed with SIGKILL, a small shell kills the command: it notices the end of its input.
- * @param target a process id; negative for its group.
+ * Spawns a watcher shell that kills the command if the agent dies of SIGKILL, which closes the watcher's stdin.
+ * @param target a process id, or a negative process group id
  */
 function killOnCrash(target: number): void {
   const script = `read _; kill -s KILL -- ${target}`;
@@ -165,7 +170,7 @@ function killOnCrash(target: number): void {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
-  // Without a shell, the command keeps running in that case.
+  // // Without `sh`, there is no watcher, and the command survives an agent crash.
   watcher.on("error", () => undefined);
   watcher.stdin.on("error", () => undefined);
   watcher.unref();

@@ -21,10 +21,10 @@ import {
 import { type Wanted, withLines } from "./documents.ts";
 import { specDifferences } from "./spec-differences.ts";
 
-/** The API's limit for one request, and a size that stays below its 4 MiB in any encoding. */
+/** Batch limits: the API's maximum count per request, and a size that stays below its 4 MiB limit in any encoding. */
 const BATCH = { count: 1_000, characters: 1024 * 1024 };
 
-/** A batch is a thousand writes. */
+/** A long timeout, because a batch has up to 1,000 writes. */
 const BATCH_TIMEOUT_MS = 60_000;
 
 const FILE_FLAG = "-f, --file <path>";

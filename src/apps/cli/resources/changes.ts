@@ -16,10 +16,10 @@ import type { Verdict } from "../verdict.ts";
 import { MAX_FILES_MIB, parseResources, type Wanted } from "./documents.ts";
 import { idleGuards } from "./idle-guards.ts";
 
-/** Resources that are waited for at once. */
+/** The maximum number of concurrent waitForResource calls. */
 const WAITS_AT_ONCE = 16;
 
-/** Added to a wait's own deadline, so that its response still arrives. */
+/** Added to the wait deadline to get the RPC timeout, so that the server's response can still arrive. */
 const WAIT_GRACE_MS = 5_000;
 
 export interface ChangeOptions extends ConnectionOptions {
@@ -28,7 +28,7 @@ export interface ChangeOptions extends ConnectionOptions {
   readonly deadline: number;
 }
 
-/** An agent or replica that lacks a change. */
+/** An agent or replica that has not received a change yet. */
 interface Pending extends Pick<PendingAgent, "agentId" | "detail"> {
   readonly resource: string;
 }
@@ -39,7 +39,7 @@ const PENDING_COLUMNS: readonly Column<Pending>[] = [
   { title: "DETAIL", text: ({ detail }) => detail },
 ];
 
-/** Adds the options of every verb that changes resources. */
+/** Adds the options shared by commands that change resources. */
 export function withChange(command: Command): Command {
   const deadline = new Option(
     "--deadline <duration>",
@@ -69,7 +69,7 @@ export function nameOf(
   return { kind, namespace, name: service };
 }
 
-/** The resources of the files and folders. */
+/** Reads and parses the resources in the given files and folders. */
 export async function wantedIn(
   context: CliContext,
   api: ControlPlaneApi,
@@ -81,7 +81,7 @@ export async function wantedIn(
   return parseResources(files.flat(), kinds, namespaceOf(context, options) ?? DEFAULT_NAMESPACE);
 }
 
-/** `Policy default/orders`. */
+/** Formats a resource name, such as `Policy default/orders`. */
 export function labelOf(resource: Pick<Resource, "name"> | undefined): string {
   const { kind = "", namespace = "", name = "" } = resource?.name ?? {};
   return printable(`${kind} ${serviceKey(namespace, name)}`);
@@ -93,7 +93,7 @@ export function outcomeOf({ resource, formerSpec }: ResourceChange): string {
   return resource?.spec === "" ? "deleted" : "changed";
 }
 
-/** Prints what changed, and waits for agents when asked to. */
+/** Prints the changes and any warnings. With `--wait`, waits until the agents have received the changes. */
 export async function report(
   { context, verdict }: { readonly context: CliContext; readonly verdict: Verdict },
   api: ControlPlaneApi,
@@ -126,7 +126,7 @@ export async function report(
   } else if (waited) terminal.out(`every agent has it (${counted(waited.agentCount, "agent")})\n`);
 }
 
-/** @returns `agentCount`: of the resource that the most agents use */
+/** Waits for agents to receive the changes. @returns the pending agents, and the highest agent count of any resource */
 async function waitFor(
   { clock }: CliContext,
   { resources }: ControlPlaneApi,

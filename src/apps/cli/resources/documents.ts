@@ -11,7 +11,7 @@ import {
 } from "../../../core/resources/resource.ts";
 import type { Resource, ResourceKind } from "../../../gen/weir/v1/resource.ts";
 
-/** Of all files of one command. YAML takes more room than the JSON that is stored. */
+/** The total size limit for one command's files. YAML is larger than the stored JSON. */
 export const MAX_FILES_MIB = (2 * MAX_TOTAL_BYTES) / 2 ** 20;
 
 /** A resource as users write it, or as `weir get` prints it; fields set by the server are ignored. */
@@ -33,7 +33,7 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** A resource of a file. The server validates its spec. */
+/** A resource parsed from a file. The server validates its spec. */
 export interface Wanted {
   readonly name: ResourceName;
   readonly spec: string;
@@ -45,8 +45,8 @@ export interface Wanted {
 }
 
 /**
- * @param kinds their schemas decide whether `1.10` is a number or text.
- * @param namespace the default for resources without one.
+ * @param kinds the resource kinds, whose schemas decide whether `1.10` is a number or a string.
+ * @param namespace the default for resources without a namespace.
  * @throws MeshError INVALID_ARGUMENT, LIMIT_REACHED
  */
 export function parseResources(
@@ -99,14 +99,14 @@ function whyForeign(content: unknown): string | undefined {
   return `is a manifest of Kubernetes (${echo(kind)}), not a resource of Weir; apply it with kubectl${then}`;
 }
 
-/** With `propertyNames`, a map would become a schema that hides the type of its values. */
+/** Converts a JSON Schema to Zod. Drops `propertyNames`, which would hide the value type of a map. */
 function typesOf(jsonSchema: string): z.ZodType {
   return z.fromJSONSchema(
     JSON.parse(jsonSchema, (key, value: unknown) => (key === "propertyNames" ? undefined : value)),
   );
 }
 
-/** Adds their lines to the first fields that a server refused. @returns other errors as they are */
+/** Adds line numbers to the first few fields of a server validation error. @returns other errors unchanged */
 export function withLines(error: unknown, wanted: readonly Wanted[]): unknown {
   if (!(error instanceof MeshError)) return error;
   let { message } = error;
@@ -119,10 +119,10 @@ export function withLines(error: unknown, wanted: readonly Wanted[]): unknown {
   return new MeshError(error.code, message, error.detail);
 }
 
-/** Each costs reading its file again. */
+/** The maximum number of line number lookups per error. Each lookup parses the file again. */
 const MAX_LINES = 5;
 
-/** Documents that `weir apply` accepts. @param hasEtags makes it refuse a resource that has changed since */
+/** Formats resources for `weir apply`. @param hasEtags include etags, so that applying fails after a concurrent change */
 export function toYaml(resources: readonly Resource[], hasEtags: boolean): string {
   const texts = resources.map(({ name, spec, etag }) =>
     stringify({ ...name, ...(hasEtags && { etag }), spec: JSON.parse(spec || "null") as unknown }),
@@ -130,7 +130,7 @@ export function toYaml(resources: readonly Resource[], hasEtags: boolean): strin
   return texts.join("---\n");
 }
 
-/** What editors check a file with: a document of any kind, or a list of them. */
+/** The JSON Schema with which editors validate resource files: one resource of any kind, or a list of resources. */
 export function fileSchema(kinds: readonly ResourceKind[]): object {
   const { $schema, properties, ...envelope } = z.toJSONSchema(document, {
     io: "input",

@@ -15,7 +15,7 @@ import { type Column, table } from "../table.ts";
 import { nameOf } from "./changes.ts";
 import { fileSchema, toYaml } from "./documents.ts";
 
-/** Of a spec in a table. */
+/** The maximum number of spec characters shown in a table. */
 const MAX_SHOWN = 80;
 
 const HISTORY_COLUMNS: readonly Column<Resource>[] = [
@@ -60,7 +60,7 @@ export function defineGet(command: Command, context: CliContext): void {
   command.options.find(({ long }) => long === "--output")?.choices(["table", "json", "yaml"]);
 }
 
-/** `weir schema`: the JSON Schema of resource files, as the server's release reads them. */
+/** `weir schema`: prints the JSON Schema for resource files, as defined by the server's version. */
 export function defineSchema(command: Command, context: CliContext): void {
   withControlPlane(command).action(async (options: ConnectionOptions) => {
     const { kinds } = await withApi(context, options, (api) => api.resources.listResourceKinds({}));

@@ -7,10 +7,10 @@ import { ROUTE_KIND } from "../../../core/routing/route-spec.ts";
 import type { Resource } from "../../../gen/weir/v1/resource.ts";
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 
-/** When one of these has no effect, its service is unprotected and nothing fails. */
+/** The resource kinds that protect a service. An ineffective resource of these kinds causes no error. */
 const GUARDS: readonly string[] = ["Access", "BackendTls", LIMITS_KIND];
 
-/** Warnings about resources that protect less than they seem to. */
+/** Returns warnings about Access, BackendTls and Limits resources that are partly or wholly ineffective. */
 export async function idleGuards(
   api: ControlPlaneApi,
   resources: readonly Resource[],
@@ -40,7 +40,10 @@ export async function idleGuards(
   return warnings;
 }
 
-/** The Route of a gateway has no instances, and its callers apply its rates all the same. */
+/**
+ * Warnings for a service without instances. A gateway's Route has no instances, but callers still apply its rate
+ * limits.
+ */
 async function withoutInstances(
   api: ControlPlaneApi,
   name: NonNullable<Resource["name"]>,
@@ -72,7 +75,7 @@ async function idleInAccess(api: ControlPlaneApi, kind: string, spec: string): P
   return idlePatterns(JSON.parse(spec), authority?.trust?.trustDomain);
 }
 
-/** The change is stored, so a list that fails, as for a lack of rights, is no failure of the command. */
+/** Ignores a failed lookup, such as a permission error, because the change itself is already stored. */
 function unlisted(error: unknown): [] | undefined {
   if (!(error instanceof MeshError)) throw error;
   return error.code === "SERVICE_NOT_FOUND" ? [] : undefined;

@@ -1,4 +1,4 @@
-/** A value that differs; a side is left out where the field is missing. */
+/** A field that differs between two specs. `from` or `to` is omitted if that spec lacks the field. */
 export interface Difference {
   /** For example `spec.labels[0].weight`. */
   readonly field: string;

@@ -10,7 +10,7 @@ interface CanOptions extends ConnectionOptions {
   readonly as?: string;
 }
 
-/** `weir can VERB [TARGET]`: ends with `denied` for a no. */
+/** `weir can VERB [TARGET]`: exits with the `denied` code if the action is not allowed. */
 export function defineCan(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .argument(

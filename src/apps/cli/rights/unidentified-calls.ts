@@ -8,12 +8,12 @@ type Response = Awaited<ReturnType<ControlPlaneApi["rights"]["listUnidentifiedCa
 
 export interface UnidentifiedCalls {
   readonly calls: readonly (Response["calls"][number] & { readonly replicaId: string })[];
-  /** A sentence for each replica that could not be asked. */
+  /** One message for each replica that could not be queried. */
   readonly failures: readonly string[];
 }
 
 /**
- * The calls on the control plane that strict mode would refuse, from all replicas.
+ * Collects from all replicas the control plane calls that strict mode would reject.
  * @param withinSeconds 0 for the servers' default
  */
 export async function unidentifiedCalls(

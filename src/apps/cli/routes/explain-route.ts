@@ -4,7 +4,7 @@ import type { ExplainRouteResponse, RouteBackend, RouteStep } from "../../../gen
 import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { type Column, printable, table } from "../table.ts";
 
-/** The request that `weir explain` is asked about. */
+/** The flags that describe a request for `weir explain`. */
 export interface RequestOptions {
   readonly method?: string;
   readonly path?: string;
@@ -35,7 +35,10 @@ export function hasRequest({ method, path, header, from }: RequestOptions): bool
   return (method ?? path ?? header ?? from) !== undefined;
 }
 
-/** @returns `undefined` from a server that tells of no routes, unless a request was given */
+/**
+ * Asks the server to explain the routing. @returns `undefined` if routes are unavailable and no request flags were
+ * given
+ */
 export function askRoute(
   api: ControlPlaneApi,
   name: { readonly namespace: string; readonly service: string },
@@ -47,7 +50,7 @@ export function askRoute(
   return hasRequest(options) ? response : response.catch(unlessUnknown);
 }
 
-/** The endpoints can be explained all the same. */
+/** Ignores errors that mean routes are unavailable, because the endpoints can still be explained. */
 function unlessUnknown(error: unknown): undefined {
   const codes = ["UNIMPLEMENTED", "SERVICE_NOT_FOUND", "PERMISSION_DENIED"];
   if (error instanceof MeshError && codes.includes(error.code)) return undefined;

@@ -17,7 +17,7 @@ function aFolder(files: Record<string, string | Buffer>, links: Record<string, s
   return join(root, "mesh");
 }
 
-test("a folder's files are read once each, in any case of their ending and behind links", () => {
+test("readSourceFiles reads each file of a folder once, ignores extension case and follows links", () => {
   const names = [
     "mesh/a.YAML",
     "mesh/.b.yaml",
@@ -35,7 +35,7 @@ test("a folder's files are read once each, in any case of their ending and behin
   expect(paths).toEqual(["a.YAML", "shared/d.yml"]);
 });
 
-test.each(["shared", "b.yaml"])("the broken link %s is named", (name) => {
+test.each(["shared", "b.yaml"])("readSourceFiles names the broken link %s in its error", (name) => {
   const folder = aFolder({ "mesh/a.yaml": TEXT }, { [`mesh/${name}`]: "gone" });
   expect(() => readSourceFiles(folder, 1)).toThrow(`${name} is a link to something that does not`);
 });
@@ -43,7 +43,7 @@ test.each(["shared", "b.yaml"])("the broken link %s is named", (name) => {
 const wide = (text: string) => Buffer.from(text, "utf16le");
 const textOf = (bytes: Buffer) => readSourceFiles(aFolder({ "mesh/a.yaml": bytes }), 1)[0]?.text;
 
-test("UTF-16 is read in both byte orders, with and without a mark", () => {
+test("readSourceFiles decodes UTF-16 in both byte orders, with and without a BOM", () => {
   const forms = [`\uFEFF${TEXT}`, TEXT].flatMap((text) => [wide(text), wide(text).swap16()]);
   expect(forms.map(textOf)).toEqual([TEXT, TEXT, TEXT, TEXT]);
 });
@@ -51,7 +51,7 @@ test("UTF-16 is read in both byte orders, with and without a mark", () => {
 test.each([
   [Buffer.from("fffe00006b000000", "hex"), "UTF-32; save it as UTF-8"],
   [wide(`\uFEFF${TEXT}`).subarray(0, -1), "ends within a character"],
-])("what cannot be decoded is named", (bytes, why) => {
+])("readSourceFiles explains why a file cannot be decoded", (bytes, why) => {
   expect(() => textOf(bytes)).toThrow(why);
 });
 
@@ -59,7 +59,7 @@ test.each([
   ["gateway.networking.k8s.io/v1", "HTTPRoute", /Kubernetes \("HTTPRoute"\).*`weir kubernetes`/],
   ["v1", "Service", /Kubernetes \("Service"\).*kubectl$/],
   ["weir/v1", "Route", /name: is missing/],
-])("a document of %s says what it is", (apiVersion, kind, why) => {
+])("parseResources explains why it rejects a Kubernetes-style document with apiVersion %s", (apiVersion, kind, why) => {
   const text = JSON.stringify({ apiVersion, kind, metadata: { name: "shop" }, spec: {} });
   expect(() => parseResources([{ path: "k.yaml", text }], [], "default")).toThrow(why);
 });

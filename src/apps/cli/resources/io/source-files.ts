@@ -6,7 +6,7 @@ import { readTextFile } from "../../../../io/text-file.ts";
 const DOCUMENT = /(?<![.]schema)[.](ya?ml|json)$/i;
 
 /**
- * A file, standard input for `-`, or the YAML and JSON files below a folder, in the order of their paths.
+ * Reads a file, stdin for `-`, or all YAML and JSON files under a folder, sorted by path.
  * @throws MeshError INVALID_ARGUMENT
  */
 export function readSourceFiles(path: string, maxMib: number): { path: string; text: string }[] {
@@ -28,15 +28,15 @@ export function readSourceFiles(path: string, maxMib: number): { path: string; t
 }
 
 /**
- * Hidden entries are left out: editors and Kubernetes' volumes keep copies there. Links are followed.
- * @param seen real paths, so that what several links lead to is read once, and a loop ends
+ * Lists files recursively, following links. Skips hidden entries, where editors and Kubernetes volumes keep copies.
+ * @param seen the real paths visited, to skip duplicates and link cycles
  */
 function filesBelow(folder: string, seen = new Set([realpathSync(folder)])): string[] {
   const names = readdirSync(folder).filter((name) => !name.startsWith("."));
   return names.sort().flatMap((name) => {
     const path = join(folder, name);
     const entry = statSync(path, { throwIfNoEntry: false });
-    // A broken link without an ending may have led to a folder.
+    // // A broken link without a file extension may have pointed to a folder.
     const isWanted = DOCUMENT.test(name) || (entry?.isDirectory() ?? !name.includes("."));
     if (!isWanted) return [];
     if (entry === undefined) throw new Error(`${path} is a link to something that does not exist`);
