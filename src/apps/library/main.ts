@@ -40,17 +40,17 @@ export type { PickOptions } from "./picker.ts";
 export type { Registration } from "./registration.ts";
 export { MeshError };
 
-/** A control plane answers in milliseconds; the rest allows for one that is just starting. */
+/** A control plane responds in milliseconds. The long timeout allows for one that is still starting. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
 const servedPorts = new ServedPorts();
 
 export interface ConnectOptions extends MeshSettings {
-  /** How long to wait for a control plane, in milliseconds. 10 s when left out. */
+  /** How long to wait for a control plane, in milliseconds. Defaults to 10 s. */
   readonly timeoutMs?: number;
   /** Aborts the wait. Use `close` to end an open mesh. */
   readonly signal?: AbortSignal;
-  /** Warnings and errors as JSON lines on stderr when left out. */
+  /** The logger. By default, warnings and errors are written to stderr as JSON lines. */
   readonly log?: Log;
 }
 

@@ -5,10 +5,13 @@ import type { InboundListenerSpec, OpenListeners } from "../../../ports/inbound-
 import type { OpenListener } from "../../../ports/listener.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 
-/** After a drain no caller is about to use an idle connection. */
+/** The grace period for idle connections. It is short, because callers do not reuse them after a drain. */
 const IDLE_GRACE_MS = 100;
 
-/** Opens the inbound ports of one instance in this process, as an agent beside it would. @throws MeshError */
+/**
+ * Opens an instance's inbound ports in this process, as a sidecar agent would.
+ * @throws MeshError
+ */
 export async function openListeners(
   listeners: readonly InboundListenerSpec[],
   identity: MeshIdentity | undefined,

@@ -3,10 +3,10 @@ import { peerTimeout } from "../../../core/resilience/peer-timeout.ts";
 import type { TlsDial, TlsDialer } from "../../../io/identity/endpoint-tls.ts";
 import { systemClock } from "../../../io/system-clock.ts";
 
-/** Bounds a frozen peer; the request's own timeout is usually shorter. */
+/** Limits the wait for an unresponsive peer. The request's own timeout is usually shorter. */
 const HANDSHAKE_TIMEOUT_MS = 4_000;
 
-/** Starts TLS on a connected socket, for clients that open their own. Resolves when the endpoint is verified. */
+/** Starts TLS on a connected socket, for clients that open their own sockets. Resolves after verification. */
 export function secured(
   socket: Socket,
   dialer: TlsDialer,
@@ -22,7 +22,7 @@ export function secured(
     secure.on("error", reject);
     secure.once("close", () => reject(new Error("it closed the connection in the TLS handshake")));
     secure.once("secureConnect", () => {
-      // The registration decides the version, and clients go by this property.
+      // The endpoint's registration determines the HTTP version, and HTTP clients read it from this property.
       secure.alpnProtocol = version;
       resolve(secure);
     });

@@ -54,7 +54,7 @@ test("a streaming response is released when its second message arrives", () => {
   expect(play(Code.UNAVAILABLE)).toEqual(["headers", "one", "two", "three", "status 14"]);
 });
 
-test.each([[["headers"]], [["headers", "one"]]])("after %j no call waits for long", (pieces) => {
+test.each([[["headers"]], [["headers", "one"]]])("a response with only %j is released after the maximum hold time", (pieces) => {
   const play = playing();
   play(...pieces);
   vi.advanceTimersByTime(LONGEST_HOLD_MS - 1);
@@ -65,7 +65,7 @@ test.each([[["headers"]], [["headers", "one"]]])("after %j no call waits for lon
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("of a method that was seen to stream nothing waits any more", () => {
+test("responses are not held for a method that is known to stream", () => {
   const answers = new AnswerHold();
   playing(answers)("headers", "one");
   expect(playing(answers)("headers", "one")).toEqual([]);
@@ -74,7 +74,7 @@ test("of a method that was seen to stream nothing waits any more", () => {
   expect(playing(answers, "/a.B/D")("headers", "one")).toEqual([]);
 });
 
-test("a stream whose second message comes late is known as one too", () => {
+test("a method is marked as streaming even if its second message arrives after the hold time", () => {
   const answers = new AnswerHold();
   const play = playing(answers);
   play("headers", "one");

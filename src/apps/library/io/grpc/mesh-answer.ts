@@ -2,22 +2,19 @@ import { status as Code, type experimental, type Metadata } from "@grpc/grpc-js"
 
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 
-/** Receives a call's answer: gRPC, from the connection. */
+/** The listener through which gRPC receives a call's response from the connection. */
 export type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]>["createCall"]>[3];
 
 /**
- * How long an answer may lack its end: the system keeps a killed process's connections open until
- * it has its memory back, which was seen to take 30 ms.
+ * The maximum time to hold a response while waiting for its status. The OS keeps a killed process's connections open
+ * until it has freed the process's memory, which was measured at 30 ms.
  */
 export const LONGEST_HOLD_MS = 100;
 
-/** Methods that are known to stream. Programs call fewer; beyond it the others' first messages wait. */
+/** The maximum number of methods remembered as streaming. Further methods have their first message held. */
 const MAX_METHODS = 1_000;
 
-/**
- * Ends after which what was held is as if it had never been sent: gRPC makes the call again, or
- * its caller gave it up and hears nothing more.
- */
+/** Status codes for which a held response is discarded: gRPC retries the call, or the caller has aborted it. */
 const FORGETTING: ReadonlySet<Code> = new Set([
   Code.UNAVAILABLE,
   Code.CANCELLED,
@@ -25,19 +22,17 @@ const FORGETTING: ReadonlySet<Code> = new Set([
 ]);
 
 /**
- * Holds answers back until their end has come too, for calls that may be repeated. A server
- * writes headers, message and status one after the other, and gRPC repeats nothing whose headers
- * it has seen: a server that is killed in between would cost a call that was as good as answered. Under
- * load that was every second kill.
+ * Holds back the response of a retryable call until its status arrives. A server writes headers, message and status
+ * separately, and gRPC never retries after it has seen headers. Without the hold, killing a server between those writes
+ * fails a call; under load, every second kill did so.
  *
- * gRPC does not say which methods stream. The first message of a stream waits too, for
- * `LONGEST_HOLD_MS`; a method that was seen to send a second one is known from then on, and
- * nothing of it waits any more.
+ * gRPC does not expose which methods stream, so a stream's first message is also held, for up to `LONGEST_HOLD_MS`.
+ * Once a method has sent a second message, its responses are not held again.
  */
 export class AnswerHold {
   readonly #streaming = new Set<string>();
 
-  /** @param method its path, `/package.Service/Method`. */
+  /** @param method the method's path, `/package.Service/Method` */
   hold(method: string, listener: CallListener): CallListener {
     if (this.#streaming.has(method)) return listener;
     return heldListener(listener, () => {
@@ -46,7 +41,7 @@ export class AnswerHold {
   }
 }
 
-/** @param streams is told when a second message came. */
+/** @param streams called when a second message arrives */
 function heldListener(listener: CallListener, streams: () => void): CallListener {
   let headers: Metadata | undefined;
   let first: unknown;
@@ -64,7 +59,7 @@ function heldListener(listener: CallListener, streams: () => void): CallListener
   return {
     onReceiveMetadata: (metadata) => {
       headers = metadata;
-      // After a pause of this process timers come first: what has arrived meanwhile is read before.
+      // After a process pause, timers fire before I/O. setImmediate lets pending data be read first.
       timer = setTimeout(() => setImmediate(release), LONGEST_HOLD_MS);
     },
     onReceiveMessage: (content: unknown) => {

@@ -6,15 +6,14 @@ import { type Connections, type Leaf, MeshPicker, RefusingPicker } from "./mesh-
 import { MESH_POLICY, MeshConfig } from "./mesh-plan.ts";
 import type { NoMesh } from "./mesh-registry.ts";
 
-/** How gRPC's leaves wrap the error of a connection. */
+/** Extracts the connection error from the error message of a gRPC leaf load balancer. */
 const LEAF_ERROR = /Last error: (?:Error: )?(.*?)\. Resolution note:/;
 
 /**
- * Keeps one connection to each endpoint of a service for as long as the endpoint stays: neither a
- * weight nor a state nor another endpoint's end touches it. All endpoints are connected to at
- * once, as by gRPC's round_robin: a client of thousands of instances holds thousands of
- * connections. The connection to an endpoint that drains or turns unhealthy stays and is not
- * replaced; to one that left it closes after its calls have ended.
+ * Keeps one connection to each endpoint of a service; changes of weight, state or other endpoints do not affect it.
+ * Like gRPC's round_robin, it connects to all endpoints at once, so thousands of instances mean thousands of
+ * connections. A connection to a draining or unhealthy endpoint stays open, but is not re-established. A connection to
+ * a removed endpoint closes after its calls have ended.
  */
 export class MeshBalancer implements experimental.LoadBalancer {
   readonly #helper: experimental.ChannelControlHelper;
@@ -26,14 +25,14 @@ export class MeshBalancer implements experimental.LoadBalancer {
   #unsubscribe: () => void = () => undefined;
   #leaves = new Map<ChannelEndpoint, Leaf>();
   #lastError = "none was tried";
-  /** While leaves come and go: their news would be of half a set. */
+  /** True while leaves are added or removed. Their state changes are ignored, as the set is incomplete. */
   #isChanging = false;
 
   constructor(helper: experimental.ChannelControlHelper) {
     this.#helper = helper;
     this.#leafHelper = experimental.createChildChannelControlHelper(helper, {
       updateState: (_state, _picker, error) => this.#leafChanged(error),
-      // The mesh says what is new by itself.
+      // The mesh pushes updates, so re-resolution is unnecessary.
       requestReresolution: () => undefined,
     });
   }
@@ -51,10 +50,10 @@ export class MeshBalancer implements experimental.LoadBalancer {
     return true;
   }
 
-  /** There is no idle state: what is wanted is connected to. */
+  /** Does nothing: the balancer is never idle, because it connects to all usable endpoints eagerly. */
   exitIdle(): void {}
 
-  /** Each connection has a backoff of its own, which gRPC gives no access to. */
+  /** Does nothing: each connection has its own backoff, which gRPC does not expose. */
   resetBackoff(): void {}
 
   destroy(): void {
@@ -81,7 +80,7 @@ export class MeshBalancer implements experimental.LoadBalancer {
     this.#helper.updateState(State.TRANSIENT_FAILURE, picker, failure.problem);
   }
 
-  /** Calls in flight end by themselves: a connection closes after its last one. */
+  /** Unsubscribes and destroys all leaves. Each connection closes after its last call in flight. */
   #leave(): void {
     this.#unsubscribe();
     this.#unsubscribe = () => undefined;
@@ -135,8 +134,8 @@ export class MeshBalancer implements experimental.LoadBalancer {
     const connections = { leaves, unready, isConnecting, lastError: this.#lastError };
     const picker = new MeshPicker(service, connections, this.#retries);
     this.#helper.updateState(stateOf(connections), picker, this.#lastError);
-    // What lost its connection gets a new one before a call asks for it. Unless it is gone by now:
-    // the line above runs the callbacks of the channel's watchers.
+    // Reconnect idle leaves before a call needs them. Look each leaf up again, because `updateState` runs the channel's
+    // watcher callbacks, which may have removed the leaf.
     for (const endpoint of idle) this.#leaves.get(endpoint)?.exitIdle();
   }
 }

@@ -12,7 +12,7 @@ import { MeshCall } from "./mesh-call.ts";
 type Subchannel = MeshCall["subchannel"];
 type CallListener = Parameters<ReturnType<Subchannel["getRealSubchannel"]>["createCall"]>[3];
 
-/** An endpoint that writes down what it is told, and a connection to it that the test plays. */
+/** A fake endpoint that records the calls it receives, and a fake connection that the test controls. */
 class Stage {
   readonly told: string[] = [];
   readonly failures: unknown[] = [];
@@ -62,7 +62,7 @@ class Stage {
     );
   }
 
-  /** What gRPC does with a picked call when its credentials are there. */
+  /** Starts a picked call, as gRPC does once the call's credentials are available. */
   start(call: MeshCall): void {
     const listener = {
       onReceiveMetadata: () => this.told.push("headers"),
@@ -74,7 +74,7 @@ class Stage {
   }
 }
 
-test("a call counts from its pick to its end, once", async () => {
+test("a call is counted exactly once, from its pick to its end", async () => {
   const stage = new Stage();
   const call = stage.call();
   expect(stage.told).toEqual(["begin"]);
@@ -86,7 +86,7 @@ test("a call counts from its pick to its end, once", async () => {
   expect(stage.told).toEqual(["begin", "success 100 undefined"]);
 });
 
-test("a pick that never starts counts until the turn is over", async () => {
+test("a picked call that never starts counts as in flight until the event loop turn ends", async () => {
   const stage = new Stage();
   stage.call();
   stage.call();
@@ -99,7 +99,7 @@ test("a pick that never starts counts until the turn is over", async () => {
   ]);
 });
 
-test("a call that starts later counts again from then on", async () => {
+test("a call that starts in a later event loop turn counts as in flight again from its start", async () => {
   const stage = new Stage();
   const call = stage.call();
   await turn();
@@ -114,7 +114,7 @@ test("a call that starts later counts again from then on", async () => {
   ]);
 });
 
-test("the first sign of an answer is when its headers come", () => {
+test("a call's response time is the arrival time of its headers", () => {
   const stage = new Stage();
   const call = stage.call();
   stage.start(call);
@@ -126,7 +126,7 @@ test("the first sign of an answer is when its headers come", () => {
   expect(stage.told).toEqual(["begin", "headers", "message", "success 100 105"]);
 });
 
-test("the connection's own end of a call counts when gRPC forgets to say so", () => {
+test("a call ends when its status arrives, even if gRPC never invokes onCallEnded", () => {
   const stage = new Stage();
   stage.start(stage.call());
   const status: StatusObject = {
@@ -138,7 +138,7 @@ test("the connection's own end of a call counts when gRPC forgets to say so", ()
   expect(stage.told).toEqual(["begin", "failure 100 undefined", "status"]);
 });
 
-test("an endpoint that is leaving looks unconnected to a call that has not begun", () => {
+test("a leaving endpoint appears idle to a call that has not started", () => {
   const stage = new Stage();
   const { subchannel } = stage.call();
   expect(subchannel.getConnectivityState()).toBe(State.READY);
@@ -146,7 +146,7 @@ test("an endpoint that is leaving looks unconnected to a call that has not begun
   expect(subchannel.getConnectivityState()).toBe(State.IDLE);
 });
 
-test("the endpoint learns that its agent shed a call", () => {
+test("the endpoint is notified when its agent sheds a call", () => {
   const stage = new Stage();
   stage.start(stage.call());
   const metadata = new Metadata();

@@ -20,10 +20,10 @@ import { RuledAttempt } from "./mesh-rule.ts";
 type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type RealSubchannel = ReturnType<Subchannel["getRealSubchannel"]>;
 
-/** For all clients of this process: a method's path says what it is. */
+/** Shared by all clients in the process, since a path identifies the same method for every client. */
 const answers = new AnswerHold();
 
-/** Picks of this turn of the event loop, whose calls may not have started. */
+/** The calls picked in the current event loop turn, which may not have started yet. */
 let picked: MeshCall[] = [];
 
 function endTurn(): void {
@@ -33,16 +33,15 @@ function endTurn(): void {
 }
 
 /**
- * A picked call, and its place among those in flight.
+ * A picked gRPC call, which counts towards its endpoint's calls in flight.
  *
- * It counts from the pick on, so that calls which start together see each other. But gRPC says
- * nothing of a picked call that never starts: it was cancelled or its client closed in between, or
- * its connection went and it was picked again. So a pick holds its place until the turn of the
- * event loop is over, which suffices for calls whose credentials are at hand; from its start to
- * its end the call holds it.
+ * Counting begins at the pick, so that concurrent picks account for each other. gRPC does not report a picked call that
+ * never starts (after a cancel, a closed client, or a new pick after a lost connection). A pick therefore counts only
+ * until the event loop turn ends, which is enough if the call's credentials are ready. A started call counts until it
+ * ends.
  *
- *   picked --started--> running --ended--> done
- *     '--turn over--> released --started--> running
+ * picked --started--> running --ended--> done
+ * picked --turn over--> released --started--> running
  */
 export class MeshCall implements experimental.PickResult {
   readonly pickResultType = experimental.PickResultType.COMPLETE;
@@ -50,7 +49,7 @@ export class MeshCall implements experimental.PickResult {
   readonly status = null;
   readonly #service: ChannelService;
   readonly #endpoint: ChannelEndpoint;
-  /** `undefined` while it holds no place. */
+  /** `undefined` while the call is not counted as in flight. */
   #beganAtMs: number | undefined;
   #respondedAtMs: number | undefined;
   readonly #retries: boolean;
@@ -59,7 +58,7 @@ export class MeshCall implements experimental.PickResult {
   #isStarted = false;
   #untrack: (() => void) | undefined;
 
-  /** @param retries it is made again when it ends UNAVAILABLE. */
+  /** @param retries whether the call is retried if it ends with UNAVAILABLE */
   constructor(
     service: ChannelService,
     endpoint: ChannelEndpoint,
@@ -83,10 +82,10 @@ export class MeshCall implements experimental.PickResult {
     if (this.#ruled?.isSent !== false) this.#beganAtMs ??= this.#endpoint.begin();
   };
 
-  /** gRPC calls it without `this`. */
+  /** An arrow function, because gRPC calls it without `this`. */
   readonly onCallEnded = (code: Code): void => this.#endWith(code);
 
-  /** The turn in which it was picked is over. */
+  /** Stops counting the call if it has not started. Called at the end of the event loop turn of its pick. */
   release(): void {
     if (!this.#isStarted) this.#end("cancelled");
   }
@@ -107,8 +106,8 @@ export class MeshCall implements experimental.PickResult {
   }
 
   /**
-   * The connection, for this call. While credentials are fetched the endpoint may begin to drain:
-   * gRPC picks again when the connection says that it is not ready.
+   * Wraps the subchannel for this call. If the endpoint begins to drain while credentials are fetched, the wrapper
+   * reports that it is not ready, so gRPC picks again.
    */
   #overseen(subchannel: Subchannel): Subchannel {
     const overseen: Subchannel = Object.create(subchannel);
@@ -160,7 +159,7 @@ export class MeshCall implements experimental.PickResult {
       onReceiveStatus: (status) => {
         this.#untrack?.();
         this.#readReport(status.metadata);
-        // gRPC forgets `onCallEnded` of a call that it starts after it has failed it.
+        // gRPC does not invoke `onCallEnded` for a call that it starts after having already failed it.
         const outcome = outcomeOfCall(status.code);
         const isCounted = this.#beganAtMs !== undefined && outcome === "client_error";
         this.#endWith(status.code, status.metadata);

@@ -5,16 +5,16 @@ import type { ChannelEndpoint } from "../../../../ports/channel-balancing.ts";
 import { LeafTls } from "./leaf-tls.ts";
 
 /**
- * The connection to one endpoint. gRPC would look a host name up only to connect, and share that connection by name, so it
- * is given the name's addresses. When they change, it keeps a connection to one that stays; otherwise it connects first, and
- * closes the former connection after its calls.
+ * The connection to one endpoint. Host names are resolved here, because gRPC would resolve them only when connecting,
+ * and share the connection by name. When the addresses change, gRPC keeps a connection whose address remains; otherwise
+ * it connects to a new address, then closes the old connection gracefully.
  */
 export class MeshLeaf extends experimental.LeafLoadBalancer {
   readonly #endpoint: ChannelEndpoint;
   #options: ChannelOptions;
   readonly #tls: LeafTls | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** The hosts that gRPC was given last, sorted. */
+  /** The hosts last passed to gRPC, sorted and joined. */
   #hosts = "";
 
   constructor(
@@ -58,7 +58,7 @@ export class MeshLeaf extends experimental.LeafLoadBalancer {
     const { address, port } = this.#endpoint;
     const found = await sharedLookup.addresses(address.value).catch(() => []);
     if (this.#timer === undefined || (found.length === 0 && this.#hosts !== "")) return;
-    // Without an address gRPC gets the name, and tells callers why it cannot connect.
+    // If the lookup fails, pass the name itself, so that gRPC reports the DNS error to callers.
     const hosts = found.length > 0 ? found.map((one) => one.address) : [address.value];
     const sorted = hosts.toSorted().join();
     if (sorted === this.#hosts) return;

@@ -11,12 +11,12 @@ import { callOfPick } from "./mesh-selector.ts";
 /** A connection to one endpoint. */
 export type Leaf = InstanceType<typeof experimental.LeafLoadBalancer>;
 
-/** What a picker needs to know of the connections: the balancer makes a new picker when it changes. */
+/** A snapshot of the connection states. The balancer creates a new picker whenever they change. */
 export interface Connections {
   readonly leaves: ReadonlyMap<ChannelEndpoint, Leaf>;
-  /** Endpoints without a connection now. */
+  /** The endpoints that have no ready connection. */
   readonly unready: readonly ChannelEndpoint[];
-  /** A connection is on its way: calls that find no other wait for it. */
+  /** Whether a connection is being established. If so, calls with no ready connection wait. */
   readonly isConnecting: boolean;
   /** Why the last connection failed. */
   readonly lastError: string;
@@ -33,8 +33,8 @@ const QUEUED: experimental.PickResult = {
 };
 
 /**
- * Sends each call where the service's policy says, at the moment of the call: an endpoint that
- * began to drain gets none, whether or not the balancer has heard of it.
+ * Picks an endpoint for each call with the service's policy. It reads the current state, so a draining endpoint gets no
+ * calls even before the balancer is notified.
  */
 export class MeshPicker implements experimental.Picker {
   readonly #service: ChannelService;
@@ -55,7 +55,7 @@ export class MeshPicker implements experimental.Picker {
     return this.#call(first, args) ?? this.#pickAmongReady(args) ?? this.#noneReady();
   }
 
-  /** A call waits for its backend's first connection, and leaves the backend only when it has none to wait for. */
+  /** A call waits while its backend is connecting. It falls back to another backend only otherwise. */
   #pickByRule(route: CallRoute, args: experimental.PickArgs): experimental.PickResult {
     const { redirect } = route.decision;
     if (redirect !== undefined) return refusal(`Moved to ${redirect.location}`, true);
@@ -104,7 +104,7 @@ export class MeshPicker implements experimental.Picker {
   }
 }
 
-/** Fails every call, with one sentence. */
+/** Fails every call with the same error message. */
 export class RefusingPicker implements experimental.Picker {
   readonly #result: experimental.PickResult;
 
@@ -117,7 +117,7 @@ export class RefusingPicker implements experimental.Picker {
   }
 }
 
-/** @param isFinal also ends calls that were told to wait until the service is ready. */
+/** @param isFinal whether to also fail calls that have `waitForReady` set */
 function refusal(details: string, isFinal: boolean): experimental.PickResult {
   const { DROP, TRANSIENT_FAILURE } = experimental.PickResultType;
   return {

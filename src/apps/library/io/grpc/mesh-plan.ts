@@ -3,20 +3,20 @@ import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelService } from "../../../../ports/channel-balancing.ts";
 import type { NoMesh } from "./mesh-registry.ts";
 
-/** The name of our balancing policy, as gRPC knows it. */
+/** The name under which Weir's load balancing policy is registered with gRPC. */
 export const MESH_POLICY = "weir";
 
-/** What a channel's calls do: go to a service's endpoints, or fail. */
+/** The result of resolving a channel's target: either a service to call, or a failure for all calls. */
 export type MeshPlan =
   | {
       readonly service: ChannelService;
-      /** Calls that end UNAVAILABLE are made again. */
+      /** Whether calls that end with UNAVAILABLE are retried. */
       readonly retries: boolean;
       readonly dialer?: TlsDialer | undefined;
     }
   | { readonly failure: NoMesh };
 
-/** Carries a plan from the resolver to the balancer; they are of one process, so by reference. */
+/** Passes a plan from the resolver to the balancer by reference, since both run in the same process. */
 export class MeshConfig implements experimental.TypedLoadBalancingConfig {
   readonly plan: MeshPlan;
 
@@ -32,7 +32,7 @@ export class MeshConfig implements experimental.TypedLoadBalancingConfig {
     return { [MESH_POLICY]: {} };
   }
 
-  /** gRPC skips a policy whose configuration throws: only our own resolver can ask for this one. */
+  /** Throws unless the configuration comes from Weir's resolver. gRPC skips a policy that throws here. */
   static createFromJson(config: unknown): MeshConfig {
     if (config instanceof MeshConfig) return config;
     throw new Error('the policy "weir" is for targets such as weir:orders only');

@@ -4,7 +4,7 @@ import { MeshRegistry } from "./mesh-registry.ts";
 
 const NO_SERVICES: ChannelServices = { open: () => undefined };
 
-/** A registry in which these are open and those were closed. */
+/** Builds a registry with the given open and closed mesh names. */
 function registryOf(open: readonly string[], closed: readonly string[] = []): MeshRegistry {
   const registry = new MeshRegistry();
   for (const name of closed) registry.open(name, NO_SERVICES, false)();
@@ -16,7 +16,7 @@ test.each([
   { open: ["eu"], asks: undefined, gets: "eu", because: "it is the only one" },
   { open: ["eu", "us"], asks: "us", gets: "us", because: "it is named" },
   { open: ["eu", "default"], asks: undefined, gets: "default", because: "it is the default" },
-])("of $open a target that names $asks gets $gets: $because", ({ open, asks, gets }) => {
+])("with open meshes $open, a target that names $asks resolves to $gets because $because", ({ open, asks, gets }) => {
   expect(registryOf(open).find(asks)).toMatchObject({ name: gets, isOpen: true });
 });
 
@@ -35,14 +35,14 @@ test.each([
     final: true,
   },
   { open: ["default", "default"], closed: [], asks: undefined, says: /^several/, final: true },
-])("of $open, after $closed closed, $asks: $says", ({ open, closed, asks, says, final }) => {
+])("with open meshes $open and closed meshes $closed, looking up $asks fails with $says", ({ open, closed, asks, says, final }) => {
   expect(registryOf(open, closed).find(asks)).toEqual({
     problem: expect.stringMatching(says),
     isFinal: final,
   });
 });
 
-test("opening and closing is reported, a second close is not, and a stopped listener hears nothing", () => {
+test("the registry notifies listeners of each open and close, but not of a second close or after unsubscribing", () => {
   const registry = new MeshRegistry();
   let count = 0;
   const stop = registry.subscribe(() => {
@@ -59,7 +59,7 @@ test("opening and closing is reported, a second close is not, and a stopped list
   expect(count).toBe(2);
 });
 
-test("a hundred closed names are remembered", () => {
+test("the registry remembers the last 100 closed mesh names", () => {
   const names = Array.from({ length: 101 }, (_, i) => `m${i}`);
   const registry = registryOf([], names);
   expect(registry.find("m0")).toMatchObject({ isFinal: false });

@@ -1,36 +1,36 @@
 import type { TlsDialer } from "../../../../io/identity/endpoint-tls.ts";
 import type { ChannelServices } from "../../../../ports/channel-balancing.ts";
 
-/** Of a mesh that was given no name, and of targets that name none while several are open. */
+/** The name of an unnamed mesh. Targets without a mesh name use this mesh if several are open. */
 export const DEFAULT_MESH_NAME = "default";
 
-/** Names of closed meshes that are remembered, for a better message: more would be a leak. */
+/** The number of closed mesh names remembered for error messages. The limit prevents a memory leak. */
 const MAX_CLOSED_NAMES = 100;
 
 /** A mesh that is or was open in this process. */
 export interface RegisteredMesh {
   readonly name: string;
   readonly services: ChannelServices;
-  /** Calls that ended UNAVAILABLE are tried again. */
+  /** Whether calls that end with UNAVAILABLE are retried. */
   readonly retryUnavailable: boolean;
-  /** For endpoints with TLS. */
+  /** Connects to endpoints that use TLS. */
   readonly dialer?: TlsDialer | undefined;
   readonly isOpen: boolean;
 }
 
-/** Why there is no mesh for a target. A final problem does not go away: waiting for it is useless. */
+/** The reason why a target has no mesh. If `isFinal` is set, waiting will not resolve the problem. */
 export interface NoMesh {
   readonly problem: string;
   readonly isFinal: boolean;
 }
 
-/** The meshes of a process, for clients that name theirs by a target only. */
+/** The meshes of this process, so that gRPC clients can find a mesh from their target string alone. */
 export class MeshRegistry {
   readonly #open = new Set<RegisteredMesh>();
   readonly #closedNames = new Set<string>();
   readonly #listeners = new Set<() => void>();
 
-  /** @returns how to close it again; a second call does nothing. */
+  /** @returns a function that closes the mesh; a second call does nothing */
   open(
     name: string,
     services: ChannelServices,
@@ -49,7 +49,7 @@ export class MeshRegistry {
     };
   }
 
-  /** @param name the one that a target names; `undefined` takes what is open. */
+  /** @param name the mesh name in the target; `undefined` selects the only open mesh, or else the default mesh */
   find(name: string | undefined): RegisteredMesh | NoMesh {
     const called = [...this.#open].filter((mesh) => name === undefined || mesh.name === name);
     const [only, ...others] = called;
@@ -63,7 +63,10 @@ export class MeshRegistry {
     return ambiguous(`several meshes are open in this process: ${names}`);
   }
 
-  /** Calls `listener` when a mesh opened or closed. @returns how to stop. */
+  /**
+   * Calls `listener` when a mesh opens or closes.
+   * @returns a function that unsubscribes
+   */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -8,7 +8,7 @@ import { MeshConfig } from "./mesh-plan.ts";
 import { MeshRegistry } from "./mesh-registry.ts";
 import { meshResolverClass } from "./mesh-resolver.ts";
 
-/** A resolver of `weir:orders`, what it told its channel, and how many services it has open. */
+/** Creates a resolver for `weir:orders`, and records the plans it reports and the services it has open. */
 function resolving() {
   const clock = new FakeClock();
   const mesh = new ChannelMesh("round_robin", clock);
@@ -42,7 +42,7 @@ function resolving() {
   return { mesh, clock, resolver, plans, opened, open };
 }
 
-test("the answer never comes before gRPC asked, and not while it asks", async () => {
+test("the resolver reports only after updateResolution, and never synchronously", async () => {
   const { resolver, plans } = resolving();
   await turn();
   expect(plans).toEqual([]);
@@ -53,7 +53,7 @@ test("the answer never comes before gRPC asked, and not while it asks", async ()
   expect(plans).toEqual(["no mesh is open "]);
 });
 
-test("a channel hears of meshes that come and go, and of the first answer, once each", async () => {
+test("the resolver reports a missing mesh, a timeout, the first endpoints and a closed mesh once each", async () => {
   const { mesh, clock, resolver, plans, opened, open } = resolving();
   resolver.updateResolution();
   await turn();
@@ -69,7 +69,7 @@ test("a channel hears of meshes that come and go, and of the first answer, once 
   expect(opened.size).toBe(0);
 });
 
-test("a channel that is gone wants nothing, hears nothing, and may come back", async () => {
+test("a destroyed resolver unsubscribes, and can be restarted", async () => {
   const { mesh, resolver, plans, opened, open } = resolving();
   resolver.updateResolution();
   resolver.destroy();

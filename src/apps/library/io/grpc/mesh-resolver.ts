@@ -7,12 +7,11 @@ import { meshServiceConfig } from "./mesh-service-config.ts";
 import { authorityOf, type MeshTarget, parseMeshTarget } from "./mesh-target.ts";
 
 /**
- * Finds a target's mesh and service, and tells the channel where its calls go. Not which endpoints
- * there are: the balancer hears of those from the service itself, before the control plane hears
- * that the news arrived.
+ * Resolves a target to its mesh and service, and reports the result to the channel. It does not report endpoints: the
+ * balancer gets them directly from the service, before the update is acknowledged to the control plane.
  *
- *   idle --updateResolution--> no mesh <--opened, closed--> waiting --first answer--> known
- *    ^------------------------- destroy ------------------------------------------------'
+ * idle --updateResolution--> no mesh <--opened, closed--> waiting --first update--> known
+ * `destroy` returns to idle from any state.
  */
 class MeshResolver implements experimental.Resolver {
   readonly #registry: MeshRegistry;
@@ -35,25 +34,25 @@ class MeshResolver implements experimental.Resolver {
     this.#options = options;
   }
 
-  /** Starts. News comes by itself from then on, so asking again changes nothing. */
+  /** Starts resolving. Updates are pushed afterwards, so further calls do nothing. */
   updateResolution(): void {
     if (this.#stop !== undefined) return;
     const stop = this.#registry.subscribe(() => this.#lookUp());
     this.#stop = stop;
-    // gRPC's contract: no answer before this returns.
+    // gRPC requires that the listener is not called before this method returns.
     process.nextTick(() => {
       if (this.#stop === stop) this.#lookUp();
     });
   }
 
-  /** The channel closed, or went idle; then `updateResolution` comes again. */
+  /** Called when the channel closes or goes idle. An idle channel may call `updateResolution` again. */
   destroy(): void {
     this.#stop?.();
     this.#stop = undefined;
     this.#leave();
   }
 
-  /** A client stays with its mesh for as long as that is open, whatever else opens. */
+  /** Finds the target's mesh. A client keeps its mesh while that mesh is open, even if other meshes open. */
   #lookUp(): void {
     if (this.#mesh?.isOpen) return;
     this.#leave();
@@ -109,7 +108,7 @@ class MeshResolver implements experimental.Resolver {
 
 type ResolverClass = Parameters<typeof experimental.registerResolver>[1];
 
-/** gRPC takes a class: this one looks for meshes in that registry. */
+/** Returns a resolver class bound to `registry`, because gRPC registers classes rather than instances. */
 export function meshResolverClass(registry: MeshRegistry): ResolverClass {
   return class extends MeshResolver {
     static getDefaultAuthority(uri: experimental.GrpcUri): string {

@@ -13,11 +13,11 @@ type Subchannel = NonNullable<experimental.PickResult["subchannel"]>;
 type CreateCall = ReturnType<Subchannel["getRealSubchannel"]>["createCall"];
 type Call = ReturnType<CreateCall>;
 
-/** What a rule does to one attempt of a call: its faults, its timeout, and its changes. */
+/** Applies a routing rule's faults, timeout and header changes to one attempt of a call. */
 export class RuledAttempt {
   readonly #route: CallRoute;
   readonly #delayMs: number;
-  /** That an injected fault ends the attempt with; 0 when it is sent. */
+  /** The status of the injected fault, or 0 if the attempt is sent. */
   readonly #status: number;
 
   constructor(route: CallRoute) {
@@ -31,7 +31,7 @@ export class RuledAttempt {
     return this.#status === 0;
   }
 
-  /** gRPC waits for credentials between the pick and the start of each attempt: that is the place for a delay. */
+  /** Injects the rule's delay through the credentials, which gRPC awaits before it starts each attempt. */
   delayed(credentials: CallCredentials): CallCredentials {
     if (this.#delayMs === 0) return credentials;
     return credentials.compose(
@@ -41,7 +41,7 @@ export class RuledAttempt {
     );
   }
 
-  /** Starts the call through `create`, as the rule changes it. */
+  /** Starts the call with `create`, applying the rule's changes. */
   start(create: CreateCall, ...[metadata, host, , listener, number]: Parameters<CreateCall>): Call {
     const { path, changes, handling } = this.#route.decision;
     change(metadata, changes?.request);
@@ -68,7 +68,7 @@ export class RuledAttempt {
     return call;
   }
 
-  /** A call that is not sent, and ends with the injected status. */
+  /** Returns a stub call that sends nothing and ends with the injected status. */
   abort(listener: CallListener, number = 0): Call {
     const status = this.#status === LATE ? 504 : this.#status;
     const details = `the rule ${this.#route.decision.rule.name} injects this fault`;
@@ -93,7 +93,7 @@ export class RuledAttempt {
   }
 }
 
-/** gRPC's metadata takes fewer names than HTTP, and throws on the others. */
+/** Valid gRPC metadata names. gRPC is stricter than HTTP, and throws on other names. */
 const METADATA_NAME = /^[0-9a-z_.-]+$/;
 
 function change(metadata: Metadata, changes: HeaderChanges | undefined): void {

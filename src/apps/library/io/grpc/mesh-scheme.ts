@@ -9,30 +9,30 @@ import { MESH_SCHEME } from "./mesh-target.ts";
 
 const registry = new MeshRegistry();
 
-// When this file loads, so that a client made before any mesh is open waits for one, instead of
-// asking DNS for a host called "weir". gRPC keeps both for the life of the process.
+// Register at load time, so that a client created before any mesh is open waits for a mesh instead of looking up "weir"
+// in DNS. Both registrations last for the life of the process.
 experimental.registerResolver(MESH_SCHEME, meshResolverClass(registry));
 experimental.registerLoadBalancerType(MESH_POLICY, MeshBalancer, MeshConfig);
 
 export interface GrpcMeshOptions {
   /**
-   * Makes calls that ended UNAVAILABLE again elsewhere, three times in all. Off by default: an
-   * instance that is killed may have carried out what it could not answer, so every method that
-   * is called must be one that may happen twice. What was never sent is always sent elsewhere.
+   * Retries calls that end with UNAVAILABLE on another instance, for up to three attempts in total. Off by default: a
+   * killed instance may have processed a call without responding, so every method called must be idempotent. Calls that
+   * were never sent are always retried.
    *
-   * A unary call is safe until its whole answer is there, a stream until its first message. While
-   * a method is not known to stream, that message comes up to 100 ms later.
+   * A unary call can be retried until its whole response has arrived, and a stream until its first message. That
+   * message is delayed by up to 100 ms until the method is known to stream.
    */
   readonly retryUnavailable?: boolean;
 }
 
 /**
- * From now on `new Client("weir:SERVICE", credentials)` balances every call over that mesh, in
- * this process and with this copy of `@grpc/grpc-js`.
+ * Makes `new Client("weir:SERVICE", credentials)` balance every call over this mesh. Applies to this process and this
+ * copy of `@grpc/grpc-js`.
  *
- * @param name what `weir://NAME/SERVICE` calls it; targets without a name take the only open mesh,
- *   or of several the one called "default".
- * @returns how to end it: calls in flight go on, new ones fail at once and say why.
+ * @param name the NAME in `weir://NAME/SERVICE`. Targets without a name use the only open mesh, or the mesh named
+ * "default" if several are open.
+ * @returns a function that unregisters the mesh: calls in flight continue, and new calls fail immediately
  */
 export function registerGrpcMesh(
   name: string,

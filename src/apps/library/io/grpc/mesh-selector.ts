@@ -5,12 +5,12 @@ import type { ChannelService } from "../../../../ports/channel-balancing.ts";
 import { CountedCall } from "./counted-call.ts";
 import { RETRY_AT_ONCE } from "./mesh-service-config.ts";
 
-/** Programs call fewer. */
+/** The maximum number of cached method configurations. Real applications call fewer methods. */
 const MAX_METHODS = 1_000;
 
 const NO_CONFIG: MethodConfig = { name: [] };
 
-/** gRPC hands this object to the picker as it is, so the call goes by reference. */
+/** gRPC passes this object to the picker unchanged, so it can carry a reference to the call. */
 type PickInformation = experimental.PickArgs["extraPickInfo"] & { call?: never };
 
 export function callOfPick({ extraPickInfo }: experimental.PickArgs): CountedCall | undefined {
@@ -18,7 +18,7 @@ export function callOfPick({ extraPickInfo }: experimental.PickArgs): CountedCal
 }
 
 /**
- * Routes each call once, before its attempts. It takes the place of gRPC's own selector, and so also finds the
+ * Routes each call once, before its attempts. It replaces gRPC's default selector, so it also looks up the
  * configuration of the call's method.
  */
 export function meshSelector(
@@ -45,7 +45,10 @@ export function meshSelector(
   };
 }
 
-/** The one that names the method, else its service, else nothing. Source: gRPC's service_config.proto. */
+/**
+ * Returns the configuration for the method, else for its service, else the default. Source: gRPC's
+ * service_config.proto.
+ */
 function configOf(path: string, configs: readonly MethodConfig[]): MethodConfig {
   const [service = "", method = ""] = path.split("/").filter((part) => part !== "");
   const naming = (wanted: string): MethodConfig | undefined =>

@@ -16,14 +16,14 @@ const WRITTEN = {
   retryThrottling: { maxTokens: 7, tokenRatio: 1 },
 };
 
-test("calls are tried once, by our policy, unless the configuration says otherwise", () => {
+test("the default service config uses the weir policy and has no retries", () => {
   expect(meshServiceConfig(ONCE, {})).toEqual({
     loadBalancingConfig: [{ weir: new MeshConfig(ONCE) }],
     methodConfig: [],
   });
 });
 
-test("retries are of UNAVAILABLE only, throttled, and for methods without a configuration of their own", () => {
+test("retries apply only to UNAVAILABLE, are throttled, and skip methods with their own configuration", () => {
   const options = { "grpc.service_config": JSON.stringify({ methodConfig: WRITTEN.methodConfig }) };
   const { methodConfig, retryThrottling } = meshServiceConfig(AGAIN, options);
   expect(methodConfig).toEqual([
@@ -39,7 +39,7 @@ test("retries are of UNAVAILABLE only, throttled, and for methods without a conf
   expect(retryThrottling).toEqual({ maxTokens: 100, tokenRatio: 0.2 });
 });
 
-test("what the user wrote is kept, with durations as gRPC wants them", () => {
+test("the user's service config is kept, with durations converted to gRPC's format", () => {
   const options = { "grpc.service_config": JSON.stringify(WRITTEN) };
   expect(meshServiceConfig(AGAIN, options)).toMatchObject({
     methodConfig: [
@@ -54,6 +54,6 @@ test("what the user wrote is kept, with durations as gRPC wants them", () => {
   });
 });
 
-test("other resolvers cannot use our policy", () => {
+test("other resolvers cannot use the weir balancing policy", () => {
   expect(() => MeshConfig.createFromJson({})).toThrow(/weir:orders/);
 });

@@ -7,16 +7,16 @@ import {
 } from "@grpc/grpc-js";
 import { MESH_POLICY, MeshConfig, type MeshPlan } from "./mesh-plan.ts";
 
-/** In one call: a third instance is not likely to answer what two could not. */
+/** Attempts per call. The limit is low because further attempts are unlikely to succeed. */
 const MAX_ATTEMPTS = 3;
 
 /**
- * Retries while fewer than half of the tokens are gone, and ten good answers pay for two: what
- * is left of a service that fails must not get its calls three times.
+ * Allows retries while more than half of the tokens remain; ten successes earn two tokens. This protects the remaining
+ * instances of a failing service from triple load.
  */
 const RETRY_THROTTLING = { maxTokens: 100, tokenRatio: 0.2 };
 
-/** Another endpoint takes the call: there is nothing to wait for but the news that one is gone. */
+/** A minimal backoff: a retry goes to another endpoint, and only has to wait for the failure to be noticed. */
 export const RETRY_AT_ONCE = { initialBackoff: "0.01s", maxBackoff: "0.1s", backoffMultiplier: 2 };
 
 /** Applies to every method that the user's configuration does not name. */
@@ -29,17 +29,17 @@ const RETRY_UNAVAILABLE: MethodConfig = {
   },
 };
 
-/** As people write it: gRPC's own form has durations as objects. */
+/** A method configuration as users write it, where the timeout may be a string instead of an object. */
 type WrittenMethodConfig = Omit<MethodConfig, "timeout"> & {
   timeout?: MethodConfig["timeout"] | string;
 };
 
 /**
- * The configuration of a channel: our policy, and what the user said of methods in the option
- * `grpc.service_config`, which gRPC ignores as soon as a resolver has one of its own.
+ * Builds a channel's service config from Weir's policy and the user's method settings in `grpc.service_config`. gRPC
+ * ignores that option when the resolver supplies a config.
  *
- * Retries are only for clients whose every call may happen twice: an instance may have carried out
- * what it could not answer. Source: gRPC proposal A6.
+ * Retries are only for clients whose calls are all idempotent: an instance may have processed a call without
+ * responding. Source: gRPC proposal A6.
  */
 export function meshServiceConfig(plan: MeshPlan, options: ChannelOptions): ServiceConfig {
   const retries = "service" in plan && plan.retries;
@@ -54,7 +54,7 @@ export function meshServiceConfig(plan: MeshPlan, options: ChannelOptions): Serv
   };
 }
 
-/** gRPC has checked it before it made the resolver. */
+/** Parses `grpc.service_config`, which gRPC has validated before creating the resolver. */
 function readOption(text: string | undefined): {
   methodConfig?: WrittenMethodConfig[];
   retryThrottling?: ServiceConfig["retryThrottling"];

@@ -3,14 +3,14 @@ import { MeshError } from "../../../../core/model/mesh-error.ts";
 import { isName } from "../../../../core/model/names.ts";
 import { MESH_DOMAIN } from "../../../../core/routing/match.ts";
 
-/** The URI scheme of services of a mesh. */
+/** The URI scheme of gRPC targets for mesh services. */
 export const MESH_SCHEME = "weir";
 
-/** What a client's target names. */
+/** A parsed gRPC client target. */
 export interface MeshTarget {
-  /** As `Mesh.connect` was told; `undefined` leaves it to what is open. */
+  /** The name given to `Mesh.connect`. If `undefined`, the only open mesh or the default mesh is used. */
   readonly mesh: string | undefined;
-  /** `undefined` is the mesh's own one. */
+  /** If `undefined`, the mesh connection's namespace is used. */
   readonly namespace: string | undefined;
   readonly service: string;
 }
@@ -18,9 +18,9 @@ export interface MeshTarget {
 const FORMS = "write weir:SERVICE, weir:NAMESPACE/SERVICE or weir://MESH/NAMESPACE/SERVICE";
 
 /**
- * `weir:orders`, `weir:shop/orders`, `weir://MESH/orders` or `weir://MESH/shop/orders`.
+ * Parses `weir:orders`, `weir:shop/orders`, `weir://MESH/orders` or `weir://MESH/shop/orders`.
  *
- * @throws MeshError INVALID_ARGUMENT: a client with such a target could never work.
+ * @throws MeshError INVALID_ARGUMENT if the target is malformed
  */
 export function parseMeshTarget({ authority, path }: experimental.GrpcUri): MeshTarget {
   const parts = path.split("/");
@@ -37,9 +37,9 @@ export function parseMeshTarget({ authority, path }: experimental.GrpcUri): Mesh
 }
 
 /**
- * What servers see as `:authority`, and what TLS looks for in their certificates: the name that
- * HTTP clients of the mesh use too, `orders.weir` or `orders.shop.weir`. Another one can be set
- * by the channel option `grpc.default_authority` or `grpc.ssl_target_name_override`.
+ * Returns the `:authority` of a target, which TLS also expects in server certificates. HTTP clients use the same name:
+ * `orders.weir` or `orders.shop.weir`. The channel options `grpc.default_authority` and `grpc.ssl_target_name_override`
+ * override it.
  */
 export function authorityOf({ namespace, service }: MeshTarget): string {
   return namespace === undefined

@@ -13,8 +13,9 @@ export type { ServerInterceptor };
 const PROBES = "/grpc.health.v1.Health/";
 
 /**
- * Reports the load of gRPC servers with each call. Servers that share it are one instance.
- * @param counterAt counts by port, for the control plane
+ * Returns an interceptor that adds a load report to each gRPC response. Servers that share the interceptor report as
+ * one instance.
+ * @param counterAt returns a port's request counter, which is reported to the control plane
  */
 export function reportLoadInterceptorOn(
   clock: Clock,

@@ -23,11 +23,11 @@ test.each([
   { error: failure("UND_ERR_BODY_TIMEOUT"), sent: true, relayed: true, end: "truncated" },
   { error: failure("ECONNRESET"), sent: true, relayed: true, end: "truncated" },
   { error: "no error at all", sent: true, relayed: false, end: "reset" },
-])("$error.code, sent $sent, relayed $relayed: $end", ({ error, sent, relayed, end }) => {
+])("error $error.code with sent=$sent and relayed=$relayed is classified as $end", ({ error, sent, relayed, end }) => {
   expect(attemptFailure(error, sent, relayed).end).toBe(end);
 });
 
-test("the detail has the code, and of several addresses the first one's reason", () => {
+test("the failure detail has the error code, and the first message of an AggregateError", () => {
   const several = Object.assign(new AggregateError([failure("ECONNREFUSED")]), {
     code: "ECONNREFUSED",
   });

@@ -8,10 +8,10 @@ export interface AttemptFailure {
   readonly detail: string;
 }
 
-/** Ends an attempt that got no further than the agent beside the endpoint. */
+/** The abort reason for an attempt that reached the endpoint's agent, but not the endpoint itself. */
 export const UNSENT = new Error(NOT_SENT_DETAIL);
 
-/** @param headers of a response */
+/** Whether a response's headers show that the endpoint's agent did not forward the request. */
 export function isNotSent({ connection }: Readonly<Record<string, string | string[] | undefined>>) {
   return connection?.includes(NOT_SENT) === true;
 }
@@ -47,7 +47,7 @@ export function attemptFailure(
 
 const REFUSED_STREAM = 7;
 
-/** undici has no codes for a stream above the last id of a GOAWAY, and for one whose HEADERS were never sent. */
+/** Matches two undici errors that have no code: a stream above a GOAWAY's last id, and unsent HEADERS. */
 const UNPROCESSED = /^HTTP\/2: "(GOAWAY" frame received|frameError" received - type 1,)/;
 
 /** Whether HTTP/2 guarantees that the endpoint has not processed the request. Source: RFC 9113, 8.7. */
@@ -56,7 +56,7 @@ function isUnprocessed(error: unknown, message: string): boolean {
   return http2ErrorCode === REFUSED_STREAM || UNPROCESSED.test(message);
 }
 
-/** Node's parser errors have a code; undici's may lack one and are known by their name. */
+/** Node's parser errors have a code. undici's may have none, and are recognized by their name. */
 function isParserError(error: unknown, code: string): boolean {
   return code.startsWith("HPE_") || (error instanceof Error && error.name === "HTTPParserError");
 }
@@ -68,7 +68,7 @@ const PROGRAM_FAULTS: ReadonlySet<string> = new Set([
   "UND_ERR_REQ_CONTENT_LENGTH_MISMATCH",
 ]);
 
-/** Whether the program's request caused the error, and not the endpoint. */
+/** Whether the error was caused by the application's request rather than by the endpoint. */
 export function isProgramFault(error: unknown): boolean {
   return PROGRAM_FAULTS.has(errorParts(error).code);
 }

@@ -2,18 +2,18 @@ import { Readable } from "node:stream";
 import { FormData } from "undici";
 import { withOwnForm } from "./own-form.ts";
 
-/** Bytes of a stream that are kept for a retry, as many as an agent keeps. */
+/** The maximum bytes of a streamed body buffered for a retry. Agents use the same limit. */
 const MAX_REPLAYED_BYTES = 64 * 1024;
 
 /**
- * The body of a program's request: bytes that can be sent again, or a stream that can be read only once,
- * such as every body of `fetch`. A stream is first read when an endpoint is connected, so a failed connect
- * loses nothing. A short one is kept for another attempt.
+ * The body of an application's request: either replayable bytes, or a single-use stream, as with every `fetch` body. A
+ * stream is not read until an endpoint is connected, so a failed connect loses nothing. A short stream is buffered for
+ * retries.
  */
 export class ProgramBody {
-  /** Error of the program's own stream; `undefined` without one. */
+  /** The error thrown by the application's stream, if any. */
   fault: Error | undefined;
-  /** The endpoint takes more, and the program's stream has not given it yet. */
+  /** True while the upload is waiting for the application's stream to produce more data. */
   isAwaited = false;
   readonly #body: unknown;
   readonly #isOnce: boolean;
@@ -32,18 +32,18 @@ export class ProgramBody {
     return !this.#isConsumed || (this.#isComplete && this.#keptBytes <= MAX_REPLAYED_BYTES);
   }
 
-  /** Whether the bytes come from a stream, at the program's own pace. */
+  /** Whether the body is a stream, whose pace the application controls. */
   get isStream(): boolean {
     return this.#isOnce;
   }
 
-  /** The body as undici takes it, for one attempt. */
+  /** Returns the body for one attempt, in a form that undici accepts. */
   forAttempt(): unknown {
     if (this.#isComplete) return this.#kept;
     return this.#isOnce ? this.#read() : this.#body;
   }
 
-  /** Calls `use` with a body that can be sent a second time, once there is one. */
+  /** Calls `use` with a replayable copy of the body, as soon as a copy is available. */
   whenWhole(use: (body: unknown) => void): void {
     if (this.#isOnce) this.#onWhole = use;
     else use(this.#body);
@@ -91,9 +91,9 @@ function sendable(body: unknown): unknown {
   return withOwnForm(body, FormData);
 }
 
-/** Turns a stream that has buffered its whole content into bytes, which have a length and can be sent again. */
+/** Converts a fully buffered stream to bytes, which have a known length and can be replayed. */
 function wholeOf(stream: Readable): unknown {
-  // No public property shows this before the end is read; undici uses this one as well.
+  // No public property shows that a stream has ended before it is read. undici uses this state too.
   const { _readableState: state } = stream as Partial<WithState>;
   const isWhole = state?.ended === true && !stream.readableObjectMode && !stream.destroyed;
   return isWhole ? (stream.read() ?? "") : stream;
@@ -103,7 +103,7 @@ interface WithState {
   readonly _readableState: { readonly ended: boolean };
 }
 
-/** A Blob has a length and a type, which undici sends when the program sets none. */
+/** Converts to a Blob, whose length and content type undici sends unless the application sets them. */
 function blobOf(parameters: URLSearchParams): Blob {
   const type = "application/x-www-form-urlencoded;charset=utf-8";
   return new Blob([parameters.toString()], { type });

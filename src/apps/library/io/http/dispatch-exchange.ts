@@ -41,16 +41,16 @@ import { deliverOwn } from "./own-response.ts";
 import { SocketMeter } from "./socket-meter.ts";
 import type { UpstreamPools } from "./upstream-pools.ts";
 
-/** What all exchanges of a program share. */
+/** The state shared by all HTTP requests of one mesh dispatcher. */
 export interface DispatchContext {
   readonly pools: UpstreamPools;
-  /** Stands for the client's address, for policies that hash: a program has none. */
+  /** Replaces the client address in hash policies, since an in-process caller has no address. */
   readonly identity: string;
-  /** The mesh was closed and its connections are being cut: nothing is sent any more. */
+  /** Set when the mesh is closed and its connections are being aborted. No further requests are sent. */
   isCut: boolean;
 }
 
-/** Programs that trace their requests listen here, such as OpenTelemetry's instrumentation of undici. */
+/** The channel to which request tracers subscribe, such as OpenTelemetry's undici instrumentation. */
 const requestCreated = channel("undici:request:create");
 
 type Controller = Dispatcher.DispatchController;
@@ -58,9 +58,9 @@ type Handler = Dispatcher.DispatchHandler;
 type Headers = Parameters<NonNullable<Handler["onResponseStart"]>>[2];
 
 /**
- * One request of this very process. Is itself the handler of undici's callbacks, for one attempt
- * at a time, and the controller that the program's handler holds on to from the first moment: so a
- * request can be aborted while it waits, connects, or between two attempts.
+ * One HTTP request made by this process. It acts as undici's handler for each attempt in turn, and as the controller
+ * that the application's handler receives at the start. The request can therefore be aborted while it is queued,
+ * connecting, or between attempts.
  */
 export class DispatchExchange implements Exchange, Handler, Controller {
   readonly traffic = "http";
@@ -76,27 +76,27 @@ export class DispatchExchange implements Exchange, Handler, Controller {
   readonly #options: Dispatcher.DispatchOptions;
   readonly #handler: Handler;
   readonly #body: ProgramBody | undefined;
-  /** Runs a retry in the context of the program's request: it begins in that of a connection, which may be another one's. */
+  /** Restores the request's async context for a retry, which may start in another request's context. */
   readonly #inContext = requestCreated.hasSubscribers ? AsyncLocalStorage.snapshot() : undefined;
   /** Present while an attempt runs. */
   #listener: AttemptListener | undefined;
   #controller: Controller | undefined;
   readonly #timer = new LazyTimer(() => this.deadlinePassed());
-  /** The key of the endpoint, if the attempt shares its connection with others. */
+  /** The endpoint's key, if the attempt uses a shared HTTP/2 connection. */
   #sharedKey: string | undefined;
-  /** The key of the pool, if the attempt occupies a whole connection. */
+  /** The pool's key, if the attempt uses an HTTP/1.1 connection. */
   #http1Key: string | undefined;
   #attemptCount = 0;
   #isPaused = false;
   #wasSent = false;
-  /** Of the response that the program sees; 0 before its head. */
+  /** The response status passed to the application; 0 until the headers arrive. */
   #status = 0;
   #bytesSent = 0;
   #bytesSeen = 0;
   #failure: Error | undefined;
   #added: AddedHeader | undefined;
   #changes: MessageChanges | undefined;
-  /** The program has heard the last word. */
+  /** Whether the application's handler has received its final callback. */
   #isOver = false;
 
   constructor(
@@ -165,7 +165,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#controller?.resume();
   }
 
-  /** By the program: it wants no answer any more. */
+  /** Called by the application to cancel the request. */
   abort(reason: Error): void {
     if (this.#isOver) return;
     this.aborted = true;
@@ -199,7 +199,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       path,
       headers: this.#headersFor(listener),
       body: this.#body?.forAttempt() as null,
-      // The exchange limits the time to the head: it also counts connecting and queueing.
+      // The exchange applies its own header timeout, which includes connecting and queueing.
       headersTimeout: 0,
       bodyTimeout: bodyTimeout ?? limits.idleTimeoutMs,
     };
@@ -222,7 +222,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 
   respond(response: OwnResponse): void {
     this.#body?.discard();
-    // Not within `dispatch`, which handlers do not expect.
+    // Respond asynchronously: handlers do not expect callbacks during `dispatch`.
     setImmediate(() => {
       if (!this.#isOver) deliverOwn(response, this.#handler, this);
       this.#isOver = true;
@@ -244,7 +244,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     else this.#body.whenWhole(withBody);
   }
 
-  /** The time for the response's head is over, unless an upload is still on its way. */
+  /** Handles the response header timeout. Restarts the timer instead if an upload is still making progress. */
   deadlinePassed(): void {
     if (this.#body?.isStream === true && this.#bytesSent !== this.#bytesSeen) {
       this.#bytesSeen = this.#bytesSent;
@@ -313,7 +313,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#handler.onResponseStart?.(this, status, headers, text);
   }
 
-  /** Aborts first: undici's last word about this attempt must not be taken for that of the next. */
+  /** Discards the response. Aborts first, so undici's final callback is not attributed to the next attempt. */
   #drop(inner: Controller): void {
     const listener = this.#listener;
     this.#listener = undefined;
@@ -322,7 +322,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     setImmediate(() => listener?.attemptEnded("refused", 0, "a rule retries its status"));
   }
 
-  /** Endpoints get the service's name as Host, as behind an agent. */
+  /** Sets Host to the service's name, as an agent does. */
   #headersFor({
     wantsReport,
   }: AttemptListener): NonNullable<Dispatcher.DispatchOptions["headers"]> {
@@ -333,7 +333,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
       : headers;
   }
 
-  /** The program does not see a report that it did not ask for. */
+  /** Reads the load report header, and hides it from the application unless the application requested it. */
   #readReport(listener: AttemptListener, headers: Headers): void {
     const text = headers[REPORT_HEADER];
     if (typeof text !== "string") return;
@@ -355,7 +355,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#handler.onResponseEnd?.(this, trailers);
   }
 
-  /** Another protocol from here: the request lasts as long as its connection. */
+  /** Handles a protocol upgrade. The request stays in flight until its connection closes. */
   onRequestUpgrade(_inner: Controller, status: number, headers: Headers, socket: Duplex): void {
     if (this.#listener === undefined) {
       socket.destroy();
@@ -383,7 +383,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
     this.#failure = error;
     const { end, detail } = attemptFailure(error, this.#wasSent, this.#status > 0);
     this.#end(end, this.#status, detail);
-    // Its body breaks off, which no other callback reports.
+    // The response body is truncated, and no other callback reports this to the application.
     if (this.#status > 0) this.#fail(failureOf("UR", truncated(this.host, detail), error));
   }
 
@@ -404,7 +404,7 @@ export class DispatchExchange implements Exchange, Handler, Controller {
 /** Shared by all requests: its stack is never read, and creating an error costs microseconds. */
 const ATTEMPT_OVER = new Error("the attempt is over");
 
-/** WebSockets and tunnels use HTTP/1.1, as few servers take them over HTTP/2. */
+/** WebSockets and tunnels use HTTP/1.1, as few servers support them over HTTP/2. */
 function usesHttp2({ protocol }: AttemptTarget, options: Dispatcher.DispatchOptions): boolean {
   if (protocol !== "http2" && protocol !== "grpc") return false;
   return !options.upgrade && options.method !== "CONNECT";

@@ -23,7 +23,7 @@ const CODES: Readonly<Record<ReasonFlag, MeshErrorCode>> = {
 };
 
 /**
- * A rejected request as an error, with the message that an HTTP client would get, without the status.
+ * Converts a rejected request to an error. The message is what an HTTP client would get, without the status.
  *
  * @param cause the HTTP client's error from the last attempt.
  */
@@ -36,7 +36,7 @@ export function failureOf(
   return new MeshError(CODES[reason], message.replace(/^\d{3}: /, ""), detail);
 }
 
-/** A request that no endpoint could take, or whose body its own program broke: not the endpoint's failure. */
+/** Returns the error if the application caused it, by an invalid request or a failing body stream. */
 export function faultOf(error: Error, body: ProgramBody | undefined): Error | undefined {
   if (body?.fault !== undefined) return body.fault;
   return isProgramFault(error) ? error : undefined;

@@ -31,7 +31,7 @@ export function headerValue(headers: Headers | undefined, name: string): string 
   return values.join(", ");
 }
 
-/** A request's headers as a rule changes them: names and values in turn. */
+/** Applies a rule's changes to request headers. Returns a flat list of alternating names and values. */
 export function changedHeaders(headers: Headers, { host, request }: MessageChanges): string[] {
   const kept = [...pairsOf(headers)].flatMap(([key, value]) => {
     const name = key.toLowerCase();
@@ -41,7 +41,7 @@ export function changedHeaders(headers: Headers, { host, request }: MessageChang
   return [...kept, ...(request?.added.flat() ?? [])] as string[];
 }
 
-/** Changes the parsed headers of a response. */
+/** Applies a rule's changes to the parsed headers of a response, in place. */
 export function changeParsed(
   headers: Record<string, string | string[] | undefined>,
   changes: HeaderChanges | undefined,
@@ -51,7 +51,7 @@ export function changeParsed(
   for (const [name, value] of changes.added) addTo(headers, { name, values: [value] });
 }
 
-/** The same for raw headers: names and values in turn. */
+/** Applies a rule's changes to raw headers, a flat list of alternating names and values. */
 export function changedRaw(
   headers: readonly (string | Buffer)[],
   changes: HeaderChanges | undefined,
@@ -61,7 +61,7 @@ export function changedRaw(
   return [...kept, ...changes.added.flat().map((text) => Buffer.from(text))];
 }
 
-/** Source: RFC 9113, 8.2.2. undici itself refuses the other such headers, in both versions of HTTP. */
+/** Headers that HTTP/2 forbids (RFC 9113, 8.2.2). undici already rejects the other forbidden headers. */
 const HTTP1_ONLY: ReadonlySet<string> = new Set([
   "connection",
   "proxy-connection",
@@ -69,8 +69,8 @@ const HTTP1_ONLY: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Names in lower case and values in turn, without the headers that HTTP/2 forbids. undici would close the connection, with
- * all of its requests, over one of those, or over a name that is repeated in another case.
+ * Returns alternating lower-case names and values, without the headers that HTTP/2 forbids. A forbidden header, or a
+ * name repeated in different case, would make undici close the whole shared connection.
  */
 export function http2Headers(headers: Headers | undefined): string[] {
   const list: unknown[] = [];
@@ -102,7 +102,10 @@ function everyOther(list: readonly string[]): string[] {
   return list.filter((_, i) => i % 2 === 0);
 }
 
-/** @param rawHeaders names and values in turn. @param name in lower case. @returns them without that header */
+/**
+ * Removes a header from a flat list of alternating names and values.
+ * @param name in lower case
+ */
 export function withoutHeader<Part extends string | Buffer>(
   rawHeaders: readonly Part[],
   name: string,
@@ -113,7 +116,7 @@ export function withoutHeader<Part extends string | Buffer>(
   });
 }
 
-/** Adds to the parsed headers of a response, after the endpoint's own values. */
+/** Appends a header's values to the parsed headers of a response, after the endpoint's own values. */
 export function addTo(
   headers: Record<string, string | string[] | undefined>,
   added: AddedHeader | undefined,
@@ -123,7 +126,7 @@ export function addTo(
   headers[added.name] = values.length === 1 ? values[0] : values;
 }
 
-/** The same for raw headers: names and values in turn. */
+/** Appends a header to raw headers, a flat list of alternating names and values. */
 export function withRawAdded(
   headers: readonly (string | Buffer)[],
   added: AddedHeader | undefined,

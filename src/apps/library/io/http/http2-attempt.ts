@@ -18,19 +18,19 @@ type Headers = Parameters<NonNullable<Handler["onResponseEnd"]>>[1];
 type Chunks = AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>;
 
 /**
- * One request on an HTTP/2 pool of undici. It watches the request's stream, because undici 8 alone
+ * One request on an undici HTTP/2 pool. It monitors the request's stream, because undici 8 otherwise
  * - ends an aborted upload as if it were complete,
- * - takes a response that was reset for a complete one,
+ * - treats a response that was reset as complete,
  * - drops the unread part of a response when trailers or a reset follow it, and
- * - does not compare a streamed body with its length.
+ * - does not check a streamed body against its Content-Length.
  */
 export class Http2Attempt implements Handler {
-  /** To dispatch with this handler. */
+  /** The options to pass to `dispatch` together with this handler. */
   readonly options: Dispatcher.DispatchOptions;
   readonly #handler: Handler;
   #stream: ClientHttp2Stream | undefined;
   #hasEndStream = false;
-  /** Received, and not yet passed to the handler. */
+  /** Bytes received but not yet passed to the handler. */
   #unreadBytes = 0;
   #isOver = false;
 
@@ -47,7 +47,7 @@ export class Http2Attempt implements Handler {
     this.options = { ...options, headers, body: body as null };
   }
 
-  /** undici opens the stream next, in the same tick. It calls this again when it repeats a refused request. */
+  /** undici opens the stream right after this call, in the same tick, and calls it again to retry a refused stream. */
   onRequestStart(controller: Controller, context: unknown): void {
     subscribe(STREAM_CREATED, this.#onStream);
     queueMicrotask(() => unsubscribe(STREAM_CREATED, this.#onStream));
@@ -82,7 +82,7 @@ export class Http2Attempt implements Handler {
       return;
     }
     this.#isOver = true;
-    // An upload that the instance has stopped would wait for its window for ever.
+    // If the instance has stopped reading, the upload would wait forever for flow control credit.
     if (this.#stream?.closed === true) this.#stream.destroy();
     this.#handler.onResponseEnd?.(controller, trailers);
   }
@@ -92,7 +92,7 @@ export class Http2Attempt implements Handler {
     unsubscribe(STREAM_CREATED, this.#onStream);
     // Only Node's own AbortError resets a stream with CANCEL without ending it first.
     if (this.#stream !== undefined) addAbortSignal(AbortSignal.abort(), this.#stream);
-    // Later, because undici is still rearranging the queue that a retry may enter.
+    // Deferred, because undici is still modifying the queue that a retry may enter.
     queueMicrotask(() => this.#handler.onResponseError?.(controller, error));
   }
 
@@ -111,7 +111,7 @@ export class Http2Attempt implements Handler {
     const off = stream.off;
     stream.off = (event: string, listener: () => void) =>
       event === "data" && !this.#isOver ? stream : off.call(stream, event, listener);
-    // Node ends the readable side after a reset, too, but it marks the stream as closed first.
+    // Detect END_STREAM. Node also ends the readable side after a reset, but marks the stream closed first.
     const push = stream.push;
     stream.push = (chunk, encoding) => {
       if (chunk === null && !stream.closed && stream === this.#stream) this.#hasEndStream = true;
@@ -120,7 +120,7 @@ export class Http2Attempt implements Handler {
     };
   };
 
-  /** Stops reading, which releases the program's stream, when the instance takes no more. */
+  /** Yields the body in chunks. Stops and releases the application's stream if the instance stops reading. */
   async *#upload(chunks: Chunks, contentLength: string): AsyncGenerator<Uint8Array> {
     const expected = contentLength === "" ? undefined : Number(contentLength);
     let total = 0;
@@ -142,7 +142,7 @@ function isBytes(body: unknown): body is string | Uint8Array {
   return typeof body === "string" || body instanceof Uint8Array;
 }
 
-/** The forms in which `ProgramBody` passes a stream, or what it kept of one. */
+/** Matches the forms in which `ProgramBody` passes a stream: an async iterable, or its buffered chunks. */
 function isChunks(body: unknown): body is Chunks {
   if (typeof body !== "object" || body === null) return false;
   return Array.isArray(body) || Symbol.asyncIterator in body;

@@ -4,12 +4,12 @@ import type { ExchangeHandler } from "../../../../ports/exchange.ts";
 import { type DispatchContext, DispatchExchange } from "./dispatch-exchange.ts";
 import { meshHost } from "./mesh-host.ts";
 
-/** Cached origins. Programs use few; the limit guards against one that generates them. */
+/** The maximum number of cached origins. It guards against an application that generates origins. */
 const MAX_ORIGINS = 1_000;
 
 export interface MeshDispatcherOptions extends Omit<DispatchContext, "isCut"> {
   readonly handler: ExchangeHandler;
-  /** Handles all other hosts, so that a program can pass this dispatcher to `setGlobalDispatcher`. */
+  /** Handles non-mesh hosts, so that an application can pass the mesh dispatcher to `setGlobalDispatcher`. */
   readonly elsewhere: Dispatcher;
 }
 
@@ -20,7 +20,7 @@ export interface MeshDispatcherOptions extends Omit<DispatchContext, "isCut"> {
 export class MeshDispatcher extends Dispatcher {
   readonly #options: MeshDispatcherOptions;
   readonly #context: DispatchContext;
-  /** The mesh host of each cached origin; `""` for one outside the mesh. */
+  /** The mesh host of each cached origin; `""` for an origin outside the mesh. */
   readonly #hosts = new Map<string, string>();
   readonly #older: Dispatcher;
   #isClosed = false;
@@ -49,7 +49,7 @@ export class MeshDispatcher extends Dispatcher {
     return false;
   }
 
-  /** Fails new requests to the mesh; open ones continue. */
+  /** Rejects new requests to the mesh. Requests in flight continue. */
   refuse(): void {
     this.#isClosed = true;
   }

@@ -12,7 +12,7 @@ import { alsoUndici } from "./undici-response.ts";
 type Input = Parameters<typeof globalThis.fetch>[0];
 type Init = Parameters<typeof globalThis.fetch>[1];
 
-/** A method, because its parameters are compared loosely: the platform's `fetch` can then stand in for it. */
+/** Declares `fetch` as a method, whose parameters are bivariant, so the platform's `fetch` is assignable to it. */
 interface Fetcher {
   fetch<Result extends Response | UndiciResponse = Response>(
     input: Input | UndiciInput,
@@ -21,10 +21,10 @@ interface Fetcher {
   fetch(input: Input, init?: Init): Promise<Response>;
 }
 
-/** The platform's `fetch`, which also reaches services of the mesh. It takes and gives the types of undici, too. */
+/** The platform's `fetch`, extended to reach mesh services. It also accepts and returns undici's types. */
 export type MeshFetch = Fetcher["fetch"];
 
-/** Kept from the start, because a program may replace the globals with `mesh.fetch` or undici's classes. */
+/** Captured at load time, because an application may replace the globals with `mesh.fetch` or undici's classes. */
 const { fetch, FormData, Request } = globalThis;
 
 /**
@@ -44,7 +44,7 @@ export function meshFetch(dispatcher: Dispatcher): MeshFetch {
 }
 
 function withDispatcher(input: Input, init: Init, dispatcher: Dispatcher): [Input, RequestInit] {
-  // `dispatcher` is an extension of Node, and its types refer to another copy of the class.
+  // `dispatcher` is a Node extension, whose type refers to a different copy of the Dispatcher class.
   const through = { dispatcher } as object;
   // Getters of a class instance, such as another Request, are lost when it is spread.
   if (!isPlain(init)) return [new Request(input, init), through];
@@ -59,8 +59,8 @@ function isPlain(init: Init): boolean {
 }
 
 /**
- * Converts a Request of the package undici, which the platform would take for a URL. Its body is read first,
- * because it does not reveal its length, which services need.
+ * Converts a Request of the undici package, which the platform's `fetch` would treat as a URL. The body is buffered,
+ * because the Request does not expose its length, which services need.
  */
 async function ownRequest(input: Input): Promise<Input> {
   if (input instanceof Request || !isRequest(input)) return input;
@@ -73,7 +73,7 @@ function isRequest(input: unknown): input is Request {
   return Object.prototype.toString.call(input) === "[object Request]";
 }
 
-/** Puts the cause of a failed request to the mesh into the error itself. */
+/** Unwraps the TypeError of a failed mesh request: returns its MeshError, or adds the cause to its message. */
 function named(error: unknown, input: Input): unknown {
   if (!(error instanceof TypeError) || !(error.cause instanceof Error)) return error;
   const { cause } = error;

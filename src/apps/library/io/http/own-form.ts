@@ -4,11 +4,11 @@ interface FormDataLike extends Iterable<[string, string | Blob]> {
 }
 
 /**
- * Converts forms of other copies of FormData. Each copy recognises only its own objects; others would be
- * sent as the text "[object FormData]", or not at all.
+ * Converts a form created by another copy of the FormData class. Each copy recognises only its own objects, and would
+ * send other forms as the text "[object FormData]", or not at all.
  *
- * @param body of any kind.
- * @returns an `OwnFormData` for a form of another copy; any other body unchanged.
+ * @param body a request body of any type
+ * @returns an `OwnFormData` if `body` is a foreign form; otherwise `body` unchanged
  */
 export function withOwnForm<T>(body: T, OwnFormData: new () => FormDataLike): T | FormDataLike {
   if (body instanceof OwnFormData || !isForm(body)) return body;

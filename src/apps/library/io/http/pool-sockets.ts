@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 
-/** The open sockets of undici's pools, which forget a socket when it is upgraded. */
+/** Tracks the open sockets of undici's pools, because a pool stops tracking a socket when it is upgraded. */
 export class PoolSockets<Pool> {
   readonly #byKey = new Map<string, Map<Pool, Set<Socket>>>();
 
-  /** @param key of the endpoint's process. */
+  /** @param key identifies the endpoint's process */
   add(key: string, pool: Pool, socket: Socket): void {
     const pools = this.#byKey.get(key) ?? new Map<Pool, Set<Socket>>();
     const sockets = pools.get(pool) ?? new Set();
@@ -16,7 +16,7 @@ export class PoolSockets<Pool> {
     });
   }
 
-  /** The sockets to one process, by the pool that opened them, whether that is still in use or not. */
+  /** Returns the open sockets to one process, grouped by pool. Includes retired pools. */
   of(key: string): ReadonlyMap<Pool, ReadonlySet<Socket>> {
     return this.#byKey.get(key) ?? new Map();
   }

@@ -13,7 +13,10 @@ import { operationOf } from "../../../../core/routing/operation.ts";
 import type { ServedCounter } from "../../../../core/telemetry/served-counter.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 
-/** Lets a server report its load with its responses to those that ask for it. @param counterAt counts by port, for the control plane */
+/**
+ * Adds a load report to a server's responses when the request asks for one.
+ * @param counterAt returns a port's request counter, which is reported to the control plane
+ */
 export function reportLoadOf(
   server: Pick<Server, "prependListener">,
   clock: Clock,
@@ -25,7 +28,7 @@ export function reportLoadOf(
     const isProbe = request.headers["user-agent"] === "weir-probe";
     const counter = isProbe ? undefined : counterAt?.(request.socket.localPort);
     counter?.begin();
-    // Now, because routers rewrite the request's URL.
+    // Read the URL immediately, because routers rewrite it.
     const operation = counter ? operationOf("http", request.method ?? "", request.url ?? "") : "";
     let respondedAtMs: number | undefined;
     response.once("close", () => {

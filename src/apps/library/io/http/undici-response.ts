@@ -16,8 +16,8 @@ function textStream(this: Response): ReadableStream<string> {
 }
 
 /**
- * Lets a response of the platform pass for one of the package undici, which `mesh.fetch` once returned: it gets the
- * one method that it may lack, and `instanceof` holds for both classes. Other responses are not affected.
+ * Makes a platform Response compatible with undici's Response: adds `textStream` if it is missing, and makes
+ * `instanceof` true for both classes. Other responses are not affected.
  */
 export function alsoUndici(response: Response): Response {
   adopted.add(response);

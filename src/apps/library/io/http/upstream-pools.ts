@@ -17,7 +17,7 @@ const KEEP_ALIVE_MS = 4_000;
 /** Limits the time that an endpoint's Keep-Alive header can set. */
 const MAX_KEEP_ALIVE_MS = 60_000;
 
-/** The same limit as towards clients, so that a response that arrives can be passed on. */
+/** Equal to the header limit towards clients, so that any accepted response can be forwarded. */
 const MAX_RESPONSE_HEADER_BYTES = 32 * 1024;
 
 /** A pool is closed after one to two intervals without use, because endpoints may vanish without notice. */
@@ -31,15 +31,15 @@ const HTTP2: Pool.Options & { readonly useH2c: true } = {
   useH2c: true,
   // After a GOAWAY, undici reconnects only while fewer requests than this remain on the old connection.
   pipelining: 100,
-  // What a response that is not read may hold. It allows 50 MB/s at a round trip of 20 ms.
+  // The most that an unread response can buffer. It allows 50 MB/s at a round trip of 20 ms.
   initialWindowSize: 1024 * 1024,
-  // Node renews this one whether or not the program reads, so it holds no memory.
+  // Node replenishes this window even if the application does not read, so a large value costs no memory.
   connectionWindowSize: 16 * 1024 * 1024,
   // gRPC servers close a connection that sends pings without data.
   pingInterval: 0,
 };
 
-/** Appended to an endpoint's key for its HTTP/2 pool. Upgrades to the same endpoint need one for HTTP/1.1. */
+/** Appended to an endpoint's key for its HTTP/2 pool. Upgrades to that endpoint use a separate HTTP/1.1 pool. */
 const HTTP2_SUFFIX = "\nhttp2";
 
 /** Dispatches a request, unless it has ended. Returns false if the pool is full afterwards. */
@@ -47,27 +47,27 @@ type Send = (pool: Pool) => boolean;
 
 interface PoolEntry {
   readonly pool: Pool;
-  /** Where the connections lead; the same process may move to another address. */
+  /** The address that the pool connects to. The same process may move to another address. */
   readonly target: AttemptTarget;
-  /** Of the latest request: how long connecting may take depends on the other endpoints. */
+  /** The limits of the latest request. The connect timeout varies with the service's other endpoints. */
   limits: AttemptLimits;
   usedSinceSweep: boolean;
-  /** The event streams that have begun in this pool. */
+  /** The number of server-sent event streams started in this pool. */
   streamCount: number;
   /** The limit with which the pool was created. */
   readonly maxConnections: number;
   isFull: boolean;
-  /** Requests wait here and not in undici's queue, from which they could not move to a successor of the pool. */
+  /** Queued requests. Unlike those in undici's queue, they can be moved to a replacement pool. */
   readonly waiting: Send[];
 }
 
-/** Connection pools, one for each process of an endpoint and version of HTTP. */
+/** Connection pools, one per endpoint process and HTTP version. */
 export class UpstreamPools {
   readonly #entries = new Map<string, PoolEntry>();
   readonly #closing = new Set<Pool>();
   readonly #sockets = new PoolSockets<Pool>();
   readonly #sweeper: NodeJS.Timeout;
-  /** Runs once an endpoint has a host name. */
+  /** Starts when the first pool for a host name is created. */
   #nameCheck: NodeJS.Timeout | undefined;
 
   readonly #dialer: TlsDialer;
@@ -91,7 +91,7 @@ export class UpstreamPools {
     else sendNow(entry, send);
   }
 
-  /** Finds or creates a pool. The number of its connections is limited when it is created. */
+  /** Finds or creates a pool. A pool's connection limit is fixed at creation. */
   #entryFor(target: AttemptTarget, limits: AttemptLimits, isHttp2: boolean): PoolEntry {
     const key = isHttp2 ? target.key + HTTP2_SUFFIX : target.key;
     const entry = this.#entries.get(key);
@@ -134,22 +134,22 @@ export class UpstreamPools {
       ...unused,
     };
     pool.on("drain", () => sendWaiting(created));
-    // A failed connect frees its place without that event.
+    // A failed connect frees a slot without emitting `drain`.
     pool.on("connectionError", () => sendWaiting(created));
     this.#entries.set(key, created);
     return created;
   }
 
   /**
-   * Call when an endpoint left or drains. Closes idle connections now and busy ones after their request. A
-   * later request to it would connect again.
+   * Call when an endpoint is removed or draining. Closes idle connections immediately, and busy connections after their
+   * request. A later request to the endpoint reconnects.
    */
   retire(key: string): void {
     this.#retire(key);
     this.#retire(key + HTTP2_SUFFIX);
   }
 
-  /** undici cannot exempt a connection from a pool's limit, so a new pool takes over before event streams can fill this one. */
+  /** Counts an event stream, and replaces the pool before streams fill it: undici cannot exempt them from its limit. */
   streamBegan(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry || ++entry.streamCount < entry.limits.maxConnectionsPerEndpoint / 2) return;
@@ -166,11 +166,11 @@ export class UpstreamPools {
     this.#close(entry.pool);
   }
 
-  /** Breaks off the upgraded connections of an endpoint when its requests have ended, and all others after `graceMs`. */
+  /** Destroys an endpoint's upgraded connections once its requests have ended, and all others after `graceMs`. */
   cut(key: string, why: string, graceMs: number): void {
     this.retire(key);
     for (const [pool, sockets] of this.#sockets.of(key)) {
-      // The program may not listen for errors on a socket that it took over.
+      // The application may have no error listener on an upgraded socket.
       const breakOff = () => {
         for (const socket of sockets) socket.on("error", () => undefined).destroy(new Error(why));
       };
@@ -221,12 +221,12 @@ function sendWaiting(entry: PoolEntry): void {
   }
 }
 
-/** undici also returns false for a request that it rejects, and then emits no `drain`. */
+/** Also checks the pool size, because undici returns false for a rejected request and then emits no `drain`. */
 function sendNow(entry: PoolEntry, send: Send): void {
   entry.isFull = !send(entry.pool) && entry.pool.stats.size >= entry.maxConnections;
 }
 
-/** A closing pool still serves its own queue, and a destroyed one fails it. */
+/** Passes queued requests to undici. A closing pool still serves them, and a destroyed pool fails them. */
 function handOver({ waiting, pool }: PoolEntry): void {
   for (const send of waiting.splice(0)) send(pool);
 }
@@ -255,7 +255,7 @@ function newPool(
     keepAliveTimeout: KEEP_ALIVE_MS,
     keepAliveMaxTimeout: MAX_KEEP_ALIVE_MS,
     maxHeaderSize: MAX_RESPONSE_HEADER_BYTES,
-    // The exchange has its own limit until the response's head, which includes connecting and queueing.
+    // The exchange applies its own header timeout, which includes connecting and queueing.
     headersTimeout: 0,
     ...(isHttp2 ? HTTP2 : { allowH2: false }),
   });
