@@ -41,7 +41,7 @@ async function rewrite(store: ResourceStore, { key, spec, etag, changedBy }: Rev
 
 function sharedGuards(store: ResourceStore, shared: SharedStore, lacking: Lacking): SharedGuards {
   let seen: { readonly at: string; readonly count: number; readonly uncounted: Revision[] };
-  /** Counts guard changes. Cached, because it runs every second and a mesh may have thousands of resources. */
+  /** Counts access-control changes. Cached, because it runs every second and there may be thousands of resources. */
   const poll = (): typeof seen => {
     const { history } = store;
     const at = `${shared.identity} ${history.lastRevision}`;

@@ -17,7 +17,7 @@ export interface IdentityParts extends Partial<Pick<StartedIdentity, "ca" | "unj
   readonly fenced?: (reason: string) => void;
 }
 
-/** The certificate authority. It starts from local files, because the ports and NATS need it, and later follows the resource store. */
+/** The CA feature. It starts from local files, because the listeners and NATS need it, then follows the resource store. */
 export const identity = {
   kinds: [AUTHORITY],
   // Simulations skip this step, and should not load its adapters.

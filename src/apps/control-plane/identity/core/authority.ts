@@ -141,7 +141,7 @@ export interface Authority {
   readonly lagMs?: number;
   /** The latest expiry of a token or revocation that has certainly passed; see `leastNowMs`. */
   readonly endedMs?: number;
-  /** Lets a replica without a local copy of the resources verify that the store has all guard resources. */
+  /** Lets a replica without local resources verify that the store has all Access, BackendTls and Rights changes. */
   readonly guards?: GuardCount;
   /** The join records, oldest first. */
   readonly holders?: readonly Holder[];
@@ -212,7 +212,7 @@ export function leastNowMs({ endedMs = 0 }: Authority, wallMs: number): number {
   return Math.max(wallMs, endedMs);
 }
 
-/** Updates the guard count, which only a store repair can lower. @returns `authority` itself if unchanged */
+/** Updates the count of access-control changes; only a store repair lowers it. @returns `authority` if unchanged */
 export function withGuardCount(authority: Authority, guards: GuardCount | undefined): Authority {
   const { store = 0, count = 0 } = authority.guards ?? {};
   if (guards === undefined || guards.count === count || guards.store < store) return authority;

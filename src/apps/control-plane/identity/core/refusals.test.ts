@@ -17,7 +17,7 @@ const LOST: Authority = {
   ...{ mode: "strict", strictSinceMs: 5, generation: 3 },
 };
 
-test("a restored CA state regains the refusals of the lost state, idempotently", () => {
+test("a restored CA state regains all revocations and deletions of the lost state, idempotently", () => {
   const healed = withRefusals(BACKUP, refusalsOf(LOST));
   expect(healed).toEqual(LOST);
   expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
@@ -26,7 +26,7 @@ test("a restored CA state regains the refusals of the lost state, idempotently",
   expect(withRefusals(BASE, refusalsOf(withRevoked(BACKUP, "one", 0))).replicas).toHaveLength(1);
 });
 
-test("old refusals neither undo a return to permissive mode nor restore expired entries", () => {
+test("merging an old revocation list neither undoes a return to permissive mode nor restores expired entries", () => {
   const passedMs = 99 * DAY_MS;
   const later = tidied({ ...LOST, mode: "permissive", passedMs }, passedMs, passedMs);
   expect(withRefusals(later, refusalsOf(LOST))).toBe(later);
@@ -45,7 +45,7 @@ test("merging into a full list of deleted tokens converges, and still removes a 
   expect(withRefusals(healed, refusalsOf(LOST))).toBe(healed);
 });
 
-test("a restore lists what it lets in", () => {
+test("a restore lists the callers and credentials that the restored state accepts", () => {
   expect(acceptedBy(BACKUP, 0).join()).toMatch(
     /permissive.*token deleted for service shop\/cart.*replica\/two/,
   );
@@ -56,7 +56,7 @@ test.each([
   ["this release", { ...LOST, passedMs: 0 }],
   ["an earlier release", LOST],
 ])(
-  "a clock that is months ahead forgets nothing in a state of %s, and running time does",
+  "in a CA state of %s, entries expire by running time, not by a clock that is months ahead",
   (_, state) => {
     const [time, wallMs] = [new RunningTime(), 90 * DAY_MS];
     const after = (ms: number) => tidied(state, wallMs, time.passedMs(state, 1_000 + ms, wallMs));
@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test("a clock that is behind brings back no token that has expired, and no certificate whose revocation is over", () => {
+test("a clock that is behind revives neither an expired token nor a certificate whose revocation has lapsed", () => {
   const token = aToken({}, "kept");
   const expired = tidied(LOST, token.expiresAtMs, token.expiresAtMs);
   expect([expired.tokens, leastNowMs(expired, 0)]).toEqual([[token], token.expiresAtMs]);

@@ -1,14 +1,14 @@
 import { isRevoked } from "../../../../core/identity/trust.ts";
 import type { Authority, Ended } from "./authority.ts";
 
-/** Beyond it, those that expire first are dropped. */
+/** The maximum number of deleted tokens on record. Beyond it, the earliest to expire are dropped. */
 const MAX_DELETED = 200;
 
-/** What a state refuses. It only grows, so that of any earlier or lost state may be added to the present one, in any order. */
+/** The revocations and restrictions of a CA state. They only grow, so those of any states can be merged in any order. */
 export interface Refusals
   extends Pick<Authority, "id" | "trustVersion" | "generation" | "revoked" | "recoveredAtMs"> {
   readonly deleted: readonly Ended[];
-  /** 0 in permissive mode. */
+  /** When the cluster became strict, or 0 in permissive mode. */
   readonly strictSinceMs: number;
 }
 
@@ -26,7 +26,7 @@ export function refusalsOf(authority: Authority): Refusals {
   };
 }
 
-/** Ends tokens for good; those that joined with them stay. */
+/** Deletes tokens permanently. Holders that joined with the tokens stay valid. */
 export function withDeleted(authority: Authority, ended: readonly Ended[]): Authority {
   const deleted = [...(authority.deleted ?? []), ...ended]
     .sort((a, b) => b.untilMs - a.untilMs || (a.name < b.name ? -1 : 1))
@@ -35,7 +35,7 @@ export function withDeleted(authority: Authority, ended: readonly Ended[]): Auth
   return { ...authority, tokens, deleted };
 }
 
-/** Leaves out what is over, which other replicas would drop again. @returns `authority` itself when it refuses all of that already */
+/** Merges another state's unexpired revocations and restrictions. @returns `authority` itself if nothing is new */
 export function withRefusals(authority: Authority, other: Refusals): Authority {
   if (other.id !== authority.id) return authority;
   const overMs = authority.passedMs ?? 0;
@@ -46,7 +46,7 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
   let next = authority;
   const revoked = missing(applicableRevocations(authority, other), authority.revoked);
   if (revoked.length > 0) next = withLostRevocations(next, revoked);
-  // One that is missing from a full list is no news, unless its token is back.
+  // If the list is full, add a missing deletion only when its token has been restored.
   const deleted = missing(other.deleted, authority.deleted).filter(
     ({ name }) =>
       (next.deleted?.length ?? 0) < MAX_DELETED || next.tokens.some(({ id }) => id === name),
@@ -57,7 +57,7 @@ export function withRefusals(authority: Authority, other: Refusals): Authority {
   return other.generation > next.generation ? { ...next, generation: other.generation } : next;
 }
 
-/** Replicas that were abandoned in a rebuild consider the rebuilt cluster's replica lost, and must not be able to revoke it. */
+/** Filters out revocations of this cluster's replicas that come from replicas abandoned in a rebuild. */
 function applicableRevocations(authority: Authority, other: Refusals): readonly Ended[] {
   if ((other.recoveredAtMs ?? 0) >= (authority.recoveredAtMs ?? 0)) return other.revoked;
   return other.revoked.filter(

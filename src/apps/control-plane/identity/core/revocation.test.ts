@@ -5,7 +5,7 @@ import { fitted, holdersOf, makersAfter, UNKNOWN_JOIN, withHolder } from "./hold
 import { revocationOf, withRevocation } from "./revocation.ts";
 import type { TokenOptions } from "./tokens.ts";
 
-/** Names of the right form, from one letter. */
+/** Builds a well-formed token id from one letter. */
 const id = (letter: string) => letter.repeat(10);
 const holder = (letter: string, key = "0") => `${id(letter)}.${key.repeat(16)}`;
 
@@ -27,7 +27,10 @@ function issued(
   return records.reduce(withHolder, { ...authority, tokens: [...authority.tokens, token] });
 }
 
-/** Ann made the bearer token b, which made the token c of an operator and is gone. The fleet d is not hers. */
+/**
+ * Builds a state in which Ann created bearer token b (since removed), which created operator token c. Token d is
+ * unrelated.
+ */
 function mesh(): Authority {
   let next: Authority = { ...BASE, replicas: [replica("one"), replica("two")] };
   next = issued(next, "a", holder("0"), { role: "operator", names: ["ann"] }, 1);
@@ -43,12 +46,12 @@ test.each([
   ["machine/d1", [holder("d", "1")], [id("d")], []],
   ["service/shop/cart", [id("d")], [], []],
   ["replica/two", ["two.k"], [], []],
-])("%s stands for its holders, and leaves what it joined with or issued", (name, ...expected) => {
+])("revoking %s selects its holders, and lists the related tokens and holders that stay valid", (name, ...expected) => {
   const { names, tokens, holders } = revocationOf(mesh(), name, 0);
   expect([names, tokens.map((one) => one.id), holders.map((one) => one.holder)]).toEqual(expected);
 });
 
-test("on request all of that ends, and nothing else", () => {
+test("a revocation with `all` also removes the related tokens and holders, and nothing else", () => {
   const left = (name: string, isAll: boolean) => {
     const after = withRevocation(mesh(), revocationOf(mesh(), name, 0), isAll, 0);
     const machines = holdersOf(fitted(after)).flatMap(({ machine }) => machine || []);
@@ -59,23 +62,23 @@ test("on request all of that ends, and nothing else", () => {
   expect(left("machine/d1", true)).toBe("a0,c0,d0 a,c");
 });
 
-test("what a revocation has left can be ended later, and its record goes with it", () => {
+test("a revoked holder's tokens can be revoked later, and its record is dropped when the revocation expires", () => {
   const first = fitted(withRevocation(mesh(), revocationOf(mesh(), "operator/ann", 0), false, 0));
   expect(revocationOf(first, "operator/ann", 0).issued).toEqual([id("c")]);
   expect(fitted({ ...first, revoked: [] }).holders).toHaveLength(3);
 });
 
-test("a token of an earlier release counts by its maker's name", () => {
+test("a token from an earlier release is attributed to its creator by name", () => {
   const old = { ...mesh(), tokens: [{ ...aToken(), createdBy: ANN }] };
   expect(revocationOf(old, holder("a"), 0).tokens).toEqual(old.tokens);
 });
 
-test("a name that is malformed or not on record is refused", () => {
+test("revoking a malformed or unknown name is rejected", () => {
   expect(() => revocationOf(mesh(), "ann", 0)).toThrow("operator/NAME");
   expect(() => revocationOf(mesh(), "reader/ann", 0)).toThrow("is on record");
 });
 
-test("the oldest services make room, and are counted", () => {
+test("trimHolders drops the oldest service holders and counts them", () => {
   const fleet = Array.from({ length: 2_000 }, (_, i): Holder => {
     return { ...UNKNOWN_JOIN, holder: `f.${i}`, role: "service", names: ["shop/cart"] };
   });

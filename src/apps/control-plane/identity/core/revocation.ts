@@ -10,17 +10,17 @@ import { idsOf, idsOfHolder, isUsedUp } from "./tokens.ts";
 const HOLDER = /^(k8s-)?[0-9a-f]{10}(\.[0-9a-f]{16})?$/;
 const NAMED = /^(operator|reader|replica|service|machine)\/([\w./-]{1,255})$/;
 
-/** What a name stands for, and what is left of it after its revocation. */
+/** The targets of a revocation, and the related credentials that would stay valid. */
 export interface Revocation {
-  /** Holders, and ids of tokens. */
+  /** The holders and token ids to revoke. */
   readonly names: readonly string[];
-  /** Their SPIFFE IDs, as far as they are known. */
+  /** The SPIFFE IDs of the targets, where known. */
   readonly ids: readonly string[];
-  /** Tokens that still work: those that it joined with, and those that it has issued. */
+  /** Still-valid tokens that the targets joined with or created. */
   readonly tokens: readonly Token[];
-  /** Those that joined with a token that it has issued. */
+  /** The holders that joined with a token that the targets created. */
   readonly holders: readonly Holder[];
-  /** The ids of all tokens that it has issued, and that were used. */
+  /** The ids of the used tokens that the targets created. */
   readonly issued: readonly string[];
 }
 
@@ -39,7 +39,7 @@ export function revocationOf(authority: Authority, name: string, nowMs: number):
   const known = [...recorded, ...authority.tokens.filter(({ id }) => isMeant(id))];
   const found = known.flatMap((one) => idsOf(authority.trustDomain, one));
   const ids = [...new Set(found.length > 0 ? found : idsOfHolder(authority, name))];
-  // Several holders may share a name, so that counts only where it is meant, or where no maker is recorded.
+  // Holders may share a name, so match by name only when revoking an operator or if no creator chain is recorded.
   const isIssued = ({ createdBy, makers }: Token | Holder): boolean =>
     makers?.some(isMeant) === true ||
     ((makers === undefined || kind === "operator") && ids.includes(createdBy));
@@ -58,7 +58,7 @@ function namesFor(authority: Authority, kind: string, name: string): string[] {
   const holders = [...holdersOf(authority), ...revokedHoldersOf(authority)]
     .filter((one) => (kind === "machine" ? one.machine === name : isIt(one)))
     .map(({ holder }) => holder);
-  // All holders of a token have its names, also those without a record. Replicas name themselves.
+  // Revoking a token also covers its unrecorded holders. Replicas choose their own names, so are revoked singly.
   const names =
     kind === "machine" || kind === "replica"
       ? holders
@@ -72,7 +72,7 @@ function tokenIdOf(holder: string): string {
   return holder.split(".")[0] ?? "";
 }
 
-/** @param isAll also ends what would be left of it. @throws MeshError */
+/** Applies a revocation. @param isAll also invalidates the related tokens and their holders @throws MeshError */
 export function withRevocation(
   authority: Authority,
   { names, issued, tokens }: Revocation,

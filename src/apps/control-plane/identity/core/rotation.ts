@@ -10,13 +10,13 @@ import {
   trustedRoots,
 } from "./authority.ts";
 
-/** A replica that hears of a change late acts on the former state for this long. */
+/** How long a replica that receives a change late may still act on the previous state. */
 const LATE_MS = 60_000;
 
-/** Members renew within 30 s of a new generation. */
+/** The time allowed for all members to renew, which they do within 30 s of a new generation. */
 const RENEWED_AFTER_MS = 120_000;
 
-/** Has issuers and leaves replaced. */
+/** Increments the generation, which causes all issuer and leaf certificates to be replaced. */
 export function withNewGeneration(
   authority: Authority,
   nowMs: number,
@@ -33,7 +33,7 @@ export function withNewGeneration(
   return nowMs < waitsUntilMs ? withWait(next, waitsUntilMs) : next;
 }
 
-/** Keeps issuing under the former root until every member with a valid leaf has heard of the new one, as far as the former one lasts. */
+/** Keeps issuing under the previous root until all members with valid leaves know the new root, or it nears expiry. */
 export function withRootAnnounced(authority: Authority, nowMs: number): Authority {
   const [former = activeRoot(authority)] = trustedRoots(authority);
   const lastMs = former.expiresAtMs - authority.leafLifeMs;
@@ -50,7 +50,10 @@ function withWait(authority: Authority, waitsUntilMs: number): Authority {
   return { ...authority, roots };
 }
 
-/** @param isCompromised the former roots are worth nothing from now on. @throws MeshError while another rotation runs */
+/**
+ * Activates a new root. @param isCompromised distrusts all earlier roots at once @throws MeshError during another
+ * rotation
+ */
 export function withRoot(
   authority: Authority,
   root: Root,
@@ -72,7 +75,10 @@ export function withRoot(
   return { ...authority, ...voided, roots: [...former, root].slice(-MAX_ROOTS) };
 }
 
-/** Stops trusting the former root; while that still certifies members, once they have renewed. @throws MeshError when no rotation runs */
+/**
+ * Stops trusting the previous root, after members have renewed if it is still issuing. @throws MeshError without a
+ * rotation
+ */
 export function withRotationFinished(authority: Authority, nowMs: number): Authority {
   if (trustedRoots(authority).length === 1)
     throw new MeshError("INVALID_ARGUMENT", "no rotation is under way: only one root is trusted");

@@ -1,14 +1,15 @@
 import { type Authority, DAY_MS, GRACE_MS, LEAF_LIFE } from "./authority.ts";
 
 /**
- * The time by which the CA forgets. It advances only as a replica runs, and never beyond the wall clock: so a clock that jumps
- * ahead ends no token or revocation for good. Time in which no replica ran is lost, which only delays the forgetting.
+ * The clock by which the CA drops expired entries. It advances only while a replica runs, and never passes the wall
+ * clock, so a forward clock jump cannot permanently drop a token or revocation. Downtime is not counted, which only
+ * delays the cleanup.
  */
 export class RunningTime {
-  /** The known time less the monotonic clock. */
+  /** The running time minus the monotonic clock. */
   #offsetMs: number | undefined;
 
-  /** @param nowMs of the monotonic clock */
+  /** Returns a lower bound on the current time. @param nowMs the monotonic clock's reading */
   passedMs(authority: Authority, nowMs: number, wallMs: number): number {
     const storedMs =
       authority.passedMs ?? (this.#offsetMs === undefined ? firstMs(authority, wallMs) : 0);
@@ -17,7 +18,7 @@ export class RunningTime {
   }
 }
 
-/** For the state of an earlier release: a time at which one of its entries was there already. */
+/** Estimates the initial running time from the entries of a state that an earlier release wrote. */
 function firstMs({ tokens, revoked }: Authority, wallMs: number): number {
   const times = [
     ...tokens.map(({ createdAtMs }) => createdAtMs),

@@ -1,17 +1,17 @@
-/** Members poll twice in this time. */
+/** How long a sighting of a holder is kept. Members poll twice in this time. */
 const RECENT_MS = 60_000;
 
 interface Sighting {
   readonly host: string;
   readonly atMs: number;
-  /** The host before; a member that has moved does not come back from there at once. */
+  /** The previous host. A quick return to it indicates a copied identity, not a move. */
   readonly formerHost: string;
   readonly sharedAtMs: number;
 }
 
-/** Finds identities that were copied with a machine: their holder calls from two hosts in turn. */
+/** Detects identities that were copied along with a machine: their holder calls alternately from two hosts. */
 export class SharedHolders {
-  /** The least recently seen first. */
+  /** The last sighting of each holder, least recently seen first. */
   readonly #seen = new Map<string, Sighting>();
 
   seen(holder: string, host: string, nowMs: number): void {

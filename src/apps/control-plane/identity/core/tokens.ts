@@ -6,7 +6,7 @@ import { echo } from "../../../../core/model/text.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { type Authority, DAY_MS, type Token } from "./authority.ts";
 
-/** Of tokens that can still be used, and of their JSON: the whole state must fit into one resource. */
+/** Limits on the number and JSON size of usable tokens, because the CA state must fit in one resource. */
 export const MAX_TOKENS = 400;
 const MAX_TOKEN_CHARACTERS = 100 * 1024;
 
@@ -19,7 +19,7 @@ export interface TokenOptions {
   readonly role: string;
   readonly names: readonly string[];
   readonly isBearer: boolean;
-  /** 0 for the default. */
+  /** The number of joins allowed, or 0 for the default. */
   readonly uses: number;
   readonly ttlMs: number | undefined;
 }
@@ -76,7 +76,7 @@ function problemOfNames(role: string, names: readonly string[], isBearer: boolea
   return wrong === undefined ? "" : `${echo(wrong)} is not NAMESPACE/SERVICE`;
 }
 
-/** Makes room by forgetting tokens that have ended, oldest first. @throws MeshError LIMIT_REACHED */
+/** Adds a token. At the limit, drops expired and used-up tokens, oldest first. @throws MeshError LIMIT_REACHED */
 export function withToken(authority: Authority, token: Token, nowMs: number): Authority {
   let tokens = [...authority.tokens, token];
   const isFull = (): boolean =>
@@ -92,7 +92,7 @@ export function withToken(authority: Authority, token: Token, nowMs: number): Au
   return { ...authority, tokens };
 }
 
-/** Whether all of its joins have happened. */
+/** Whether a join token has no uses left. */
 export function isUsedUp({ isBearer, used, uses }: Token): boolean {
   return !isBearer && used >= uses;
 }
@@ -106,7 +106,7 @@ export function idsOf(
 }
 
 /**
- * The SPIFFE IDs of a holder or of a token's id; none when its token is forgotten.
+ * Returns the SPIFFE IDs of a holder or token id, or none if the token is not on record.
  * @throws MeshError RESOURCE_NOT_FOUND for a holder that never joined
  */
 export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: string): string[] {
@@ -124,10 +124,10 @@ export function idsOfHolder({ tokens, replicas, trustDomain }: Authority, name: 
   throw new MeshError("RESOURCE_NOT_FOUND", message);
 }
 
-/** What a caller shows. Hashes are compared, so the time that it takes reveals nothing of the secret. */
+/** A token as presented by a caller. Only hashes are compared, so timing reveals nothing about the secret. */
 export type Shown = Pick<Token, "id" | "secretHash" | "isBearer">;
 
-/** @returns why it is refused, for a token that is not valid now */
+/** @returns the matching token if it is valid, otherwise the reason for rejection */
 export function validToken({ tokens }: Authority, shown: Shown, nowMs: number): Token | string {
   const token = tokens.find(({ id }) => id === shown.id);
   if (token?.secretHash !== shown.secretHash || token.isBearer !== shown.isBearer)
@@ -138,7 +138,7 @@ export function validToken({ tokens }: Authority, shown: Shown, nowMs: number): 
 
 const ANOTHER = "make another one with `weir token create`";
 
-/** Counts one use, unless this key has just joined. @throws MeshError UNAUTHENTICATED */
+/** Counts one use of a token, unless this key recently joined with it. @throws MeshError UNAUTHENTICATED */
 export function withTokenUsed(authority: Authority, token: Token, keyId: string): Authority {
   if (token.lastKeys.includes(keyId)) return authority;
   if (isUsedUp(token)) {

@@ -36,17 +36,17 @@ import { type RestoreMark, StaleStateGate } from "./revocation/stale-state-gate.
 import type { OpenAuthority } from "./state/sealed-secrets.ts";
 import { SharedAuthority, type SharedAuthorityOptions } from "./state/shared-authority.ts";
 
-/** Deadlines are of the wall clock, so they are polled. */
+/** The interval for polling deadlines, which are wall-clock times and so cannot use timers. */
 const TICK_MS = 1_000;
 
-/** Members repeat a problem with each poll, so one that is not repeated went with its member. */
+/** How long a member's problem report is kept. Members repeat reports with each poll, so silence means they left. */
 const REPORT_LIFE_MS = 60_000;
 const MAX_UNRENEWED = 100;
 
-/** Holders that wait for their record; the others come again with their next poll. */
+/** The limit on holder records queued for writing. Further holders are queued at a later poll. */
 const MAX_UNRECORDED = 100;
 
-/** A replica that starts has heard the heartbeats of the others by then. */
+/** The wait before a replica renames its CA entry: long enough to receive the other replicas' heartbeats. */
 const RENAME_AFTER_MS = 5_000;
 
 export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
@@ -56,7 +56,7 @@ export interface ClusterCaOptions extends SharedAuthorityOptions, ReplicaName {
   readonly restoreMark?: RestoreMark | undefined;
 }
 
-/** The CA at one replica: its parts, and the work that no caller asks for. */
+/** The CA at one replica: assembles its components and runs its background tasks. */
 export class ClusterCa {
   readonly shared: SharedAuthority;
   readonly members: Members;
@@ -82,7 +82,7 @@ export class ClusterCa {
   readonly #running = new Set<string>();
   #guards: SharedGuards | undefined;
   #replicas: AdministrationOptions["replicas"] = () => ({ ids: [], addresses: [] });
-  /** When this replica may take its entry from another id; never again once it has had it. */
+  /** When this replica may rename its key's entry to its own id. Postponed while the entry's id is in use. */
   #renamesAtMs = 0;
   #busKeys: { readonly of: OpenAuthority; readonly keys: BusKeys } | undefined;
 
@@ -121,12 +121,12 @@ export class ClusterCa {
     };
   }
 
-  /** `""` when all is well. */
+  /** The CA's current problem, or `""` if there is none. */
   get problem(): string {
     return this.shared.problem || this.#failures.certificate;
   }
 
-  /** Running replicas that share the key of another one. In permissive mode they cannot be told from those that have not joined. */
+  /** The ids of running replicas that share another replica's key. Detectable only in strict mode. */
   get clonedIds(): string[] {
     const { mode, replicas } = this.shared.current.authority;
     const running = [this.#options.replicaId, ...this.#replicas().ids];
@@ -136,12 +136,15 @@ export class ClusterCa {
     return mode === "strict" ? running.filter((id) => !isJoined(id) && !isRenamed(id)) : [];
   }
 
-  /** Those that follow the trust at this replica from two hosts. */
+  /** The holders that poll this replica for trust updates from two hosts. */
   get sharedHolders(): string[] {
     return this.#sharedHolders.list(this.#clock.nowMs());
   }
 
-  /** Records a member that joined without a record: by `weir init`, or before a backup or an upgrade. */
+  /**
+   * Records a member that has no holder record, because it joined by `weir init`, a restore lost it, or it predates an
+   * upgrade.
+   */
   noteHolder({ name, peer, holder = "", services = [] }: Principal): void {
     if (holder.includes("."))
       this.#sharedHolders.seen(holder, machineOf(peer), this.#clock.nowMs());
@@ -155,7 +158,7 @@ export class ClusterCa {
     this.#unrecorded.set(holder, record);
   }
 
-  /** @param problem as a member reports it with each poll; `""` for none */
+  /** @param problem the renewal problem that the member reports with each poll, or `""` for none */
   noteProblem(member: string, problem: string): void {
     if (problem === "") this.#unrenewed.delete(member);
     else if (this.#unrenewed.size < MAX_UNRENEWED || this.#unrenewed.has(member))
@@ -184,7 +187,7 @@ export class ClusterCa {
     return this.#replicas().addresses;
   }
 
-  /** The older key signs, so that a replica that hears of a new root late loses no message. */
+  /** Returns the bus keys. The older key signs, so that a replica that learns of a new root late loses no messages. */
   readonly busKeys = (): BusKeys => {
     const of = this.shared.current;
     if (this.#busKeys?.of !== of) {
@@ -213,7 +216,7 @@ export class ClusterCa {
     this.#tick();
   }
 
-  /** Calls `end` when this replica is revoked: it hears no other one from then on, so its answers would mislead. */
+  /** Calls `end` when this replica is revoked. A revoked replica is cut off from its peers and would serve stale data. */
   whenRevoked(end: (reason: string) => void): void {
     const stop = this.shared.onChange(() => {
       const { whyRevoked } = this.shared;
@@ -256,17 +259,20 @@ export class ClusterCa {
     if (this.shared.problem === "") this.#run("certificate", () => this.prepare());
   }
 
-  /** Without what has ended, with this replica under its present id, and with the count of guards. */
+  /** Returns the state after maintenance: expired entries dropped, replica id and access-control count updated. */
   #kept(former: Authority): Authority {
     const { passedMs } = this.shared;
     const isCounted = former.mode === "strict" && this.#guards?.hasCopy() === true;
     const counted = withGuardCount(former, isCounted ? this.#guards?.count() : undefined);
     const authority = this.#named(tidied(counted, this.#clock.wallMs(), passedMs));
-    // A restart loses the running time that was not written.
+    // Force a daily write, because a restart loses unsaved running time.
     return passedMs > (former.passedMs ?? passedMs) + DAY_MS ? { ...authority } : authority;
   }
 
-  /** Two replicas with one key would take its entry from each other for ever, so each waits until the other is gone. */
+  /**
+   * Renames this key's entry to this replica's id, once the entry's id is unused. Otherwise two clones would alternate
+   * forever.
+   */
   #named(authority: Authority): Authority {
     const { replicaId } = this.#options;
     const own = authority.replicas.find((one) => this.shared.isOwn(one));
@@ -279,7 +285,7 @@ export class ClusterCa {
     return { ...authority, replicas };
   }
 
-  /** One at a time. A failure is logged once, and retried at the next tick; the store reports its own. */
+  /** Runs a job unless it is already running. A failure is logged once (the store logs its own) and retried next tick. */
   #run(job: "certificate" | "store" | "guards", work: () => Promise<unknown>): void {
     if (this.#running.has(job)) return;
     this.#running.add(job);
@@ -296,7 +302,7 @@ export class ClusterCa {
   }
 }
 
-/** A caller on this machine may come from any of its addresses. */
+/** Returns the peer's host, or `""` for the local machine, whose callers may use any of its addresses. */
 function machineOf(peer: string): string {
   const host = hostOf(peer).replace(/^::ffff:/, "");
   return isThisMachine(host) || systemNetwork.has(host) ? "" : host;

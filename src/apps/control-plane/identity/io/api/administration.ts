@@ -23,7 +23,7 @@ export interface AdministrationOptions {
   readonly shared: SharedAuthority;
   readonly sign: Signer;
   readonly clock: Clock;
-  /** The ids of the other replicas that are alive, and the addresses that all advertise. */
+  /** Returns the ids of the other live replicas, and the advertised addresses of all replicas. */
   readonly replicas: () => {
     readonly ids: readonly string[];
     readonly addresses: readonly string[];
@@ -32,12 +32,12 @@ export interface AdministrationOptions {
 
 export interface RevocationRequest {
   readonly name: string;
-  /** Also ends what would be left of it. */
+  /** Also invalidates the tokens that the target joined with or created, and the holders of the latter. */
   readonly all: boolean;
   readonly validateOnly: boolean;
 }
 
-/** A token, and the secret that only its text will hold. @throws MeshError INVALID_ARGUMENT */
+/** Creates a token record and its secret. The record stores only a hash. @throws MeshError INVALID_ARGUMENT */
 export function mintToken(
   params: TokenOptions,
   maker: Pick<Token, "createdBy" | "makers">,
@@ -48,7 +48,7 @@ export function mintToken(
   return { token: newToken(params, made, nowMs), secret };
 }
 
-/** What operators change. Methods throw MeshError. */
+/** The CA operations for operators: tokens, revocation, rotation and security mode. Methods throw MeshError. */
 export class Administration {
   readonly #options: AdministrationOptions;
 
@@ -56,7 +56,7 @@ export class Administration {
     this.#options = options;
   }
 
-  /** @param given addresses of the control plane, for a cluster whose replicas advertise none */
+  /** @param given the control plane addresses to put in the token if the replicas advertise none */
   async createToken(
     params: TokenOptions,
     given: readonly string[],
@@ -89,7 +89,7 @@ export class Administration {
     });
   }
 
-  /** @returns also the ids of the replicas that this removes */
+  /** @returns the revocation, and the ids of the replicas that it removes */
   async revoke(
     { name, all, validateOnly }: RevocationRequest,
     { holder = "" }: Principal,
@@ -114,7 +114,7 @@ export class Administration {
     return plan ?? planned(shared.current.authority, clock.wallMs());
   }
 
-  /** @returns what the operator must know of it */
+  /** @returns notes about the rotation for the operator */
   async rotate(rotation: Rotation): Promise<string[]> {
     const { shared, sign, clock } = this.#options;
     const nextKey = () => shared.nextKey();

@@ -24,7 +24,7 @@ export interface IdentityServerOptions {
 const NOT_INITIALISED =
   "this replica has no certificate authority; run `weir init --state-dir FOLDER` for one replica and restart it, and start the others with --join";
 
-/** `weir.v1.IdentityService`. */
+/** Creates the gRPC handlers of `weir.v1.IdentityService`. */
 export function identityService(options: IdentityServerOptions): GrpcService {
   const ca = (): ClusterCa => {
     if (options.ca === undefined) throw new MeshError("INVALID_ARGUMENT", NOT_INITIALISED);
@@ -62,7 +62,7 @@ function operatorHandlers(
   ca: () => ClusterCa,
   { guard, log }: IdentityServerOptions,
 ): Pick<IdentityServiceServer, OperatorMethod> {
-  /** @param action for the audit log */
+  /** Checks that the caller may administer the CA. @param action a description for the audit log */
   const allowed = ({ principal }: CallContext, action: string): Administration => {
     const { administration } = ca();
     guard.allowAll(principal, "identity", "", shortened(action, 300));

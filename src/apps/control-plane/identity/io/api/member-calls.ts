@@ -55,7 +55,7 @@ export class MemberCalls {
   async renewCertificates(request: RenewCertificatesRequest): Promise<RenewCertificatesResponse> {
     const { enrolment, shared } = this.#ca;
     const { certificate, publicKey, signature, receipt } = request;
-    // The response replaces the member's trust.
+    // Merge the member's revocation list first, because the response replaces it.
     if (receipt !== "") shared.recall(receipt);
     this.#checkCurrent();
     const { certificates, trust } = await enrolment.renew(certificate, publicKey, signature);

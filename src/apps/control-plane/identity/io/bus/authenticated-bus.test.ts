@@ -4,7 +4,7 @@ import { AuthenticatedBus } from "./authenticated-bus.ts";
 
 const [KEY, OTHER] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
 
-/** Buses on one wire, which the test can also write. */
+/** Creates a fake transport that buses can join, and into which the test can inject messages. */
 function aWire() {
   const listeners: ((message: BusMessage) => void)[] = [];
   const sent: Uint8Array[] = [];
@@ -39,7 +39,7 @@ function aWire() {
   return { plain, sent, send, join };
 }
 
-test("in strict mode only fresh messages of replicas arrive, each once", () => {
+test("in strict mode the bus delivers only recent messages signed by a replica, each once", () => {
   const { sent, send, join } = aWire();
   const receiver = join([OTHER, KEY]);
   receiver.listen();
@@ -55,7 +55,7 @@ test("in strict mode only fresh messages of replicas arrive, each once", () => {
   expect(receiver.refused).toHaveLength(6);
 });
 
-test("in permissive mode replicas that have not joined can read and write", () => {
+test("in permissive mode the bus sends unsigned messages, and accepts both signed and unsigned messages", () => {
   const { sent, send, join } = aWire();
   const joined = join([KEY], false);
   joined.listen();
@@ -66,7 +66,7 @@ test("in permissive mode replicas that have not joined can read and write", () =
   expect(joined.heard).toEqual(["own", "plain", "already strict"]);
 });
 
-test("a reply counts only for its own request", async () => {
+test("the bus accepts a reply only for the request that it was signed for", async () => {
   const { plain, join } = aWire();
   let former: Uint8Array | undefined;
   plain.subscribe(">", ({ reply }) => former && reply(former));

@@ -4,22 +4,22 @@ import type { Bus, BusMessage, BusState, BusSubscription } from "../../../../../
 import type { Clock } from "../../../../../ports/clock.ts";
 
 /**
+ * Byte offsets in a signed message. The leading zero distinguishes it from protobuf and JSON.
  *     0x00 0x01 | HMAC-SHA-256, 16 bytes | sender, 8 bytes | counter, 6 bytes | wall time, 6 bytes | payload
- *
- * Neither protobuf nor JSON begins with a zero. The MAC covers the subject, or for a reply the MAC of its request.
+ * The MAC also covers the subject or, for a reply, the MAC of its request.
  */
 const [MAC_AT, SENDER_AT, COUNTER_AT, TIME_AT, PAYLOAD_AT] = [2, 18, 26, 32, 38];
 
-/** Older messages are replays; clocks may differ as much as certificates allow. */
+/** Older messages are rejected as replays. The limit matches the clock skew that certificates allow. */
 const MAX_AGE_MS = 600_000;
 
-/** Runs of replicas whose counters a subscription remembers. */
+/** The maximum number of sender processes whose message counters a subscription tracks. */
 const MAX_SENDERS = 256;
 
 export interface BusKeys {
-  /** Until then messages go out unsigned, so that replicas that have not joined can read them. */
+  /** Messages are unsigned until the cluster is strict, so that replicas that have not joined can read them. */
   readonly isStrict: boolean;
-  /** The first signs; all are accepted. */
+  /** The MAC keys. The first key signs messages, and any key can verify them. */
   readonly keys: readonly Uint8Array[];
 }
 
@@ -29,7 +29,7 @@ export interface AuthenticatedBusOptions {
   readonly refused: (subject: string, why: string) => void;
 }
 
-/** A bus whose messages only replicas can write. It hides nothing: that is left to TLS and the accounts of NATS. */
+/** A bus that authenticates replicas' messages. Confidentiality is left to TLS and NATS accounts. */
 export class AuthenticatedBus implements Bus {
   readonly #bus: Bus;
   readonly #options: AuthenticatedBusOptions;
@@ -97,7 +97,7 @@ export class AuthenticatedBus implements Bus {
   #opened(context: string, payload: Uint8Array, subject: string): Uint8Array | undefined {
     const why = this.#whyRefused(context, payload);
     if (why === undefined) return isSigned(payload) ? payload.subarray(PAYLOAD_AT) : payload;
-    // An empty message only tries whether it may be sent.
+    // An empty message only probes the permission to publish, so do not report it.
     if (payload.length > 0) this.#options.refused(subject, why);
     return undefined;
   }
@@ -130,12 +130,12 @@ function macOf(key: Uint8Array, context: string, bytes: Buffer): Buffer {
   return hmac.digest().subarray(0, SENDER_AT - MAC_AT);
 }
 
-/** No subject has a space. */
+/** Returns the MAC context of a reply. It contains a space, so it cannot collide with a subject. */
 function replyContext(request: Uint8Array): string {
   return `reply ${isSigned(request) ? view(request).toString("hex", MAC_AT, SENDER_AT) : ""}`;
 }
 
-/** The messages of one sender arrive in order or not at all. */
+/** Detects a replay by the sender's counter, which works because a sender's messages never arrive out of order. */
 function isReplay(counters: Map<string, number>, bytes: Buffer): boolean {
   const sender = bytes.toString("latin1", SENDER_AT, COUNTER_AT);
   const counter = bytes.readUIntBE(COUNTER_AT, 6);

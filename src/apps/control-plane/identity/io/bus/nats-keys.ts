@@ -3,19 +3,19 @@ import { publicKeyOf } from "../../../../../io/identity/keys.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { Secrets } from "../state/sealed-secrets.ts";
 
-/** The key of a replica's NATS server. It is derived, so that `replica-key.pem` is all that a restore needs. */
+/** Derives the key of a replica's NATS server, so that a restore needs only `replica-key.pem`. */
 export function natsKeyOf(replicaKey: string): string {
   const { d = "" } = createPrivateKey(replicaKey).export({ format: "jwk" });
   return derivedKey(d, "weir nats server");
 }
 
-/** As `pinned_certs` of nats-server takes it. */
+/** Returns the hash of the NATS server's public key, in the format of nats-server's `pinned_certs`. */
 export function natsPinOf(replicaKey: string): string {
   const spki = Buffer.from(publicKeyOf(natsKeyOf(replicaKey)), "base64");
   return createHash("sha256").update(spki).digest("hex");
 }
 
-/** Of the CA that only NATS trusts. No rotation changes it, since a replica learns of rotations through NATS. */
+/** Derives the key of the CA that only NATS trusts. It never rotates, because rotations are distributed over NATS. */
 export function natsCaKeyOf({ storeKey }: Secrets): string {
   return derivedKey(storeKey, "weir nats ca");
 }
@@ -28,10 +28,10 @@ export function newNatsMemberName(): string {
   return `weir-${newTokenId()}`;
 }
 
-/** A private key of P-256, as PEM of PKCS #8. */
+/** Derives a P-256 private key, as PKCS #8 PEM. */
 function derivedKey(secret: string, purpose: string): string {
   const scalar = Buffer.from(hkdfSync("sha256", secret, "", purpose, 32));
-  // Keeps it below the order of the curve.
+  // Keep the scalar below the order of the curve.
   scalar.writeUInt8(scalar.readUInt8(0) & 0x7f, 0);
   const pair = createECDH("prime256v1");
   pair.setPrivateKey(scalar);

@@ -6,7 +6,10 @@ import type { ValueSigner } from "../../../resources/ports/resource-store.ts";
 import { AUTHORITY_KIND } from "../../core/authority.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
-/** In strict mode a client of NATS can write no resource, and can neither delete a guard nor put a former value of one back. */
+/**
+ * Signs stored resources, so that in strict mode a NATS client cannot forge a resource, or delete or roll back access
+ * rules.
+ */
 export function valueSigner(
   current: () => OpenAuthority,
   hasEarlierReplica: () => boolean,
@@ -19,7 +22,7 @@ export function valueSigner(
     sign,
     accepts(revision, mac = "") {
       if (current().authority.mode !== "strict") return true;
-      // It has the root's signature, and one of another `weir init` must be seen.
+      // The CA state is signed by the root, and a state from another `weir init` must remain detectable.
       if (splitResourceKey(revision.key).kind === AUTHORITY_KIND) return true;
       return digestOf(mac) === digestOf(sign(revision));
     },

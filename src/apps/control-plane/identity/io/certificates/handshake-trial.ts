@@ -4,9 +4,9 @@ import { CONTROL_PLANE_NAME } from "../../../../../core/identity/trust.ts";
 import type { SigningPair } from "../../ports/signer.ts";
 
 /**
- * A handshake of mutual TLS in memory: only OpenSSL knows all that it holds against a chain.
- * @param roots what both sides trust
- * @returns OpenSSL's reason; `""` when each accepts the other
+ * Runs a mutual TLS handshake in memory, because only OpenSSL knows all the checks that it applies to a chain.
+ * @param roots the root certificates that both sides trust
+ * @returns OpenSSL's error, or `""` if both sides accept each other
  */
 export async function whyRejected(
   server: SigningPair,

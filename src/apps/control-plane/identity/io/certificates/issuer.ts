@@ -14,19 +14,19 @@ import type { LeafOrder, Signer, SigningPair } from "../../ports/signer.ts";
 import { newTokenId } from "../enrolment/names.ts";
 import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
-/** An issuer lives three lives of a leaf and is replaced after one, so that no leaf outlives it. */
+/** An issuer's lifetime, in leaf lifetimes. It is replaced after one leaf lifetime, so that no leaf outlives it. */
 const ISSUER_LIVES = 3;
 
 /**
- * In every member's certificate, for clients such as Prometheus that can only verify a DNS name. Without one, OpenSSL
- * would also take the holder for it, which no name constraint permits.
+ * The DNS name in every member's certificate, for clients such as Prometheus that verify only DNS names. Without it,
+ * OpenSSL would treat the holder (the CN) as a DNS name, which name constraints would reject.
  */
 const MEMBER_NAME = "member.weir";
 
 /** The OID 2.5.29.30 in DER. Source: RFC 5280, 4.2.1.10. */
 const NAME_CONSTRAINTS = Buffer.from("0603551d1e", "hex");
 
-/** Whether a CA above the issuers restricts their names. */
+/** Whether any trusted user-supplied CA chain has name constraints. */
 export function isConstrained(authority: Authority): boolean {
   return trustedRoots(authority)
     .flatMap(({ isOwn, chain, anchor }) =>
@@ -37,7 +37,7 @@ export function isConstrained(authority: Authority): boolean {
 
 export type Leaf = Pick<LeafOrder, "id" | "holder" | "services" | "hosts" | "publicKey">;
 
-/** This replica's intermediate CA. Its key is only in memory; it replaces itself when it is due, or when the authority says so. */
+/** This replica's intermediate CA. Its key is in memory only, and is replaced when due or on a new root or generation. */
 export class Issuer {
   readonly #sign: Signer;
   #current:
@@ -51,7 +51,7 @@ export class Issuer {
   /** @returns the leaf with its chain. @throws MeshError when the root has expired */
   async issue(open: OpenAuthority, leaf: Leaf, nowMs: number): Promise<string> {
     const { authority } = open;
-    // Members find their way to a replica's new root by the succession, and new ones know no other.
+    // A replica always uses the new root: members verify it by the succession, and new members know only that root.
     const isReplica = leaf.hosts.length > 0;
     const root = isReplica ? activeRoot(authority) : issuingRoot(authority, nowMs);
     const { expiresAtMs } = root;

@@ -13,7 +13,7 @@ import { type Issuer, isConstrained, type Leaf } from "./issuer.ts";
 
 export interface ReplicaName {
   readonly replicaId: string;
-  /** Further names and addresses, for browsers and tools that check the one they dialled. */
+  /** Additional host names and IP addresses, for clients that verify the address they dialled. */
   readonly hosts: readonly string[];
 }
 
@@ -41,7 +41,10 @@ export class ReplicaCertificate implements ServerCertificates {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Renews it at half of its life, and when issuer or roots changed. @throws MeshError when the root has expired */
+  /**
+   * Renews the certificate at half its lifetime, or when issuer or roots change. @throws MeshError if the root has
+   * expired
+   */
   async refresh(open: OpenAuthority): Promise<void> {
     const { authority } = open;
     const nowMs = this.#clock.wallMs();
@@ -69,7 +72,7 @@ export class ReplicaCertificate implements ServerCertificates {
     for (const listener of this.#listeners) listener();
   }
 
-  /** One name that a CA may not issue would void the certificate for all others. */
+  /** Returns the hosts that the CA's name constraints permit. One forbidden name would invalidate the whole certificate. */
   async #permitted(open: OpenAuthority, leaf: Leaf, key: string): Promise<string[]> {
     const hosts = [CONTROL_PLANE_NAME];
     for (const host of leaf.hosts.slice(1)) {

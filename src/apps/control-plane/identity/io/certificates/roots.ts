@@ -14,14 +14,17 @@ import { Issuer } from "./issuer.ts";
 
 const ROOT_LIFE_MS = 3_650 * DAY_MS;
 
-/** Leaves of a clock that was ahead are soon replaced, but its root would lock all members out. */
+/** Roots are backdated, because a root issued with a clock that is ahead would lock out all members. */
 const ROOT_BACKDATE_MS = 366 * 86_400_000;
 
-/** A CA with its chain, as PEM: four tiers of RSA 4096. Six such CAs must fit into one resource, and peers follow no longer chain. */
+/**
+ * Limits for a user-supplied CA chain in PEM (four RSA 4096 tiers). Six must fit in one resource; peers reject longer
+ * chains.
+ */
 const MAX_OWN_CA = { characters: 12_000, certificates: 5 };
 
 export interface RootOptions {
-  /** A CA of the team's own, with its chain. Default: Weir makes one. */
+  /** A user-supplied CA with its chain. By default, Weir generates a root. */
   readonly own?: SigningPair | undefined;
   readonly sign: Signer;
   readonly nowMs: number;
@@ -34,7 +37,7 @@ export interface Founding extends RootOptions {
   readonly replicaKey: string;
 }
 
-/** @throws MeshError INVALID_ARGUMENT for a CA that cannot be used */
+/** Creates the CA state and secrets of a new cluster. @throws MeshError INVALID_ARGUMENT for an unusable CA */
 export async function founded(params: Founding): Promise<OpenAuthority> {
   const { trustDomain, mode, leafLifeMs } = params;
   const { root, key } = await newRoot(trustDomain, params);
@@ -57,12 +60,12 @@ export async function founded(params: Founding): Promise<OpenAuthority> {
   return { authority, secrets };
 }
 
-/** With a new root, whose key only the present replicas can open. @throws MeshError INVALID_ARGUMENT */
+/** Rotates to a new root, whose key only the current replicas can decrypt. @throws MeshError INVALID_ARGUMENT */
 export async function rotated(
   { authority, secrets: former }: OpenAuthority,
   params: RootOptions & {
     readonly isCompromised: boolean;
-    /** The public key that replaces that of the only replica. */
+    /** The new public key for the replica of a single-replica cluster. */
     readonly replicaKey?: string | undefined;
   },
 ): Promise<OpenAuthority> {
@@ -82,7 +85,7 @@ export async function rotated(
     secrets: { ...former, rootKey: key, formerKey: undefined, busKeys },
   };
   if (root.isOwn) await checkWorks(open, params);
-  // Weir's own roots restrict nothing below them.
+  // Roots that Weir generates have no constraints, so their cross-signature always works.
   const isVouchedFor =
     isCompromised || !old.isOwn || (await whyNotTrusted(open, old.anchor, params)) === "";
   const announced = isVouchedFor ? next : withRootAnnounced(next, nowMs);
@@ -104,7 +107,7 @@ async function checkWorks(open: OpenAuthority, params: RootOptions): Promise<voi
   throw unusable(`TLS refuses the certificates that it would issue (${why}); its ${needs}`);
 }
 
-/** Whether peers that trust only `roots` accept a replica's and a member's new certificate. @returns `""` when they do */
+/** Returns why peers that trust only `roots` would reject new replica or member certificates, or `""` if accepted. */
 async function whyNotTrusted(
   open: OpenAuthority,
   roots: string,
@@ -126,7 +129,7 @@ function newMacKey(): string {
   return randomBytes(32).toString("base64");
 }
 
-/** @param passedMs a time that has surely come: a root dated by a clock that is ahead would lock all members out */
+/** @param passedMs a lower bound on the current time, so that a clock that is ahead cannot postdate the root */
 async function newRoot(
   trustDomain: string,
   { own, sign, nowMs }: RootOptions,
@@ -162,7 +165,7 @@ function keyOfOwn({ key }: SigningPair): string {
   }
 }
 
-/** From the CA to a self-signed certificate. */
+/** Parses and validates a certificate chain that leads from the CA to a self-signed root. */
 function checkedPath(pem: string, key: string, nowMs: number): X509Certificate[] {
   const path = readPath(pem);
   if (path[0]?.checkPrivateKey(createPrivateKey(key)) !== true)

@@ -24,11 +24,11 @@ export interface Rotation {
 export interface Rotating {
   readonly sign: Signer;
   readonly nowMs: number;
-  /** Makes a key that is to replace this replica's. @returns its public key */
+  /** Generates a replacement for this replica's key. @returns the new public key */
   readonly nextKey: () => Promise<string>;
 }
 
-/** One step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
+/** Applies one step of `weir ca rotate`. @throws MeshError INVALID_ARGUMENT */
 export async function afterRotation(
   open: OpenAuthority,
   { step, own, leafLifeMs }: Rotation,
@@ -47,7 +47,7 @@ export async function afterRotation(
     );
   let next = open;
   const isCompromised = step === "compromised";
-  // The last replica cannot be revoked, and its key may be what was stolen.
+  // A sole replica cannot be revoked, so replace its key, which may have been stolen.
   const isAlone = isCompromised && open.authority.replicas.length === 1;
   const replicaKey = isAlone ? await nextKey() : undefined;
   if (isRoot) next = await rotated(open, { own, sign, nowMs, isCompromised, replicaKey });
@@ -62,7 +62,7 @@ export function checkLeafLife(ms: number = LEAF_LIFE.defaultMs): void {
     throw wrong("certificate_ttl", "must be 5 s..30 days");
 }
 
-/** What the operator must know after a step. */
+/** Returns the notes to show the operator after a rotation step. */
 export function notesOn(step: string, authority: Authority, nowMs: number): string[] {
   const at = (ms = 0): string => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
   const [former, active] = [trustedRoots(authority)[0], activeRoot(authority)];

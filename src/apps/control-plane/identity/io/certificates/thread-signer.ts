@@ -3,25 +3,25 @@ import { Worker } from "node:worker_threads";
 import { MeshError } from "../../../../../core/model/mesh-error.ts";
 import type { CertificateOrder } from "../../ports/signer.ts";
 
-/** Beside this file, also in the bundle. */
+/** The worker script, which is next to this file in both the source and the bundle. */
 const WORKER = new URL(`./signer-worker${extname(import.meta.url)}`, import.meta.url);
 
-/** Some seconds of work. Clients beyond it come back later. */
+/** The queue limit, equal to a few seconds of signing. Further clients are asked to retry later. */
 const MAX_WAITING = 2_000;
 
-/** The thread holds 30 MiB, and most clusters need it a few times an hour. */
+/** The idle time after which the thread stops. It uses 30 MiB, and is typically needed a few times an hour. */
 const IDLE_MS = 30_000;
 
 type Response = { readonly id: number; readonly pem?: string; readonly failure?: string };
 
-/** Signs on a thread of its own, which runs only while there is work. */
+/** Signs certificates on a worker thread, which is started on demand and stopped when idle. */
 export class ThreadSigner {
   readonly #waiting = new Map<number, PromiseWithResolvers<string>>();
   #worker: Worker | undefined;
   #idle: NodeJS.Timeout | undefined;
   #lastId = 0;
 
-  /** @throws MeshError NOT_SYNCED, which clients retry, while too many wait */
+  /** @throws MeshError NOT_SYNCED (retryable) while the queue is full */
   readonly sign = async (order: CertificateOrder): Promise<string> => {
     if (order.type === "leaf" && this.#waiting.size >= MAX_WAITING) {
       const message = `${MAX_WAITING} certificates wait at this replica; retry later`;

@@ -11,7 +11,7 @@ const CURVES: Readonly<Record<string, readonly [curve: string, hash: string]>> =
 
 type LoadedCa = Awaited<ReturnType<typeof load>>;
 
-/** The last CA, because thousands of leaves in a row have the same one. */
+/** Caches the last loaded CA, because thousands of consecutive leaves share the same CA. */
 let last: { readonly pair: SigningPair; readonly loaded: Promise<LoadedCa> } | undefined;
 
 /** A `Signer` on the calling thread. Loading this file costs 25 MiB, and a certificate some milliseconds. */

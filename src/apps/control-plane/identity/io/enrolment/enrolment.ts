@@ -37,13 +37,13 @@ import type { SharedAuthority } from "../state/shared-authority.ts";
 import type { Issued, Members } from "./members.ts";
 import { holderOf, holderOfPod } from "./names.ts";
 
-/** Of one holder, so that none can occupy the signer. */
+/** The renewal rate limit per holder, so that no holder can monopolise the signer. */
 const MAX_RENEWALS_A_MINUTE = 60;
 
-/** A token that was just made at another replica arrives within this time. */
+/** How long to wait for a token that another replica has just created. */
 const TOKEN_DELAY_MS = 500;
 
-/** A leaf with three CAs of RSA. */
+/** The size limit of a presented chain: enough for a leaf and three RSA CAs. */
 const MAX_CHAIN_CHARACTERS = 32 * 1024;
 
 /** Source: HOST_NAME_MAX of Linux. */
@@ -77,12 +77,12 @@ export async function certify(
 export interface Joining {
   readonly token: string;
   readonly publicKey: string;
-  /** `""` unless a replica joins. */
+  /** The id of the joining replica, or `""` for other callers. */
   readonly replicaId: string;
-  /** `""` for a caller without an identity. */
+  /** The caller's current SPIFFE ID, or `""` if it has none. */
   readonly presentId: string;
   readonly machine: string;
-  /** Both are `""` unless a replica joins that runs a NATS server. */
+  /** `natsAddress` and `natsPin` are `""` unless the caller is a replica that runs a NATS server. */
   readonly natsAddress: string;
   readonly natsPin: string;
 }
@@ -92,11 +92,14 @@ export interface EnrolmentOptions {
   readonly members: Members;
   readonly issuer: Issuer;
   readonly clock: Clock;
-  /** `undefined` where pods cannot join. */
+  /** `undefined` if joining with Kubernetes service accounts is disabled. */
   readonly accounts: Accounts | undefined;
 }
 
-/** Trades tokens and former certificates for new ones. The identity is always that of the credential: a caller chooses only its key. */
+/**
+ * Issues certificates for tokens and for earlier certificates. The credential sets the identity; callers choose only
+ * the key.
+ */
 export class Enrolment {
   readonly #options: EnrolmentOptions;
   #renewals = { minute: 0, counts: new Map<string, number>() };
@@ -143,7 +146,10 @@ export class Enrolment {
     return certify(issuer, open, { ...token, holder, publicKey }, clock.wallMs());
   }
 
-  /** Writes nothing unless a replica joins, so pods start without a quorum. @throws MeshError */
+  /**
+   * Joins with a Kubernetes token. Only replica joins write state, so pods can start without a quorum. @throws
+   * MeshError
+   */
   async joinAccount(token: string, publicKey: string, replicaId: string): Promise<Certified> {
     const { shared, issuer, clock, accounts, members } = this.#options;
     if (accounts === undefined) {
@@ -166,7 +172,7 @@ export class Enrolment {
     if (grant.role === "replica") {
       await shared.update(({ authority, secrets }) => {
         checkNatsMember(authority, { replicaId, publicKey }, undefined);
-        // Its predecessor lost its volume, and with it its key.
+        // Drop any earlier replica with this id: it lost its volume, and therefore its key.
         const replicas = authority.replicas.filter(
           (one) => one.replicaId !== replicaId || shared.isOwn(one),
         );
@@ -174,13 +180,13 @@ export class Enrolment {
         return { authority: withReplica({ ...authority, replicas }, replica), secrets };
       });
     }
-    // The right to make a pod includes that to give it the account of that name.
+    // Trusting the pod's annotation is safe: anyone who can create a pod can also give it the account of that name.
     const own = grant.role === "service" ? await accounts.serviceOf(account) : undefined;
     const names = [...new Set([...grant.names, ...(own ? [`${account.namespace}/${own}`] : [])])];
     return certify(issuer, shared.current, { ...grant, names, holder, publicKey }, clock.wallMs());
   }
 
-  /** @param signature of `publicKey`, by the key of `chain`. @throws MeshError */
+  /** @param signature the signature of `publicKey`, made with the key of `chain` @throws MeshError */
   async renew(chain: string, publicKey: string, signature: string): Promise<Certified> {
     const { shared, issuer, clock } = this.#options;
     if (shared.problem !== "") throw new MeshError("STORAGE_FAILED", shared.problem);
@@ -255,7 +261,7 @@ function withJoined(
   checkNatsMember(authority, replica, requested);
   const joined = withReplica(authority, replica);
   if (requested === undefined) return joined;
-  // A request that is repeated keeps its NATS member.
+  // A retried request keeps its NATS server name.
   const former = authority.replicas.find((one) => one.publicKey === replica.publicKey)?.nats;
   return withNatsMember(joined, replica.publicKey, {
     ...requested,
@@ -263,7 +269,10 @@ function withJoined(
   });
 }
 
-/** Also for a token that is over: its caller would go on as the identity that it has. */
+/**
+ * Rejects a token for a different identity than the caller's. Also checks expired tokens, or the caller would keep its
+ * old identity.
+ */
 function checkSameIdentity(
   { tokens, trustDomain }: Authority,
   shown: Shown,

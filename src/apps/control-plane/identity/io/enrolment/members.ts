@@ -14,7 +14,7 @@ import type { Member } from "../../../../../ports/mesh-callers.ts";
 import { type Authority, leastNowMs, markOf, type Root, trustOf } from "../../core/authority.ts";
 import { idsOf, validToken } from "../../core/tokens.ts";
 
-/** Each replica makes an issuer a day. */
+/** The size of the issuer cache. Each replica creates one issuer a day. */
 const MAX_KNOWN_ISSUERS = 1_000;
 
 const NOT_ISSUED = `this cluster did not issue that certificate; ${JOIN}`;
@@ -22,7 +22,7 @@ const NOT_VERIFIED = `that certificate cannot be verified: send it with its chai
 
 /** A leaf that this cluster issued, whether or not it is still valid. */
 export interface Issued extends PeerIdentity {
-  /** The pin of the root above it. */
+  /** The pin of the root that the leaf chains to. */
   readonly pin: string;
 }
 
@@ -30,7 +30,7 @@ export interface Issued extends PeerIdentity {
 export class Members {
   readonly #authority: () => Authority;
   readonly #clock: Clock;
-  /** The pin of the root that signed each issuer, by its fingerprint. */
+  /** Maps each issuer's fingerprint to the pin of the root that signed it. */
   readonly #issuers = new Map<string, string>();
   #trust: { readonly of: Authority; readonly trust: MemberTrust } | undefined;
 
@@ -39,7 +39,7 @@ export class Members {
     this.#clock = clock;
   }
 
-  /** The same object until it changes. */
+  /** The members' trust data. Returns the same object until the data changes. */
   get trust(): MemberTrust {
     const of = this.#authority();
     if (this.#trust?.of === of) return this.#trust.trust;
@@ -49,7 +49,7 @@ export class Members {
     return this.#trust.trust;
   }
 
-  /** Of the wall clock, unless that is known to be behind. */
+  /** The wall-clock time, corrected if the clock is known to be behind. */
   get nowMs(): number {
     return leastNowMs(this.#authority(), this.#clock.wallMs());
   }
@@ -58,7 +58,7 @@ export class Members {
     return this.#authority().roots.find((root) => root.pin === pin);
   }
 
-  /** Checks the signatures, and no time. */
+  /** Returns the leaf's identity if this cluster signed the chain. Does not check expiry. */
   issued([leaf, issuer]: readonly X509Certificate[]): Issued | undefined {
     if (leaf === undefined || issuer?.ca !== true) return undefined;
     const pin = this.#pinAbove(issuer);
@@ -69,7 +69,7 @@ export class Members {
   readonly ofCertificate = (der: Uint8Array, isVerified: boolean): Member | string => {
     const leaf = new X509Certificate(der);
     const identity = identityIn(leaf);
-    // Node shows a server no chain, so an issuer's name says which root is above it.
+    // Node does not expose the client's chain to a server, so the issuer's name identifies the root.
     const pin = this.#authority().roots.find((root) => leaf.issuer?.endsWith(markOf(root)))?.pin;
     if (identity === undefined || pin === undefined) return NOT_ISSUED;
     const issued = { ...identity, pin };

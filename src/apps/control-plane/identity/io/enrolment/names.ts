@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { ACCOUNT_HOLDER } from "../../../../../core/identity/token-text.ts";
 import { digestOf } from "../../../../../io/identity/keys.ts";
 
-/** The holder that a key gets when it joins with a token. */
+/** Returns the holder id for a key that joins with a token. */
 export function holderOf(tokenId: string, publicKey: string): string {
   return `${tokenId}.${hexDigestOf(publicKey, 8)}`;
 }

@@ -3,13 +3,13 @@ import type { Clock } from "../../../../../ports/clock.ts";
 import type { SharedAuthority } from "../state/shared-authority.ts";
 import type { Members } from "./members.ts";
 
-/** Below the idle timeouts of common load balancers. */
+/** The long-poll timeout, which is below the idle timeouts of common load balancers. */
 const WAIT_MS = 25_000;
 
-/** Several programs of one machine may share an identity. */
+/** The limit on concurrent long polls per holder. Several programs on one machine may share an identity. */
 const MAX_A_HOLDER = 256;
 
-/** Members that wait for the next change of trust. */
+/** Holds members' long polls until the trust data changes. */
 export class TrustWaits {
   readonly #members: Members;
   readonly #clock: Clock;
@@ -25,7 +25,7 @@ export class TrustWaits {
     });
   }
 
-  /** Also resolves after a timeout. @throws MeshError LIMIT_REACHED */
+  /** Resolves when the trust version exceeds `known`, or after a timeout. @throws MeshError LIMIT_REACHED */
   async newerThan(known: number, holder: string, signal: AbortSignal): Promise<void> {
     if (known < this.#members.trust.version || signal.aborted) return;
     if ((this.#counts.get(holder) ?? 0) >= MAX_A_HOLDER)

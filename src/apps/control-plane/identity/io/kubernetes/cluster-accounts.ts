@@ -14,13 +14,13 @@ const TOKEN_REVIEW = {
   plural: "tokenreviews",
 };
 
-/** A JWT. That of a pod has about 1,200 characters. */
+/** Matches a JWT. A pod's token has about 1,200 characters. */
 const TOKEN = /^[\w-]{1,2048}\.[\w-]{1,8192}\.[\w-]{1,2048}$/;
 
-/** Callers need no credential to cause a review, and must not flood the API server through a replica. */
+/** Limits concurrent TokenReviews, so that unauthenticated callers cannot flood the API server. */
 const MAX_OPEN_REVIEWS = 32;
 
-/** Asks the API server for each token, since only it knows whether the pod still exists. */
+/** Verifies every service account token with the API server, which alone knows whether the pod still exists. */
 export function clusterAccounts(
   api: KubernetesApi,
   roles: readonly string[],
@@ -41,7 +41,7 @@ export function clusterAccounts(
       const { status = {} } = await api
         .create<{ status?: ReviewStatus }>(TOKEN_REVIEW, { spec })
         .catch(({ message }: Error) => {
-          // Also for a refusal: that is of this replica's credential, and says nothing of the pod's.
+          // An authorisation error is retryable too: it concerns this replica's credential, not the pod's.
           throw new MeshError(
             "NOT_SYNCED",
             `the replica cannot have the token reviewed: ${message}`,
@@ -53,7 +53,7 @@ export function clusterAccounts(
   };
 }
 
-/** A replica without the right to read pods gives each pod only the name of its account. */
+/** Returns the service named by the pod's annotation, or `undefined` if there is none or pods may not be read. */
 async function serviceOf(
   api: KubernetesApi,
   { namespace, pod }: Account,

@@ -9,7 +9,7 @@ const CONFIG_MAP = { apiVersion: "v1", kind: "ConfigMap", plural: "configmaps" }
 
 const TICK_MS = 1_000;
 
-/** A tool that applies the chart again may empty the map. */
+/** The interval for rechecking the ConfigMap, which reapplying the chart may empty. */
 const CHECK_MS = 30_000;
 
 interface ConfigMap {
@@ -31,12 +31,12 @@ export class PinMap {
     this.key = key;
   }
 
-  /** @returns `undefined` while there is no CA */
+  /** @returns the pin, or `undefined` while there is no CA */
   async read(): Promise<string | undefined> {
     return (await this.#get()).data?.pin || undefined;
   }
 
-  /** Keeps the active root's pin there. @returns stops that */
+  /** Keeps the active root's pin published in the ConfigMap. @returns a function that stops publishing */
   keep(authority: () => Authority, clock: Clock, log: Log): () => void {
     let checked = { pin: "", atMs: 0 };
     let [isBusy, said] = [false, ""];

@@ -24,26 +24,26 @@ import type { FollowedObjects, KubernetesApi } from "../../../../../ports/kubern
 import { repeat } from "../../../../../timing/repeat.ts";
 import { holderOfPod } from "../enrolment/names.ts";
 
-/** Below the idle timeouts of common load balancers. */
+/** The long-poll timeout, which is below the idle timeouts of common load balancers. */
 const WAIT_MS = 25_000;
 
-/** How soon agents hear that the watch broke, or works again. */
+/** The interval for checking whether the Kubernetes watch has failed or recovered, to notify agents. */
 const CHECK_MS = 1_000;
 
-/** A pod has one agent; the calls of its earlier connections may still be open. */
+/** The limit on long polls per pod. A pod has one agent, but calls from its earlier connections may still be open. */
 const MAX_WAITS_A_POD = 8;
 
 const UNKNOWN = { state: "unknown", detail: "the replica does not know the pod yet" };
 
 interface KnownPod extends Omit<PodReadiness, "current"> {
   readonly holder: string;
-  /** The Service that must select it. */
+  /** The Service that must select the pod, and the pod's labels. */
   readonly follows: { readonly service: ObjectName; readonly labels: Labels } | undefined;
 }
 
 type Labels = Readonly<Record<string, string>>;
 
-/** What kubelets find of the pods with an agent. It watches them from the first question on. */
+/** Tracks the kubelet-reported readiness of pods that run an agent. The watch starts with the first request. */
 export class PodStates {
   readonly #api: KubernetesApi;
   readonly #clock: Clock;
@@ -58,7 +58,7 @@ export class PodStates {
     this.#clock = clock;
   }
 
-  /** Resolves when it differs from `known`, or after a timeout. @throws MeshError LIMIT_REACHED */
+  /** Resolves when the pod's readiness differs from `known`, or after a timeout. @throws MeshError LIMIT_REACHED */
   async next(
     holder: string,
     known: PodReadiness | undefined,

@@ -10,9 +10,9 @@ import { receiptOf } from "./receipts.ts";
 const FILE = "receipt";
 
 /**
- * Keeps across a restart what a replica refuses beyond its `authority`, as when it is cut off and a member has told it.
- * The file is a receipt like a member's, so one that is damaged or out of date has no effect.
- * @returns stops that
+ * Persists revocations that a replica knows beyond its stored `authority`, such as those learned from a member during a
+ * partition. The file is a signed receipt, so a damaged or outdated file has no effect.
+ * @returns a function that stops saving
  */
 export function keepRecalled(shared: SharedAuthority, stateDir: string, log: Log): () => void {
   const path = join(stateDir, FILE);

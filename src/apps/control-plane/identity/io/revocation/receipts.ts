@@ -5,16 +5,16 @@ import type { OpenAuthority } from "../state/sealed-secrets.ts";
 
 const PURPOSE = "refusals";
 
-/** Twice what the limits of revocations and deleted tokens allow. */
+/** The size limit of a receipt: twice the size of full lists of revocations and deleted tokens. */
 const MAX_CHARACTERS = 160 * 1024;
 
-/** What a state refuses, as members keep it: the root's signature, a space, and JSON. */
+/** Returns the signed revocation list that members keep: the root's signature, a space, and JSON. */
 export function receiptOf({ authority, secrets }: OpenAuthority): string {
   const body = JSON.stringify(refusalsOf(authority));
   return `${signText(secrets.rootKey, PURPOSE, body)} ${body}`;
 }
 
-/** @returns `undefined` unless a root that was not withdrawn has signed it */
+/** Parses a receipt. @returns `undefined` unless it is signed by a root that has not been withdrawn */
 export function refusalsIn(receipt: string, { roots }: Authority): Refusals | undefined {
   const at = receipt.indexOf(" ");
   if (at < 0 || receipt.length > MAX_CHARACTERS) return undefined;

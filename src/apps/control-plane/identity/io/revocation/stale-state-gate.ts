@@ -9,13 +9,13 @@ const RESTORED =
 const WITHOUT_GUARDS =
   "this replica does not have the cluster's Access and Rights yet; it needs NATS, and `weir check` says whether JetStream must be repaired";
 
-/** Stays in a state directory from its restore until a replica has compared it with the cluster's state. */
+/** A marker in a restored state directory, kept until the replica has compared its state with the cluster's. */
 export interface RestoreMark {
-  /** Never throws: a mark that stays costs only another comparison. */
+  /** Never throws: a leftover marker only causes another comparison. */
   remove(): void;
 }
 
-/** Keeps a replica from serving by a state that may lack what the cluster refuses. */
+/** Stops a replica from serving while its state may lack the cluster's revocations or access rules. */
 export class StaleStateGate implements Authorizer {
   readonly #authority: () => Authority;
   #mark: RestoreMark | undefined;
@@ -30,7 +30,7 @@ export class StaleStateGate implements Authorizer {
     this.#store = store;
   }
 
-  /** Why even a valid credential may have been ended; `undefined` when none can. */
+  /** Why this replica may be missing revocations, or `undefined` if it is up to date. */
   get whyOutdated(): string | undefined {
     if (this.#mark === undefined) return undefined;
     if (this.#store === undefined || this.#store.shared?.wasRead() === false) return RESTORED;
@@ -43,7 +43,7 @@ export class StaleStateGate implements Authorizer {
     return undefined;
   }
 
-  /** Operators need no Rights, and must be able to repair the store. */
+  /** Returns why access cannot be decided yet. Operators do not wait for Rights, so that they can repair the store. */
   whyUnsure(principal?: Principal): string | undefined {
     const { mode, guards } = this.#authority();
     const shared = this.#store?.shared;

@@ -39,7 +39,7 @@ import {
   signed,
 } from "./signed-authority.ts";
 
-/** More changes than the other replicas can have made while this one was stopped. */
+/** A version increment larger than the number of changes that other replicas can make while this replica is stopped. */
 const OVERTAKE = 1_000_000;
 
 export interface Initialisation {
@@ -63,7 +63,7 @@ function notAlone(stateDir: string, others: readonly Replica[]): MeshError {
   return new MeshError("INVALID_ARGUMENT", message);
 }
 
-/** What commands do with the files of a replica on their own machine. Methods throw MeshError. */
+/** CA operations that CLI commands run directly on a local replica's state directory. Methods throw MeshError. */
 export class LocalAuthority {
   readonly #stateDir: string;
 
@@ -71,7 +71,7 @@ export class LocalAuthority {
     this.#stateDir = stateDir;
   }
 
-  /** `undefined` before `initialise`. */
+  /** Returns the CA state and secrets, or `undefined` before `initialise`. */
   read(): OpenAuthority | undefined {
     const files = readReplicaFiles(this.#stateDir);
     const secrets = files && secretsFor(files.state.authority, files.key);
@@ -96,7 +96,7 @@ export class LocalAuthority {
     return authority;
   }
 
-  /** Access to the state directory is all that it takes, so this is also the way back for operators. */
+  /** Issues an operator identity. It needs only access to the state directory, so locked-out operators can use it. */
   async certifyOperator(name: string, folder: string): Promise<Certified> {
     prepareFolder(folder);
     const key = newKey();
@@ -115,8 +115,8 @@ export class LocalAuthority {
   }
 
   /**
-   * Makes this replica the only one of a cluster that runs its own NATS. It must be stopped.
-   * @returns a token for two more
+   * Makes this replica, which must be stopped, the sole member of a cluster that runs its own NATS.
+   * @returns a join token for two more replicas
    */
   async foundCluster({ address, cluster, isAlone }: NewClusterOptions): Promise<string> {
     const unlock = lockFolder(this.#stateDir);
@@ -128,7 +128,7 @@ export class LocalAuthority {
       if (!isAlone && others.length > 0) throw notAlone(this.#stateDir, others);
       const rest = others.reduce((one, { holder }) => withRevoked(one, holder, nowMs), former);
       const own = former.replicas.find((one) => one.publicKey === publicKey)?.nats;
-      // Under its name, the server finds its data again.
+      // Reusing the name lets the NATS server find its data again.
       const isSame = !isAlone && own !== undefined && former.nats?.hasMoved === false;
       const natsMember = {
         name: isSame ? own.name : newNatsMemberName(),
@@ -156,7 +156,10 @@ export class LocalAuthority {
     }
   }
 
-  /** For a root that has expired, when no client can connect. The replica must be stopped; it shares the change when it starts. */
+  /**
+   * Rotates offline, for an expired root that locks out clients. The replica must be stopped, and shares the change at
+   * startup.
+   */
   async rotate(rotation: Rotation): Promise<string[]> {
     const former = this.#open();
     const unlock = lockFolder(this.#stateDir);

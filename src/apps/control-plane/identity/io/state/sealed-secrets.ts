@@ -1,25 +1,25 @@
 import { keyFrom, sealText, unsealText } from "../../../../../io/identity/sealed-text.ts";
 import type { Authority } from "../../core/authority.ts";
 
-/** What only replicas know. */
+/** The CA secrets, which only replicas know. */
 export interface Secrets {
-  /** Of the active root, as PEM. */
+  /** The private key of the active root, as PEM. */
   readonly rootKey: string;
-  /** Of the former root, when that goes on certifying members for a while. */
+  /** The private key of the previous root, if that root still issues members' certificates. */
   readonly formerKey?: string | undefined;
-  /** For resources in JetStream, which outlive any root. */
+  /** The MAC key for resources in JetStream. It does not rotate, because resources outlive roots. */
   readonly storeKey: string;
-  /** For messages on the bus, by the pin of the root that each came with. */
+  /** The MAC keys for bus messages, by the pin of the root that each key was created with. */
   readonly busKeys: Readonly<Record<string, string>>;
 }
 
-/** The state of the authority with its secrets. */
+/** The CA state with its decrypted secrets. */
 export interface OpenAuthority {
   readonly authority: Authority;
   readonly secrets: Secrets;
 }
 
-/** @param publicKey of the replica that may open it */
+/** Encrypts the secrets. @param publicKey the key of the replica that may decrypt them */
 export function seal(secrets: Secrets, publicKey: string): string {
   return sealText(JSON.stringify(secrets), publicKey);
 }
@@ -29,7 +29,7 @@ export function unseal(sealed: string, key: string): Secrets {
   return JSON.parse(unsealText(sealed, key)) as Secrets;
 }
 
-/** Whether a caller's text is exactly one public key of P-256. */
+/** Whether the text is exactly one canonically encoded P-256 public key. */
 export function isPublicKey(text: string): boolean {
   try {
     const key = keyFrom(text);

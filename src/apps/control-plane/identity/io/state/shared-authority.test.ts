@@ -41,13 +41,13 @@ function storeWith(json: string): AuthorityStore {
   return { read: () => ({ json, etag: "" }), watch: () => () => undefined, write, signResources };
 }
 
-test("a restored replica whose clock is months ahead takes back a member's revocations", () => {
+test("a restored replica recovers revocations from a member's receipt, even with a clock that is months ahead", () => {
   const restored = replicaWith(FIRST, MONTHS_MS);
   restored.recall(receiptOf({ authority: LOST, secrets }));
   expect(restored.current.authority.revoked).toEqual(LOST.revoked);
 });
 
-test("a receipt has what the replica took back from a member, before the store has that", () => {
+test("a replica's receipt includes revocations recovered from a member before they are stored", () => {
   const restored = replicaWith(FIRST);
   expect(refusalsIn(restored.receipt, LOST)?.revoked).toEqual([]);
   restored.recall(receiptOf({ authority: LOST, secrets }));
@@ -57,7 +57,7 @@ test("a receipt has what the replica took back from a member, before the store h
 test.each([
   ["a later state in a store that it does not trust", 2, true],
   ["a state with a lower version, which it is going to overwrite", 0, false],
-])("a replica refuses what is revoked in %s", (_, version, isUntrusted) => {
+])("a replica applies the revocations in %s", (_, version, isUntrusted) => {
   const json = JSON.stringify(signed({ ...LOST, version }, secrets).stored);
   const replica = replicaWith(FIRST);
   replica.follow({
@@ -71,7 +71,7 @@ test.each([
   ["root", LOST.revoked],
   ["compromised", []],
 ])(
-  "after the rotation `%s`, a state of the former root adds its revocations unless that was withdrawn",
+  "after the rotation `%s`, revocations signed by the previous root are merged unless that root was withdrawn",
   async (step, revoked) => {
     const rotation = { step, own: undefined, leafLifeMs: undefined };
     const next = await afterRotation(FIRST, rotation, {
@@ -86,7 +86,7 @@ test.each([
 );
 
 test.each([MONTHS_MS, -MONTHS_MS])(
-  "after a rotation by a clock that is %d ms off, both roots are valid by the right time",
+  "after a rotation with a clock that is %d ms off, both roots are valid at the true time",
   async (offsetMs) => {
     const rotation = { step: "root", own: undefined, leafLifeMs: undefined };
     const rotating = { sign, nowMs: nowMs + offsetMs, nextKey: async () => "" };
@@ -98,7 +98,7 @@ test.each([MONTHS_MS, -MONTHS_MS])(
   },
 );
 
-test("changes that wait behind a failing write get its error without a second wait", async () => {
+test("CA changes queued behind a failing write fail with its error, without another write", async () => {
   const replica = replicaWith(FIRST);
   const failure = new MeshError("STORAGE_FAILED", "no quorum");
   const write = vi.fn<AuthorityStore["write"]>().mockRejectedValueOnce(failure);
@@ -110,7 +110,7 @@ test("changes that wait behind a failing write get its error without a second wa
   expect((await revoke()).authority.revoked).toEqual(LOST.revoked);
 });
 
-test("a revocation that arrives while the disk is full is saved afterwards", async () => {
+test("a revocation that arrives while the disk is full is saved on retry", async () => {
   const clock = new FakeClock();
   const save = vi.fn().mockRejectedValueOnce(new Error("full")).mockResolvedValue(undefined);
   const files = { key, state: signed(FIRST.authority, secrets) };

@@ -20,13 +20,13 @@ import {
   verified,
 } from "./signed-authority.ts";
 
-/** All replicas write one resource when a fleet starts. */
+/** The attempt limit for write conflicts. When a fleet starts, all replicas write the same resource. */
 const MAX_ATTEMPTS = 30;
 
-/** A disk that hangs must not hold up a revocation. */
+/** How long a change waits for the local save, so that a hung disk cannot block a revocation. */
 const SAVE_PATIENCE_MS = 2_000;
 
-/** May be called again with a newer state; what it throws fails this change alone. */
+/** Computes a new CA state. May be retried with a newer state; an exception fails only this change. */
 export type Change = (open: OpenAuthority) => OpenAuthority | Promise<OpenAuthority>;
 
 type Waiting = PromiseWithResolvers<OpenAuthority> & { readonly change: Change };
@@ -41,9 +41,9 @@ export interface SharedAuthorityOptions {
 }
 
 /**
- * The authority as this replica knows it. It starts from the replica's own file, so that it needs no NATS, and
- * takes from the resource store only what its root, or a successor of it, has signed. What an earlier state or a
- * member's receipt refuses stays refused, also before the store has it.
+ * This replica's view of the CA state. It starts from a local file, so it needs no NATS, and accepts only stored states
+ * signed by its root or a successor. Revocations learned from an earlier state or from a member's receipt take effect
+ * even before they are stored.
  */
 export class SharedAuthority {
   readonly #options: SharedAuthorityOptions;
@@ -51,21 +51,21 @@ export class SharedAuthority {
   readonly #file: RetriedSave;
   readonly #time = new RunningTime();
   #keys: { readonly own: string; readonly next: string | undefined };
-  /** Set from the time that this process makes a key until the state is sealed for it. */
+  /** The pending replacement key, from its generation until a state is encrypted for it. */
   #nextKey: Promise<string> | undefined;
   #state: SignedAuthority;
-  /** `#state` with all that is known to be refused. */
+  /** `#state` plus all other known revocations. */
   #open: OpenAuthority;
   #store: AuthorityStore | undefined;
   #queue: Waiting[] = [];
-  /** The highest version of trust that members are known to have. */
+  /** The highest trust version that any member is known to have. */
   #knownTrust = 0;
   #receipt: { readonly of: OpenAuthority; readonly text: string } | undefined;
   #saved: Promise<void> = Promise.resolve();
   #isWriting = false;
   #isRemoved = false;
   #reportedRevocation = "";
-  /** The store's content is this replica's state, an earlier or forged one, or that of another `weir init`. */
+  /** How the stored state compares: identical, `stale` (older or forged), or `foreign` (from another `weir init`). */
   #stored: "same" | "stale" | "foreign" = "stale";
 
   constructor(options: SharedAuthorityOptions) {
@@ -96,36 +96,36 @@ export class SharedAuthority {
     return this.#state;
   }
 
-  /** Whether the store should be written although nothing changed. */
+  /** Whether the store lags behind this replica's state, and should be written even without a change. */
   get isUnshared(): boolean {
     return this.#stored === "stale" || this.#knowsMore;
   }
 
-  /** A time that has surely come. */
+  /** A lower bound on the current time; see `RunningTime`. */
   get passedMs(): number {
     const { clock } = this.#options;
     return this.#time.passedMs(this.#state.authority, clock.nowMs(), clock.wallMs());
   }
 
-  /** For members to keep; `""` at a replica that was revoked. */
+  /** The signed revocation list for members to keep, or `""` if this replica is revoked. */
   get receipt(): string {
     if (this.#isRemoved) return "";
-    // With what the store does not have yet: it replaces the receipt of a member that knew of that.
+    // Include unstored revocations, because this receipt replaces that of the member that reported them.
     if (this.#receipt?.of !== this.#open)
       this.#receipt = { of: this.#open, text: receiptOf(this.#open) };
     return this.#receipt.text;
   }
 
-  /** Takes back what a member has kept. */
+  /** Merges the revocations from a member's receipt, to recover any that a restore lost. */
   recall(receipt: string): void {
     const { authority } = this.#open;
     const refusals = receipt === this.receipt ? undefined : refusalsIn(receipt, authority);
     if (refusals?.id === authority.id) this.#add(refusals);
   }
 
-  /** A new key for this replica, which is its own once a state is sealed for it. @returns its public key */
+  /** Generates a replacement key, which takes effect once a state is encrypted for it. @returns the public key */
   async nextKey(): Promise<string> {
-    // A write whose outcome is unknown may have used the one before.
+    // Reuse the pending key: a write with an unknown outcome may have used it.
     this.#nextKey ??= this.#options.newKey().catch((error: unknown) => {
       this.#nextKey = undefined;
       throw error;
@@ -135,12 +135,12 @@ export class SharedAuthority {
     return publicKeyOf(next);
   }
 
-  /** Why this replica may neither issue nor change anything; `""` when it may. */
+  /** Why this replica may not issue certificates or change the state, or `""` if it may. */
   get problem(): string {
     return this.whyRevoked || (this.#stored === "foreign" ? FOREIGN : "");
   }
 
-  /** Why this replica is out for good; `""` while it is not. */
+  /** Why this replica is permanently revoked, or `""` if it is not. */
   get whyRevoked(): string {
     return this.#isRemoved ? REMOVED : this.#reportedRevocation;
   }
@@ -169,7 +169,7 @@ export class SharedAuthority {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** @returns stops following */
+  /** Follows the CA state in the store. @returns a function that stops following */
   follow(store: AuthorityStore): () => void {
     this.#store = store;
     this.#read();
@@ -186,7 +186,7 @@ export class SharedAuthority {
     await this.#store?.signResources();
   }
 
-  /** Changes that arrive during a write share the next one. @throws MeshError */
+  /** Applies and stores a change. Changes that arrive during a write are batched into the next write. @throws MeshError */
   update(change: Change): Promise<OpenAuthority> {
     const waiting = { ...Promise.withResolvers<OpenAuthority>(), change };
     this.#queue.push(waiting);
@@ -237,7 +237,7 @@ export class SharedAuthority {
     }
   }
 
-  /** @param storeFailure of the write that this batch waited for. The callers would time out during a second wait. */
+  /** @param storeFailure the previous write's error, rethrown because callers would time out during another attempt */
   async #write(
     batch: readonly Waiting[],
     storeFailure?: MeshError,
@@ -264,7 +264,7 @@ export class SharedAuthority {
       await store.signResources();
     await store.write(state.stored, etag);
     this.#take(state);
-    // Commands on this machine read the file next.
+    // Wait for the local file, because CLI commands on this machine may read it next.
     await this.#saved;
     return failures;
   }
@@ -276,7 +276,7 @@ export class SharedAuthority {
     return signed(numbered(next, former.authority, wallMs, this.#knownTrust), secrets);
   }
 
-  /** @returns the etag of what was read */
+  /** Reads and merges the stored state. @returns its etag */
   #read(): string {
     const { json = "", etag = "" } = this.#store?.read() ?? {};
     const { authority } = this.#state;
@@ -291,7 +291,10 @@ export class SharedAuthority {
     return etag;
   }
 
-  /** The state signs itself, so it counts although the resources beside it do not, as for a replica with a backup of another stream. */
+  /**
+   * Merges the CA state from an untrusted store, such as after restoring another stream's backup. The state has its own
+   * signature.
+   */
   #readUntrusted(json: string): void {
     const state = verified(json, activeRoot(this.#state.authority).pin);
     if (state === undefined) this.#readFormerRoot(json);
@@ -299,7 +302,7 @@ export class SharedAuthority {
     this.#read();
   }
 
-  /** A replica that was restored to before a rotation signs with the former root, which counts as it does for receipts. */
+  /** Merges revocations from a state signed by an earlier root, as written by a replica restored to before a rotation. */
   #readFormerRoot(json: string): void {
     const { pin } = this.#state.authority.roots.find(({ state }) => state !== "dead") ?? {};
     const state = pin === undefined ? undefined : verified(json, pin);
@@ -318,7 +321,7 @@ export class SharedAuthority {
   #take(state: SignedAuthority): void {
     const former = this.#state.authority;
     if (!isLater(state.authority, former)) {
-      // It may be of the other side of a restore, and is about to be overwritten.
+      // Keep this older state's revocations: it may have diverged in a restore, and is about to be overwritten.
       this.#add(refusalsOf(state.authority));
       return;
     }
@@ -334,7 +337,7 @@ export class SharedAuthority {
       secrets: secrets ?? { ...this.#open.secrets, rootKey: "", busKeys: {} },
     };
     const saving = this.#file.save();
-    // Listeners end the calls of holders that are shut out, so they wait as long as the change's own response does.
+    // Listeners cancel the calls of revoked holders, so delay them until the change's own response is ready.
     if (this.#isWriting) this.#saved = this.#atMostPatience(saving).then(() => this.#notify());
     else this.#notify();
   }
@@ -359,7 +362,7 @@ export class SharedAuthority {
   }
 }
 
-/** A later root wins whatever its version, since a stopped replica may have made it. */
+/** Compares states. A newer root wins regardless of version, because it may come from an offline rotation. */
 function isLater(one: Authority, other: Authority): boolean {
   const byHistory = compareHistories(lineageOf(one), lineageOf(other));
   if (byHistory !== 0) return byHistory > 0;
