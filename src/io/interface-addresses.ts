@@ -5,7 +5,7 @@ export function interfaceAddresses(): NetworkInterfaceInfo[] {
   try {
     return Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
   } catch {
-    // Sandboxes may forbid the list of interfaces.
+    // Sandboxes may forbid listing the interfaces.
     return [];
   }
 }

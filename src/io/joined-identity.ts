@@ -10,19 +10,19 @@ import { systemClock as clock } from "./system-clock.ts";
 
 export interface IdentitySettings extends JoinSettings {
   readonly identity?: string | undefined;
-  /** `""` for none. */
+  /** The state directory; `""` for none. */
   readonly stateDir: string;
   readonly controlPlane: readonly string[];
   readonly isControlPlaneDefault?: boolean;
 }
 
 export interface JoinedIdentity extends OpenIdentity {
-  /** In place of the setting. */
+  /** The control plane addresses to use instead of the `controlPlane` setting. */
   readonly controlPlane: string[];
 }
 
 /**
- * The identity of an agent or of the library. Programs without one load none of its code.
+ * Opens the identity of an agent or the library. The identity code is only loaded if there is an identity.
  * @param patienceMs how long a join waits for a control plane
  * @returns `undefined` for a program that has not joined. @throws MeshError
  */

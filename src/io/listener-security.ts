@@ -11,13 +11,13 @@ export interface ListenerSecuritySettings {
     readonly clientCa?: string | undefined;
   };
   readonly tokenFile?: string | undefined;
-  /** From the environment. */
+  /** A token given in an environment variable. */
   readonly token?: string | undefined;
 }
 
 /** Certificates and tokens of a program's ports. */
 export interface OpenListenerSecurity extends ListenerSecurity {
-  /** Reads all files now. @throws MeshError when one cannot be used; the last good content stays in use. */
+  /** Reloads all files. @throws MeshError if a file is invalid; its last valid content stays in use. */
   reload(): void;
   stop(): void;
 }

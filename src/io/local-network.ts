@@ -10,7 +10,7 @@ import { systemNameResolver } from "./host-lookup.ts";
 import { interfaceAddresses } from "./interface-addresses.ts";
 import { listeningAddresses } from "./listening-addresses.ts";
 
-/** Asks the operating system. */
+/** The LocalNetwork that queries the operating system. */
 export const systemNetwork: LocalNetwork = {
   machine: machineId(),
   has: hasAddress,
@@ -39,7 +39,10 @@ function hasAddress(ip: string): boolean {
   return interfaceAddresses().some(({ address }) => address === ip);
 }
 
-/** On Linux, a loopback interface belongs to one network namespace of one running kernel. Host names are neither unique nor constant. */
+/**
+ * Identifies this loopback interface by Linux's boot id and network namespace. Host names are neither unique nor
+ * constant.
+ */
 function machineId(): string {
   try {
     const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
@@ -50,7 +53,7 @@ function machineId(): string {
   }
 }
 
-/** Connecting a UDP socket only looks up the route, so this works while the destination is down. */
+/** Returns the local source address for a destination. A UDP connect sends nothing, so the destination may be down. */
 async function sourceOf(ip: string, port: number): Promise<string> {
   const socket = createSocket(isIPv6(ip) ? "udp6" : "udp4");
   try {

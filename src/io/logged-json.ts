@@ -1,11 +1,11 @@
-/** Fields that no log shows, at any depth; the same as for JSON lines. */
+/** Fields that are removed from logs at any depth. The JSON log format uses the same list. */
 const SECRETS: ReadonlySet<string> = new Set(["token", "authorization"]);
 
 export function isSecret(key: string): boolean {
   return SECRETS.has(key);
 }
 
-/** One line for a value of a log's field, without secrets; `""` for `undefined`. */
+/** Formats a log field's value as one line of JSON, without secrets; `""` for `undefined`. */
 export function loggedJson(value: unknown): string {
   const shown = (key: string, inner: unknown): unknown => {
     if (isSecret(key)) return undefined;

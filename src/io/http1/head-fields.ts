@@ -96,7 +96,7 @@ export class HeadFields {
     return (spaces === 0 || isOneSpace) && this.valueEnd + 2 === this.lineEnd;
   }
 
-  /** @param name in lower case */
+  /** Whether the current field has this name. @param name in lower case */
   is(name: string): boolean {
     if (this.nameEnd - this.lineStart !== name.length) return false;
     for (let at = 0; at < name.length; at++) {
@@ -106,7 +106,7 @@ export class HeadFields {
     return true;
   }
 
-  /** In the client's spelling. */
+  /** The current field's name, in its original letter case. */
   get name(): string {
     return this.#text.slice(this.lineStart, this.nameEnd);
   }

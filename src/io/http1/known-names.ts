@@ -24,7 +24,7 @@ const NAMES = [
   "x-weir-caller",
   "x-weir-reason",
   "x-weir-refused-by",
-  // CGI, WSGI and their kin cannot tell these from the caller's header.
+  // CGI, WSGI and similar interfaces treat these spellings as `x-weir-caller`.
   "x-weir_caller",
   "x_weir-caller",
   "x_weir_caller",

@@ -3,7 +3,7 @@ import { type HeaderList, headerLines, withDefaults } from "../../core/routing/m
 import type { ReasonFlag } from "../../ports/exchange.ts";
 import { STATUS_CODES } from "../node-http.ts";
 
-/** Limits messages, because parts of them come from the client. */
+/** Limits the length of error messages, because they may quote client input. */
 const MAX_MESSAGE_LENGTH = 1_000;
 
 /** An error response from the agent itself: a message for people, a flag for programs. */
@@ -13,10 +13,10 @@ export interface Refusal {
   readonly message: string;
   /** Additional header lines, each with CRLF. */
   readonly moreFields?: string;
-  /** As in `OwnResponse`. */
+  /** Additional headers, as in `OwnResponse`. */
   readonly headers?: HeaderList;
   readonly body?: Uint8Array;
-  /** Replaces `message`. */
+  /** A custom error page to send instead of `message`. */
   readonly page?: ErrorPage | undefined;
 }
 
@@ -41,7 +41,7 @@ function dateHeader(): HeaderList {
   return date.header;
 }
 
-/** The headers and the body of a response of the agent itself, in any version of HTTP. */
+/** Returns the headers and body of a response that the agent generates itself, for any HTTP version. */
 export function contentOf({ status, reason, message, headers = [], body, page }: Refusal) {
   if (body !== undefined) {
     const hasNone = status === 204 || status === 304;
@@ -60,8 +60,9 @@ export function contentOf({ status, reason, message, headers = [], body, page }:
 }
 
 /**
- * @param connectionLines headers about the connection, with the empty line that ends the head.
- * @param isHead a HEAD request gets no body.
+ * Encodes a refusal as an HTTP/1.1 response.
+ * @param connectionLines the connection headers, with the empty line that ends the head.
+ * @param isHead true for a HEAD request, which gets no body.
  */
 export function refusalBytes(refusal: Refusal, connectionLines: string, isHead: boolean): Buffer {
   const { status, moreFields = "" } = refusal;

@@ -9,7 +9,7 @@ const TARGET = {
   key: "",
 } as const;
 
-/** @returns the endpoint's head for a request with these lines. */
+/** @returns the head that the proxy forwards to the endpoint for a request with these lines. */
 function passedOn(lines: readonly string[], strippedPrefix = ""): string[] {
   const head = RequestHead.read(`${lines.join("\r\n")}\r\n\r\n`);
   if (!(head instanceof RequestHead)) throw new Error(head.message);
@@ -73,7 +73,7 @@ test.each([
   expect(all.includes("connection: upgrade")).toBe(arrives !== "");
 });
 
-test("the headers of earlier proxies are extended", () => {
+test("X-Forwarded-* headers from earlier proxies are kept and extended", () => {
   const lines = [
     "X-Forwarded-For: 10.1.1.1",
     "X-Forwarded-For: 10.1.1.2",
@@ -98,7 +98,7 @@ test("a request without a host gets the endpoint's address as Host", () => {
   expect(passedOn(["GET /x HTTP/1.0"])[1]).toBe("host: 10.0.0.1:8080");
 });
 
-test("the agent's traceparent takes the place of the client's, and nothing else changes", () => {
+test("withTraceparent replaces or adds the traceparent header, and changes nothing else", () => {
   const lines = "X-Copy: traceparent: 1\r\nTraceParent: old\r\ntracestate: a=b\r\n";
   const text = `GET /x HTTP/1.1\r\n${lines}\r\n`;
   const wanted = text.replace("TraceParent: old", "traceparent: new");
@@ -108,7 +108,7 @@ test("the agent's traceparent takes the place of the client's, and nothing else 
   );
 });
 
-test("the previous head never changes where the next one ends", () => {
+test("headAt returns the same head with or without the previous head as a hint", () => {
   const bytes = Buffer.from("aaa\r\n\r\nb\r\nc\r\n\r\n\r\n\r\nincomplete\r\n");
   for (let start = 0; start < bytes.length; start++) {
     for (let length = 0; length < bytes.length; length++)

@@ -24,7 +24,7 @@ export const MAX_HEAD_BYTES = 32 * 1024;
 
 export const HEAD_END = "\r\n\r\n";
 
-/** Found faster than the text, which Node would encode for each search. */
+/** Searching for a Buffer is faster than for a string, which Node would encode for each search. */
 const HEAD_END_BYTES = Buffer.from(HEAD_END);
 
 /** Length of a message without Content-Length. */
@@ -48,7 +48,7 @@ export function behindEmptyLines(bytes: Uint8Array, from: number): number {
 }
 
 /**
- * @param previous an earlier result for the same peer. Consecutive heads often have the same length, which saves searching the bytes.
+ * @param previous the peer's previous head. Consecutive heads often have equal length, which avoids a search.
  * @returns the head that starts at `start`; `undefined` while it is incomplete.
  */
 export function headAt(
@@ -87,7 +87,7 @@ function followsEmptyLine(bytes: Buffer, at: number): boolean {
 export class RequestHead {
   readonly method: string;
   readonly target: string;
-  /** HTTP/1.0: no chunked bodies, and the connection closes after the response unless the client keeps it. */
+  /** True for HTTP/1.0: no chunked bodies, and the connection closes unless the client asks for keep-alive. */
   readonly isOld: boolean;
   /** The original text, to look up other fields. */
   readonly text: string;
@@ -101,9 +101,9 @@ export class RequestHead {
   /** The protocol that the client wants to upgrade to; `""` for none, and for ignored ones. */
   upgrade = "";
   acceptsTrailers = false;
-  /** The form in which the client wants to know the endpoint's load; `""` if it does not. */
+  /** The format in which the client requests a load report; `""` if it requests none. */
   reportFormat = "";
-  /** Joined by commas if there are several, which makes it invalid. */
+  /** The traceparent header. Repeated headers are joined by commas, which makes the value invalid. */
   traceparent = "";
   forwardedFor = "";
   forwardedHost = "";
@@ -111,16 +111,16 @@ export class RequestHead {
   forwardedPrefix = "";
   proxyAuthorization = "";
   options: ConnectionOptions = connectionOptions("");
-  /** Cached result of `admit`, because heads are reused for identical requests. */
+  /** The cached result of the admission check, because heads are reused for identical requests. */
   admitted: RequestTarget | Refusal | undefined;
-  /** The latest head for an endpoint, and its route. */
+  /** Caches the head that was last forwarded to an endpoint, with its route. */
   passedOn: (RoutedPath & { readonly text: string; readonly format: string }) | undefined;
-  /** Complete lines for the endpoint. */
+  /** The header lines to forward to the endpoint, each with CRLF. */
   lines = "";
   #fault: HeadFault | undefined;
   #hosts = 0;
   #connection = "";
-  /** Normalised lines about the body's length, which replace ones that recipients could interpret differently. */
+  /** Normalised Content-Length and Transfer-Encoding lines, which replace ambiguous spellings. */
   #respelled = "";
 
   private constructor(text: string, method: string, target: string, isOld: boolean) {
@@ -169,7 +169,7 @@ export class RequestHead {
     return this.isOld ? this.options.isKeepAlive : !this.options.isClose;
   }
 
-  /** Finds the end of one body that follows this head. */
+  /** Returns a new BodyFraming that finds the end of this request's body. */
   bodyFraming(): BodyFraming {
     if (this.isChunked) return new BodyFraming("chunked", 0, true);
     return this.hasBody ? new BodyFraming("length", this.contentLength) : NO_BODY;
@@ -201,7 +201,7 @@ export class RequestHead {
       case "host":
         this.host = reader.value;
         this.#hosts += 1;
-        // If the target is a URL, it names the host.
+        // With an absolute-form target, the URL's host overrides the Host header.
         this.passesHost =
           this.host !== "" &&
           reader.isPlain &&
@@ -300,7 +300,7 @@ export class RequestHead {
     if (fields.has("x-forwarded-prefix")) this.forwardedPrefix = "";
   }
 
-  /** The protocols that may be upgraded to. None for requests with a body, which could overlap with the upgrade. */
+  /** Returns the upgrade protocols to forward; none for a request with a body, which could overlap the upgrade. */
   #relayedUpgrade(): string {
     if (!this.options.isUpgrade || this.hasBody || this.isOld) return "";
     const protocols = this.upgrade.split(",").map((protocol) => protocol.trim());

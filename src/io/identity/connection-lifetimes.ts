@@ -4,10 +4,10 @@ import type { VerifiedPeer } from "./verified-peer.ts";
 
 const SWEEP_MS = 1_000;
 
-/** A connection is replaced this long before a certificate of it expires; after three quarters of a shorter time. */
+/** How long before its certificate expires a connection is replaced; at most a quarter of the remaining time. */
 const EXPIRY_MARGIN_MS = 60_000;
 
-/** How long the requests on a connection may take once its peer is refused. Longer than an access gate allows them. */
+/** The grace period for in-flight requests once a peer is distrusted. Longer than the access gate's grace period. */
 const CUT_AFTER_MS = 7_000;
 
 /** A connection with mutual TLS. */
@@ -15,9 +15,9 @@ export interface MeshConnection {
   readonly socket: TLSSocket;
   /** The certificate that this side presented last, at the handshake or in a renewal. */
   own: Svid;
-  /** The certificate that the peer presented last; `undefined` for a peer that was refused from the start. */
+  /** The certificate that the peer presented last; `undefined` if the peer was rejected at the handshake. */
   peer: VerifiedPeer | undefined;
-  /** Has new requests use another connection. Called at most once. */
+  /** Moves new requests to another connection. Called at most once. */
   replace(): void;
 }
 
@@ -27,7 +27,7 @@ interface Lifetime {
   cutAtMs: number;
 }
 
-/** Closes connections whose peer no longer has a valid certificate: TLS itself checks them only at the handshake. */
+/** Closes connections whose peer's certificate has become invalid. TLS only checks it at the handshake. */
 export class ConnectionLifetimes {
   readonly #identity: MeshIdentity;
   readonly #open = new Map<MeshConnection, Lifetime>();
@@ -35,7 +35,7 @@ export class ConnectionLifetimes {
 
   readonly #onLasting: ((lasting: readonly MeshConnection[]) => void) | undefined;
 
-  /** @param onLasting regularly receives the connections that have stayed open after `replace` */
+  /** @param onLasting called periodically with the connections that are still open after `replace` */
   constructor(identity: MeshIdentity, onLasting?: (lasting: readonly MeshConnection[]) => void) {
     this.#identity = identity;
     this.#onLasting = onLasting;
@@ -78,7 +78,7 @@ export class ConnectionLifetimes {
       if (lifetime.isReplaced) lasting.push(connection);
       const { socket, own, peer } = connection;
       const why = peer === undefined ? "it is not trusted" : peer.whyDistrusted(trust, nowMs);
-      // A renewal replaces connections at once, because the root of the former certificate may be removed next.
+      // Replace connections as soon as our certificate is renewed, because its old root may be removed next.
       const isDue = why !== undefined || nowMs >= lifetime.replaceAtMs || !svids.includes(own);
       if (isDue && !lifetime.isReplaced) {
         lifetime.isReplaced = true;
@@ -86,7 +86,7 @@ export class ConnectionLifetimes {
       }
       lifetime.cutAtMs =
         why === undefined ? Infinity : Math.min(lifetime.cutAtMs, nowMs + CUT_AFTER_MS);
-      // A program that took an upgraded socket over may not listen for errors.
+      // Code that took over an upgraded socket may have no error listener.
       if (nowMs >= lifetime.cutAtMs) socket.on("error", () => undefined).destroy(new Error(why));
     }
     this.#onLasting?.(lasting);

@@ -17,11 +17,11 @@ interface Renewal {
   readonly redial: Redial;
   triedAtMs: number;
   failures: number;
-  /** An older agent takes a renewal for a client, and connects to its application, so it is asked only once. */
+  /** Set for an older agent, which would forward a renewal to its application and is therefore not retried. */
   isUnsupported?: boolean;
 }
 
-/** Renews the connections that this process has opened, with one handshake for all connections to a port. */
+/** Renews the certificates of this process's outgoing connections, with one handshake per remote port. */
 export class ConnectionRenewer {
   readonly #identity: MeshIdentity;
   readonly #renewals = new WeakMap<MeshConnection, Renewal>();
@@ -50,7 +50,7 @@ export class ConnectionRenewer {
     for (const [port, renewals] of byPort) {
       if (this.#pending.has(port)) continue;
       this.#pending.add(port);
-      // A failed renewal is retried, and the connection ends with its certificate if none succeeds.
+      // A failed renewal is retried. If no retry succeeds, the connection closes when its certificate expires.
       void renew(renewals.slice(0, MAX_BINDINGS), nowMs)
         .catch(() => undefined)
         .then(() => this.#pending.delete(port));

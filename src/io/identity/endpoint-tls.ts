@@ -19,15 +19,15 @@ import { ConnectionRenewer } from "./connection-renewer.ts";
 import { RENEWAL_PROTOCOL } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
-/** One connection to open. */
+/** The parameters of an outgoing TLS connection. */
 export interface TlsDial {
   readonly tls: EndpointTls;
   readonly address: AttemptTarget["address"];
-  /** For ALPN. */
+  /** The protocols to offer by ALPN. */
   readonly protocols: readonly string[];
   /** Where to connect, or a socket that is connected. */
   readonly options: ConnectionOptions & { readonly onread?: OnReadOpts };
-  /** Called when new requests should use another connection, because a certificate ends. */
+  /** Called when new requests should move to another connection, because a certificate is about to become invalid. */
   readonly replace: () => void;
 }
 
@@ -36,13 +36,13 @@ export class TlsDialer {
   readonly #identity: MeshIdentity | undefined;
   readonly #lifetimes: ConnectionLifetimes | undefined;
   readonly #renewer: ConnectionRenewer | undefined;
-  /** A shared context saves a quarter of a handshake. */
+  /** The cached TLS context for mesh connections. Reusing it saves a quarter of a handshake's cost. */
   #mesh:
     | { readonly own: Svid; readonly roots: string; readonly context: SecureContext }
     | undefined;
   readonly #backends = new WeakMap<EndpointTls, SecureContext>();
 
-  /** @param identity without it only endpoints outside the mesh can be dialled */
+  /** @param identity required to dial endpoints inside the mesh */
   constructor(identity?: MeshIdentity) {
     this.#identity = identity;
     this.#lifetimes =

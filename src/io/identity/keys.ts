@@ -9,28 +9,28 @@ import {
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** A private key of P-256, as PEM of PKCS #8. */
+/** Generates a P-256 private key, as PKCS #8 PEM. */
 export function newKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return String(privateKey.export({ type: "pkcs8", format: "pem" }));
 }
 
-/** @param pem a private key or a certificate. @returns SPKI, as base64 of DER */
+/** @param pem a private key or a certificate. @returns its public key, as base64-encoded SPKI DER */
 export function publicKeyOf(pem: string): string {
   return createPublicKey(pem).export({ type: "spki", format: "der" }).toString("base64");
 }
 
-/** SHA-256, in 43 characters that URLs and shells leave alone. */
+/** Returns the SHA-256 of a text as 43 base64url characters, which are safe in URLs and shells. */
 export function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("base64url");
 }
 
-/** @param purpose keeps a signature from being used for anything else */
+/** @param purpose is signed with the text, so that the signature cannot be reused for another purpose */
 export function signText(key: string, purpose: string, text: string): string {
   return sign("sha256", Buffer.from(`weir ${purpose}\n${text}`), key).toString("base64");
 }
 
-/** @param signer its certificate */
+/** @param signer the signer's certificate */
 export function isSignedBy(
   signer: string,
   purpose: string,
@@ -45,7 +45,7 @@ export function isSignedBy(
   }
 }
 
-/** @throws Error when one of them is damaged */
+/** Parses all certificates in a PEM text. @throws Error if a certificate is malformed */
 export function certificatesIn(pem: string): X509Certificate[] {
   return (pem.match(CERTIFICATE) ?? []).map((one) => new X509Certificate(one));
 }

@@ -12,10 +12,10 @@ import { identityIn } from "./peer-identity.ts";
 import { answerRenewal, bindingOf, isRenewal } from "./renewal-protocol.ts";
 import { VerifiedPeer } from "./verified-peer.ts";
 
-/** Limits the handshakes of a caller that never gets an identity. */
+/** The delay before a rejected anonymous caller must reconnect, which limits the rate of its handshakes. */
 const RECONNECT_AFTER_MS = 1_000;
 
-/** The server's side of mutual TLS for one service: its certificate, and the callers of its connections. */
+/** The server side of mutual TLS for one service: provides its certificate and identifies its callers. */
 export class MeshPort {
   readonly certificates: ServerCertificates;
   readonly #identity: MeshIdentity;
@@ -24,7 +24,7 @@ export class MeshPort {
   #own: Svid;
 
   /**
-   * @param service left out for a port of the program itself, which shows its first identity
+   * @param service omitted for the program's own ports, which present its first identity
    * @throws MeshError PERMISSION_DENIED when the program did not join for that service
    */
   constructor(identity: MeshIdentity, service?: ServiceKey) {
@@ -44,8 +44,8 @@ export class MeshPort {
   }
 
   /**
-   * Call it once for each connection, after its handshake.
-   * @param replace has the caller use another connection for new requests
+   * Identifies the caller of a connection. Call it once per connection, after the handshake.
+   * @param replace makes the caller use another connection for new requests
    */
   accepted(socket: Socket | TLSSocket, replace: () => void): Caller {
     if (!("encrypted" in socket)) return new AnonymousCaller(replace);
@@ -69,7 +69,7 @@ export class MeshPort {
     return { id: "", distrust: `${whose} is not valid in this mesh (${fault}); ${remedy}` };
   }
 
-  /** Handles a connection that only renews others. Call it before `accepted`. @returns `false` for any other connection */
+  /** Handles a renewal connection. Call it before `identifyCaller`. @returns `false` for any other connection */
   takesRenewal(socket: Socket): boolean {
     if (!isRenewal(socket)) return false;
     socket.disableRenegotiation();
@@ -100,8 +100,8 @@ export class MeshPort {
 }
 
 /**
- * gRPC's clients keep a connection when they get a certificate or are told to use TLS, and Go's show no certificate whose
- * root the server does not name. Only a new connection ends their refusals.
+ * A caller without a certificate, which must reconnect after a rejection. gRPC clients keep their connection after they
+ * get a certificate or enable TLS, and Go clients only present a certificate whose root the server names.
  */
 class AnonymousCaller implements Caller {
   readonly id = "";
@@ -120,7 +120,7 @@ class AnonymousCaller implements Caller {
 
 class VerifiedCaller implements Caller {
   readonly id: string;
-  /** A renewal replaces its `peer`. */
+  /** The connection's `peer` changes when its certificate is renewed. */
   readonly #connection: { readonly peer: VerifiedPeer };
   readonly #identity: MeshIdentity;
 

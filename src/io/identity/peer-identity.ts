@@ -3,21 +3,21 @@ import { parseSpiffeId } from "../../core/identity/spiffe-id.ts";
 import { isRevoked, type Trust } from "../../core/identity/trust.ts";
 import type { ServiceKey } from "../../core/model/names.ts";
 
-/** What a certificate of the mesh says about its owner. */
+/** The identity in a mesh certificate. */
 export interface PeerIdentity {
   /** The SPIFFE ID. */
   readonly id: string;
-  /** Names the join that the certificate stems from; renewals keep it. It is the subject's CN. */
+  /** The id of the member to which the certificate was issued (the subject's CN). Renewals keep it. */
   readonly holder: string;
   /** All services that the holder joined for, as the subject's OUs. */
   readonly services: readonly ServiceKey[];
   readonly expiresAtMs: number;
 }
 
-/** Reads a leaf without verifying it. @returns `undefined` unless its one URI is a SPIFFE ID of a mesh */
+/** Reads a leaf certificate without verifying it. @returns `undefined` unless its only URI is a mesh SPIFFE ID */
 export function identityIn(leaf: X509Certificate): PeerIdentity | undefined {
   const alternatives = leaf.subjectAltName ?? "";
-  // Node quotes names that contain the separator; only a forged certificate has one.
+  // Node quotes names that contain the separator. Only a forged certificate has such a name.
   const names = alternatives.includes('"') ? [] : alternatives.split(", ");
   const uris = names.filter((name) => name.startsWith("URI:"));
   const id = uris.length === 1 ? (uris[0] ?? "").slice("URI:".length) : "";
@@ -34,8 +34,8 @@ export function identityIn(leaf: X509Certificate): PeerIdentity | undefined {
 }
 
 /**
- * Judges a peer whose chain was verified, at the handshake and again whenever trust changes or time passes.
- * @returns why it is refused, with the remedy; `undefined` when it is accepted
+ * Checks the trust domain, revocation and expiry of a verified peer, at the handshake and repeatedly later.
+ * @returns the reason for rejecting the peer, with the remedy; `undefined` if the peer is trusted
  */
 export function whyDistrusted(peer: PeerIdentity, trust: Trust, nowMs: number): string | undefined {
   if (parseSpiffeId(peer.id)?.trustDomain !== trust.trustDomain)

@@ -1,14 +1,15 @@
 /**
- * Lets an open connection outlast the certificates of its handshake. TLS 1.3 has no renegotiation, so the caller makes a second
- * handshake, in which both sides show their current certificates. The caller then sends one line with the bindings of its open
- * connections, and the instance's agent answers with those that it holds. See docs/internals/adr/0018-connection-renewal.md.
+ * Lets an open connection outlive the certificates of its handshake. TLS 1.3 has no renegotiation, so the caller opens
+ * a second connection, in which both sides present their current certificates. The caller sends one line with the
+ * channel bindings of its open connections, and the instance's agent responds with the bindings that it recognises. See
+ * docs/internals/adr/0018-connection-renewal.md.
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { systemClock } from "../system-clock.ts";
 
-/** The ALPN protocol of a renewal. An agent that knows it never passes such a connection to its application. */
+/** The ALPN protocol of a renewal. An agent that supports it never forwards such a connection to its application. */
 export const RENEWAL_PROTOCOL = "weir-renew";
 
 /** Bounds the line that a peer can make an agent buffer. Further connections are renewed by another handshake. */
@@ -25,7 +26,7 @@ export function isRenewal(socket: Socket): socket is TLSSocket {
   return "alpnProtocol" in socket && socket.alpnProtocol === RENEWAL_PROTOCOL;
 }
 
-/** A value that only the two ends of a connection know. Source: RFC 8446, 7.5. @returns `undefined` if it has closed */
+/** Returns a channel binding, which only the two peers know (RFC 8446, 7.5). @returns `undefined` if closed */
 export function bindingOf(socket: TLSSocket): string | undefined {
   try {
     return socket
@@ -37,7 +38,7 @@ export function bindingOf(socket: TLSSocket): string | undefined {
 }
 
 /**
- * The caller's side.
+ * Runs the client side of a renewal.
  * @param socket a connection whose handshake has not finished
  * @returns the bindings that the peer confirms; none if the peer is unreachable or does not know the protocol
  */
@@ -54,7 +55,7 @@ export async function requestRenewal(
   return confirmed;
 }
 
-/** The side of the instance's agent. @param renew returns the bindings of the connections that it has renewed */
+/** Runs the server side of a renewal. @param renew returns the bindings of the connections that it renewed */
 export async function answerRenewal(
   socket: TLSSocket,
   renew: (bindings: ReadonlySet<string>) => readonly string[],
@@ -63,7 +64,7 @@ export async function answerRenewal(
   if (socket.writable) socket.end(`${renew(bindings).join(" ")}\n`);
 }
 
-/** Also closes the connection after `TIMEOUT_MS`. Never rejects. */
+/** Reads one line of bindings, and closes the connection after `TIMEOUT_MS`. Never rejects. */
 function readBindings(socket: TLSSocket): Promise<ReadonlySet<string>> {
   const cancelTimeout = peerTimeout(systemClock, TIMEOUT_MS, () => socket.destroy());
   let line = "";

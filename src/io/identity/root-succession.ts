@@ -8,8 +8,8 @@ export function pinOf({ cert, anchor }: Pick<RootLink, "cert" | "anchor">): stri
 }
 
 /**
- * The pinned root and those that followed it. Expiry does not count, so that a member finds its way back after any rotation.
- * @returns `undefined` when none has that pin, or one is not signed by its predecessor
+ * Returns the pinned root and its successors. Ignores expiry, so that a member can catch up after any rotation.
+ * @returns `undefined` if no root has that pin, or a successor is not signed by its predecessor
  */
 export function rootsSince<Link extends RootLink>(
   roots: readonly Link[],

@@ -11,10 +11,10 @@ import { newKey, publicKeyOf } from "./keys.ts";
 
 const TAG_BYTES = 16;
 
-/** Each seal has a key of its own, so the nonce may be constant. */
+/** Each message is encrypted with a new key, so the nonce may be constant. */
 const NONCE = Buffer.alloc(12);
 
-/** ECIES: ECDH with a one-time key, HKDF, AES-256-GCM. @param publicKey of the one that may open it */
+/** Encrypts with ECIES: ECDH with a one-time key, HKDF, AES-256-GCM. @param publicKey the recipient's key */
 export function sealText(text: string, publicKey: string): string {
   const once = newKey();
   const sender = publicKeyOf(once);
@@ -23,7 +23,7 @@ export function sealText(text: string, publicKey: string): string {
   return `${sender}.${Buffer.concat(parts).toString("base64")}`;
 }
 
-/** @throws Error when it was sealed for another key */
+/** Decrypts the result of `sealText`. @throws Error if it was encrypted for another key */
 export function unsealText(sealed: string, key: string): string {
   const [sender = "", text = ""] = sealed.split(".");
   const bytes = Buffer.from(text, "base64");
@@ -39,7 +39,7 @@ function sharedKey(key: string, other: string, salt: string): Buffer {
   return Buffer.from(hkdfSync("sha256", secret, salt, "weir sealed secrets", 32));
 }
 
-/** @param publicKey as `publicKeyOf` gives it */
+/** @param publicKey in the format of `publicKeyOf` */
 export function keyFrom(publicKey: string): KeyObject {
   return createPublicKey({ key: Buffer.from(publicKey, "base64"), format: "der", type: "spki" });
 }

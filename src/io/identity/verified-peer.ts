@@ -2,10 +2,10 @@ import { X509Certificate } from "node:crypto";
 import type { Trust } from "../../core/identity/trust.ts";
 import { identityIn, type PeerIdentity, whyDistrusted } from "./peer-identity.ts";
 
-/** Certificates that are kept parsed, because a peer opens many connections with one. */
+/** The size of the cache of parsed certificates. A peer opens many connections with the same certificate. */
 const MAX_KNOWN = 1_000;
 
-/** Longer than the chain of any CA that a team brings. */
+/** The maximum chain length; more than any user-provided CA needs. */
 const MAX_CHAIN = 6;
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -14,7 +14,7 @@ const known = new Map<string, VerifiedPeer>();
 
 let parsedRoots = { pem: "", roots: [] as readonly X509Certificate[] };
 
-/** The other end of a connection, whose chain the handshake has verified. It is judged again as trust changes. */
+/** A peer whose certificate chain the handshake verified. Its trust is checked again when the trust data changes. */
 export class VerifiedPeer {
   readonly identity: PeerIdentity;
   readonly #chain: readonly X509Certificate[];
@@ -27,8 +27,8 @@ export class VerifiedPeer {
   }
 
   /**
-   * @param leaf with the chain that its owner sent, as either of Node's classes
-   * @returns `undefined` unless it is a certificate of a mesh
+   * @param leaf an X509Certificate or a PeerCertificate, with the chain that the peer sent
+   * @returns `undefined` unless the leaf is a mesh certificate
    */
   static of(leaf: ChainLink): VerifiedPeer | undefined {
     const { fingerprint256 } = leaf;
@@ -43,7 +43,7 @@ export class VerifiedPeer {
     return peer;
   }
 
-  /** @returns why it is refused now, with the remedy. Cheap enough for each request. */
+  /** @returns the reason for rejecting the peer, with the remedy. Cheap enough to call per request. */
   whyDistrusted(trust: Trust, nowMs: number): string | undefined {
     if (nowMs >= this.identity.expiresAtMs) return whyDistrusted(this.identity, trust, nowMs);
     if (trust !== this.#trust) {
@@ -53,13 +53,13 @@ export class VerifiedPeer {
     return this.#why;
   }
 
-  /** Whether both certificates have the same identity and stem from the same join, so that one revocation covers both. */
+  /** Whether both certificates have the same identity and holder, so that one revocation covers both. */
   hasHolderOf(other: VerifiedPeer | undefined): boolean {
     const { id, holder } = this.identity;
     return other?.identity.id === id && other.identity.holder === holder;
   }
 
-  /** Checks signatures, because a peer can send certificates that the handshake did not use. */
+  /** Checks the chain's signatures up to a trusted root. A peer can send certificates that the handshake did not use. */
   #whyUnrooted({ roots: pem }: Trust): string | undefined {
     if (pem !== parsedRoots.pem)
       parsedRoots = { pem, roots: (pem.match(PEM) ?? []).map((one) => new X509Certificate(one)) };

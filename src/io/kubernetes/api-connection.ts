@@ -10,12 +10,12 @@ import { errorText } from "../error-text.ts";
 import type { ClusterAccess, Credential } from "./credentials.ts";
 import { tunnel } from "./proxy-tunnel.ts";
 
-/** Half of the API server's own limit; a page takes well under a second. */
+/** The default idle timeout of a request: half of the API server's own limit. A page takes well under a second. */
 const SILENCE_MS = 30_000;
-/** After a 429. */
+/** The maximum number of retries after HTTP 429. */
 const MAX_RETRIES = 5;
 const MAX_RETRY_AFTER_S = 30;
-/** 100 full EndpointSlices are 2.6 MB. */
+/** The page size of list requests. 100 full EndpointSlices are 2.6 MB. */
 const PAGE_OBJECTS = 100;
 const MAX_MESSAGE_CHARACTERS = 1_000;
 
@@ -29,30 +29,30 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
 
 export interface ApiRequest {
   readonly method?: string;
-  /** With its query. */
+  /** The request path, including the query string. */
   readonly path: string;
   readonly body?: object;
   readonly contentType?: string;
-  /** The kind of meta.k8s.io that the server should convert its response to. */
+  /** The meta.k8s.io kind to which the server should convert its response. */
   readonly as?: string | undefined;
-  /** How long the server may send nothing. */
+  /** The idle timeout: how long the server may send no data. */
   readonly silenceMs?: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A part of a list. */
+/** One page of a list response. */
 export interface Page<T> {
   readonly items: readonly T[] | null;
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
 }
 
-/** The body of a failure, also inside a watch. */
+/** The body of an error response, or of a watch's ERROR event. */
 export interface Status {
   readonly code?: number | undefined;
   readonly message?: string;
 }
 
-/** The path of a kind's objects. */
+/** Returns the API path of a kind's collection. */
 export function pathOf({ apiVersion, plural }: KubernetesKind, namespace?: string): string {
   const group = apiVersion.includes("/") ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
   const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
@@ -85,7 +85,7 @@ export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof MeshError && error.detail.info?.["status"] === String(status);
 }
 
-/** Requests to an API server, with current credentials, time limits, and retries after 401 and 429. */
+/** Sends requests to an API server, with current credentials, timeouts, and retries after 401 and 429. */
 export class ApiConnection {
   readonly #access: ClusterAccess;
   readonly #clock: Clock;
@@ -119,14 +119,14 @@ export class ApiConnection {
     do {
       const path = queryOf(kind, filter, { limit: String(PAGE_OBJECTS), continue: next });
       const page: Page<T> = await this.call({ path, signal, as });
-      // Some other server's 200 must not pass for an empty list.
+      // Do not mistake a 200 from a server other than Kubernetes for an empty list.
       if (!page?.metadata?.resourceVersion) throw this.failure("its response is no list");
       yield page;
       next = page.metadata.continue;
     } while (next);
   }
 
-  /** Resolves at the head of a successful response. @throws MeshError */
+  /** Sends a request, and resolves when the headers of a successful response arrive. @throws MeshError */
   async open(request: ApiRequest): Promise<IncomingMessage> {
     let refused: Credential | undefined;
     for (let retries = 0; ; retries++) {
@@ -143,7 +143,7 @@ export class ApiConnection {
     }
   }
 
-  /** The error for a broken exchange. */
+  /** Wraps a transport or parse error as UNREACHABLE. A MeshError is returned unchanged. */
   failure(error: unknown): MeshError {
     if (error instanceof MeshError) return error;
     const message = `cannot use the Kubernetes API at ${this.#access.server}: ${errorText(error)}`;
@@ -171,7 +171,7 @@ export class ApiConnection {
     const tls = { ca, cert, key, servername, rejectUnauthorized: !isUnverified };
     const options = { ...tls, method, headers, signal, agent: this.#agent };
     const content = body && Buffer.from(JSON.stringify(body));
-    // Node announces no length for the body of a DELETE.
+    // Node sets no Content-Length for the body of a DELETE.
     if (content) Object.assign(headers, { "content-length": content.length });
     return new Promise((resolve, reject) => {
       let response: IncomingMessage | undefined;

@@ -6,30 +6,30 @@ import { MeshError } from "../../core/model/mesh-error.ts";
 import { errorText } from "../error-text.ts";
 import { readTextFile } from "../text-file.ts";
 
-/** A code to sign in with lasts up to this long. */
+/** The timeout of a plugin with a terminal. A sign-in code is valid for up to this long. */
 const PLUGIN_TIMEOUT_MS = 900_000;
 
-/** Without a terminal a prompt may go unseen, and all requests wait for the plugin. */
+/** The shorter timeout without a terminal, where a prompt may go unseen while all requests wait for the plugin. */
 const UNATTENDED_TIMEOUT_MS = 120_000;
 
-/** Of a plugin's last words, which say why it failed. */
+/** How much of the end of a plugin's stderr is kept for the error message. */
 const MAX_SAID_CHARACTERS = 1_000;
 
-/** What a client shows to the API server. */
+/** The credential that a client presents to the API server. */
 export interface Credential {
   readonly token?: string | undefined;
-  /** PEM. */
+  /** The client certificate, as PEM. */
   readonly cert?: string | undefined;
   readonly key?: string | undefined;
 }
 
-/** Asked for each request. @param refused the one that the server has just rejected */
+/** Returns the credential for a request. @param refused the credential that the server has just rejected */
 export type CredentialSource = (refused?: Credential) => Credential | Promise<Credential>;
 
-/** Where an API server is, and how both sides know each other. */
+/** An API server's address, TLS settings and client credentials. */
 export interface ClusterAccess {
   readonly server: string;
-  /** PEM; `undefined` for the system's CAs. */
+  /** The CA certificates as PEM; `undefined` for the system's CAs. */
   readonly ca?: string | undefined;
   readonly serverName?: string | undefined;
   readonly isUnverified?: boolean | undefined;
@@ -57,14 +57,14 @@ export function credentialFile(path: string): string {
   }
 }
 
-/** Runs a plugin, as the kubeconfigs of EKS, GKE and AKS ask, and again when its credential expires or is refused. */
+/** Gets credentials from an exec plugin, as used by EKS, GKE and AKS. Reruns it after expiry or rejection. */
 export function pluginCredentials(plugin: CredentialPlugin, env: Environment): CredentialSource {
   let last: Promise<Credential & { readonly expiresAtMs: number }> | undefined;
   return async (refused) => {
     const asked = last;
     const known = await asked?.catch(() => undefined);
     if (known !== undefined && known !== refused && Date.now() < known.expiresAtMs) return known;
-    // Requests that wait together share one run.
+    // Concurrent requests share one run of the plugin.
     if (last === asked || last === undefined) last = runPlugin(plugin, env);
     return last;
   };
@@ -89,7 +89,7 @@ async function runPlugin({ apiVersion, command, ...plugin }: CredentialPlugin, e
   return { token, cert, key, expiresAtMs };
 }
 
-/** Its standard error is shown as it comes, since it may ask the user to sign in. */
+/** Runs a command and returns its stdout. Its stderr is passed through, since it may ask the user to sign in. */
 async function outputOf(
   command: string,
   args: readonly string[],
@@ -111,7 +111,7 @@ async function outputOf(
   return stdout;
 }
 
-/** The parser's error is dropped, because it would quote the secret. */
+/** Parses an ExecCredential's status. The parser's error is dropped, because it would quote the secret. */
 function statusIn(output: string): Environment {
   try {
     return (JSON.parse(output) as { readonly status?: Environment }).status ?? {};

@@ -16,12 +16,12 @@ import { PROXY_PORTS, proxyFromEnvironment } from "./proxy-tunnel.ts";
 
 const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** Without these, requests would have another sender than the file says. */
+/** Unsupported user fields. Ignoring them would send requests as a different user than the kubeconfig specifies. */
 const UNSUPPORTED = ["auth-provider", "username", "as", "as-groups"];
 
 const text = z.string().optional();
 
-/** As for kubectl, only those of the chosen context must be usable. */
+/** Parsed loosely because, as in kubectl, only the entries of the chosen context must be valid. */
 const entries = z.array(z.looseObject({ name: z.string().catch("") })).nullish();
 
 const plugin = z.object({
@@ -77,7 +77,7 @@ export function clusterAccess({ kubeconfig, context: wanted, env }: ClusterChoic
   throw invalid(`this is no pod, and ${paths.join(" or ")} does not exist; add --kubeconfig FILE`);
 }
 
-/** As for kubectl, the first file that has a name decides, and its paths are relative to it. */
+/** Merges kubeconfigs as kubectl does: the first file with a name wins, and paths are relative to that file. */
 function fromFiles(
   paths: readonly string[],
   wanted: string | undefined,
@@ -136,7 +136,7 @@ function readKubeconfig(path: string): z.infer<typeof kubeconfigSchema> {
   try {
     document = parse(content, { logLevel: "error" });
   } catch (error) {
-    // The rest of the message quotes the file.
+    // Keep only the first line of the error, because the rest quotes the file.
     throw invalid(`${path} is not YAML: ${String(error).split(/:?\n/)[0]}`);
   }
   return checked(kubeconfigSchema, document ?? {}, `${path} is not a kubeconfig`);

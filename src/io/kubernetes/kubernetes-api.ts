@@ -4,7 +4,7 @@ import { ApiConnection, hasStatus, pathOf } from "./api-connection.ts";
 import { type ClusterChoice, clusterAccess } from "./kubeconfig.ts";
 import { type FollowerDependencies, ObjectFollower } from "./object-follower.ts";
 
-/** Connects with the first call. @throws MeshError INVALID_ARGUMENT when no cluster is named, or its files cannot be used */
+/** Creates a client that connects on first use. @throws MeshError INVALID_ARGUMENT without a usable kubeconfig */
 export function openKubernetes(choice: ClusterChoice, deps: FollowerDependencies): KubernetesApi {
   const access = clusterAccess(choice);
   const connection = new ApiConnection(access, deps.clock);

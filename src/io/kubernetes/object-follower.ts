@@ -18,10 +18,10 @@ import {
   statusError,
 } from "./api-connection.ts";
 
-/** The server ends each watch after this time, so one that stays silent for longer is dead. */
+/** The server-side timeout of a watch. A watch that stays silent for longer has lost its connection. */
 const WATCH_S = 20;
 const WATCH_SILENCE_MS = (WATCH_S + 5) * 1_000;
-/** A watch that ends sooner, and empty, is not repeated at once. */
+/** A watch that ends sooner than this without events is restarted only after a backoff. */
 const SHORT_WATCH_MS = 1_000;
 const BACKOFF = { minMs: 100, baseMs: 200, capMs: 5_000 };
 
@@ -36,8 +36,8 @@ type WatchEvent<T> =
   | { readonly type: "ERROR"; readonly object: Status };
 
 /**
- * Lists, then watches from the last version that it saw, and lists again after each failure: a server whose etcd was restored
- * accepts any version, and sends only what comes after it.
+ * Mirrors the objects of one kind by list and watch. Lists again after a failure, because a server with a restored etcd
+ * accepts any resource version and would send only later changes.
  */
 export class ObjectFollower<Given extends KubernetesObject, Kept> implements FollowedObjects<Kept> {
   readonly objects = new Map<string, Kept>();
@@ -49,7 +49,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   readonly #options: FollowOptions<Given, Kept>;
   readonly #deps: FollowerDependencies & { readonly connection: ApiConnection };
   readonly #backoff: Backoff;
-  /** Of each object, so that a second list reports only what has changed. */
+  /** The resource version of each object, so that a repeated list reports only changed objects. */
   readonly #versions = new Map<string, string | undefined>();
   readonly #stopped = new AbortController();
   #version: string | undefined;
@@ -138,7 +138,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     }
   }
 
-  /** Whether the server's versions went back, as after a restore that broke no connection. */
+  /** Whether the server's resource version went backwards, as after an etcd restore that broke no connection. */
   async #isBehind(): Promise<boolean> {
     const path = queryOf(this.#kind, { namespace: this.#options.namespace }, { limit: "1" });
     const request = { path, signal: this.#stopped.signal, as: "PartialObjectMetadataList" };
@@ -151,7 +151,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
     const { message } = connection.failure(error);
     this.isUnknownKind = hasStatus(error, 404);
     this.isForbidden = hasStatus(error, 403);
-    // A list would add to the load that a 429 complains of.
+    // List again, except after a 429, where a list would add to the overload.
     if (!hasStatus(error, 429)) this.#version = undefined;
     this.problem = message;
     if (hasStatus(error, 410) || this.isUnknownKind || this.#reported === message) return;
@@ -182,7 +182,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
       this.#notify(() => this.#options.onChange?.(key, undefined, former));
   }
 
-  /** One object that a listener cannot handle must not hold back all later ones. */
+  /** Runs a listener and logs its error, so that one bad object does not block all later events. */
   #notify(listener: () => void): void {
     try {
       listener();
@@ -195,7 +195,7 @@ export class ObjectFollower<Given extends KubernetesObject, Kept> implements Fol
   }
 }
 
-/** Whole lines only: a response that breaks off ends in a part of one. */
+/** Yields only complete lines, because a truncated response ends in a partial line. */
 async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
   let rest = "";
   for await (const piece of response.setEncoding("utf8")) {

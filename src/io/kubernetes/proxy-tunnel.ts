@@ -41,7 +41,7 @@ function isInNetwork(host: string, network: string): boolean {
   return list.check(host, family);
 }
 
-/** A connection to `target` through a proxy. @throws Error that names the proxy, without its password */
+/** Connects to `target` through a proxy. @throws Error that names the proxy, without its password */
 export async function tunnel(proxy: URL, target: HostPort): Promise<Socket> {
   const host = withoutBrackets(proxy.hostname);
   const port = Number(proxy.port || PROXY_PORTS[proxy.protocol]);

@@ -22,7 +22,7 @@ async function aServer() {
   return server;
 }
 
-test("a flood changes the backlog of the listening socket, and its end restores it", async () => {
+test("the listening socket's backlog shrinks during a connection flood, and is restored afterwards", async () => {
   const server = await aServer();
   const listen = vi.spyOn(Reflect.get(server, "_handle"), "listen");
   const admission = new Admission();
@@ -37,7 +37,7 @@ test("a flood changes the backlog of the listening socket, and its end restores 
   expect(overloaded).toHaveBeenCalledOnce();
 });
 
-test("a client that leaves while it waits gets no handshake", async () => {
+test("a client that disconnects while queued gets no TLS handshake", async () => {
   const server = await aServer();
   connect((server.address() as AddressInfo).port, "127.0.0.1").end("hello");
   const [socket] = (await once(server, "connection")) as [Socket];
@@ -50,11 +50,11 @@ test("a client that leaves while it waits gets no handshake", async () => {
   expect(begin).not.toHaveBeenCalled();
 });
 
-test("during a flood, only clients that are still there are admitted", async () => {
+test("during a connection flood, only clients that are still connected are admitted", async () => {
   const server = await aServer();
   const admission = new Admission();
   const now = vi.spyOn(admission.loop, "nowMs").mockReturnValue(0);
-  // The flood lasts until a timer reviews it.
+  // Fake timers keep the flood state active, because only a timer ends it.
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   admission.limitBacklog([server], 4_096);

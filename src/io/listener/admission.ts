@@ -11,10 +11,10 @@ import { Saturation } from "../../core/resilience/saturation.ts";
 /** An overload is reported for longer than the usual interval between two scrapes of the metrics. */
 const REPORTED_MS = 20_000;
 
-/** During a lasting flood, an accept queue never empties. */
+/** Limits the wait for an empty accept queue, which never empties during a sustained flood. */
 const MAX_EMPTYING_MS = 10_000;
 
-/** Keeps a socket supplied with connections between two turns. */
+/** The minimum backlog per socket, so that a connection is ready at each event loop turn. */
 const MIN_BACKLOG = 2;
 
 const REQUEST_LIMITS = {
@@ -32,8 +32,8 @@ const CONNECTION_LIMITS = {
 };
 
 /**
- * The admission queues and the overload state of one program. A program creates one instance when it starts, and passes it to
- * all of its ports, because they share the event loop. Each quota takes 10 to 20 ms.
+ * The admission queues and the overload state of one program. All ports of a program share one instance, because they
+ * share the event loop. Each queue's per-turn quota is 10 to 20 ms of work.
  */
 export class Admission {
   #overloadedAtMs = Number.NEGATIVE_INFINITY;
@@ -51,7 +51,7 @@ export class Admission {
     },
   } satisfies AdmissionLoop;
 
-  /** Requests await turns only while there are many of them, so an idle proxy spends nothing on this measurement. */
+  /** Also measures saturation. `nextTurn` is only called under load, so an idle proxy pays nothing for it. */
   readonly #requestLoop: AdmissionLoop = {
     ...this.loop,
     nextTurn: (task) => {
@@ -78,7 +78,7 @@ export class Admission {
   /** The unary calls of all gRPC ports. */
   readonly calls = new AdmissionQueue({ ...REQUEST_LIMITS, perTurn: 128 }, this.loop);
 
-  /** The new connections of all proxy ports. They wait before anything is read, which is when they are cheapest to reject. */
+  /** The new connections of all proxy ports. They queue before any read, when rejecting them is cheapest. */
   readonly connections = new AdmissionQueue(
     { ...CONNECTION_LIMITS, perTurn: 16 },
     { ...this.loop, yieldsTo: () => this.duringFlood(this.requests) },
@@ -107,7 +107,10 @@ export class Admission {
     };
   }
 
-  /** During a flood of connections, the work of open connections goes first. The rest of a finite burst is admitted at full speed. */
+  /**
+   * Returns `preferred` only during a connection flood, so that open connections get priority but a short burst is not
+   * slowed.
+   */
   duringFlood(preferred: AdmissionQueue): AdmissionQueue | undefined {
     return this.#flooded.size > 0 ? preferred : undefined;
   }
@@ -135,7 +138,7 @@ export class Admission {
   unlessAbandoned(socket: Socket, admit: () => void): void {
     if (this.#flooded.size === 0) return void admit();
     socket.on("error", ignore);
-    // The next turn reads the client's first bytes, and the turn after it reads their end.
+    // The next turn reads the client's first bytes, and the turn after it reads the client's FIN.
     setImmediate(setImmediate, () => setImmediate(() => closeIfAbandoned(socket) || admit()));
   }
 }
@@ -166,7 +169,10 @@ export function admitConnection(queue: AdmissionQueue, socket: Socket, open: () 
   });
 }
 
-/** Node emits `end` only after the buffered bytes were consumed. A socket that is not being read never counts as ended. */
+/**
+ * Destroys the socket if its client has closed. Reads Node's internal state, because `end` waits for buffered bytes to
+ * be consumed.
+ */
 function closeIfAbandoned(socket: Socket): boolean {
   if (Reflect.get(socket, "_readableState")?.ended === true) socket.destroy();
   return socket.destroyed;

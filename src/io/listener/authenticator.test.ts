@@ -4,7 +4,7 @@ import { Authenticator } from "./authenticator.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** Tokens that a test replaces. */
+/** Returns a fake token store whose tokens a test can replace. */
 function tokensOf(first: Readonly<Record<string, string>>) {
   let names = first;
   let changed = (): void => undefined;
@@ -20,7 +20,7 @@ function tokensOf(first: Readonly<Record<string, string>>) {
   };
 }
 
-test("a token names its holder; without tokens the certificate names the caller", () => {
+test("a caller is named by its token, or by its certificate on a port without tokens", () => {
   const [web, plain] = [{ certificateName: "web" }, { certificateName: undefined }];
   const strict = new Authenticator(tokensOf({ a: "ann" }));
   expect(strict.authenticate(web, "a")).toEqual({ name: "ann", token: "a" });
@@ -30,7 +30,7 @@ test("a token names its holder; without tokens the certificate names the caller"
   expect(open.authenticate(plain, undefined)).toEqual({ name: "anonymous" });
 });
 
-test("what a token opened ends when it is removed or gets another holder, once", () => {
+test("a grant is ended exactly once when its token is removed or reassigned", () => {
   const names = { a: "ann", b: "bob", c: "cid", d: "dan" };
   const tokens = tokensOf(names);
   const authenticator = new Authenticator(tokens);

@@ -5,18 +5,18 @@ import type { ListenerSecurity } from "../../ports/listener-security.ts";
 import type { Member, MeshCallers } from "../../ports/mesh-callers.ts";
 import { JOIN, type Peer } from "./credentials.ts";
 
-/** How late a stream ends after its credential expired. */
+/** The maximum delay between a credential's expiry and the end of its streams. */
 const EXPIRY_CHECK_MS = 1_000;
 
 type Caller = Omit<Peer, "address">;
 
-/** Grants that end in one turn of the event loop. A shared token may have opened ten thousand streams. */
+/** The number of revoked grants to end per event loop turn. A shared token may have ten thousand streams. */
 const ENDED_A_TURN = 100;
 
-/** Between two such turns: clients with a new token come back over seconds, and not all at once. */
+/** The pause between batches of revoked grants, which spreads the clients' reconnects over seconds. */
 const PAUSE_MS = 20;
 
-/** What a caller has proved. */
+/** A caller's authenticated identity. */
 export interface Identity {
   readonly name: string;
   /** `undefined` on a port without tokens. */
@@ -35,16 +35,16 @@ export function canEnd({ token, member }: Identity): boolean {
   return token !== undefined || member !== undefined;
 }
 
-/** Something that an identity opened and that goes on: a stream, a tunnel, a request that waits. */
+/** A long-lived activity of an authenticated caller: a stream, a tunnel or a blocking request. */
 export interface Grant {
   readonly identity: Identity;
-  /** Set at once when the token is removed or gets another holder, or a member's credential ends. */
+  /** Set as soon as the token is removed or reassigned, or the member's credential becomes invalid. */
   isRevoked: boolean;
-  /** Called a moment later. */
+  /** Ends the activity. Called shortly after `isRevoked` is set. */
   end: () => void;
 }
 
-/** Names the callers of one port, and ends what they opened when their credential ends. */
+/** Authenticates the callers of one port, and ends their streams when their credentials become invalid. */
 export class Authenticator {
   readonly #tokens: BearerTokens | undefined;
   readonly #mesh: MeshCallers | undefined;
@@ -52,7 +52,7 @@ export class Authenticator {
   readonly #grants = new Set<Grant>();
   #expiryCheck: NodeJS.Timeout | undefined;
 
-  /** @param tokens callers must present one of them; `undefined` accepts all that the TLS handshake has accepted */
+  /** @param tokens the accepted tokens; `undefined` accepts every caller that passed the TLS handshake */
   constructor(tokens: BearerTokens | undefined, { mesh, certificates }: ListenerSecurity = {}) {
     this.#tokens = tokens;
     this.#mesh = mesh;
@@ -61,7 +61,7 @@ export class Authenticator {
     mesh?.onChange(() => this.#revokeMembers(Number.POSITIVE_INFINITY));
   }
 
-  /** The holder of the token, or else the name in the certificate. @returns `undefined` for a caller to refuse */
+  /** Identifies a caller by its token, or else by its certificate. @returns `undefined` to reject the caller */
   authenticate(peer: Caller, token: string | undefined): Identity | undefined {
     const member = this.#memberOf(peer, token);
     if (member !== undefined)
@@ -74,13 +74,13 @@ export class Authenticator {
     return name === undefined ? undefined : { name, token };
   }
 
-  /** Why an initialised cluster refuses a caller; `undefined` when it only lacks a token of `--token-file`. */
+  /** Why an initialised cluster rejects a caller; `undefined` if the caller only lacks a `--token-file` token. */
   whyRefused(peer: Caller, token: string | undefined): string | undefined {
     const member = this.#memberOf(peer, token);
     return typeof member === "string" ? member : undefined;
   }
 
-  /** Calls `end` when the identity's credential ends before `release`. */
+  /** Registers a grant. Calls `end` if the identity's credential becomes invalid before `release`. */
   hold(identity: Identity, end: () => void): Grant {
     const grant = { identity, isRevoked: false, end };
     if (canEnd(identity)) this.#grants.add(grant);
@@ -92,7 +92,7 @@ export class Authenticator {
     this.#grants.delete(grant);
   }
 
-  /** @returns a reason for a caller to refuse, and `undefined` for one that is judged as in a cluster without a CA */
+  /** @returns the member, a reason for rejection, or `undefined` to authenticate as in a cluster without a CA */
   #memberOf(peer: Caller, token: string | undefined): Member | string | undefined {
     const mesh = this.#mesh;
     if (mesh === undefined) return undefined;
@@ -116,7 +116,7 @@ export class Authenticator {
       : `this control plane takes no caller without an identity; ${JOIN}`;
   }
 
-  /** By the wall clock, which a timer for each grant would not follow. */
+  /** Polls the wall clock for expired credentials, because per-grant timers would miss clock changes. */
   #checkExpiry(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#revokeMembers(Date.now());
@@ -124,7 +124,7 @@ export class Authenticator {
     }, EXPIRY_CHECK_MS).unref();
   }
 
-  /** Judges those again whose credential expires until then. */
+  /** Rechecks the members whose credentials expire by `untilMs`, and ends the grants of rejected members. */
   #revokeMembers(untilMs: number): void {
     const revoked: Grant[] = [];
     for (const grant of this.#grants) {
@@ -133,12 +133,12 @@ export class Authenticator {
       grant.isRevoked = member.whyRefused() !== undefined;
       if (grant.isRevoked) revoked.push(grant);
     }
-    // Later, so that the call that ended its own credential gets its response.
+    // Delayed, so that a call that revoked its own credential still gets its response.
     if (revoked.length > 0) setTimeout(() => this.#end(revoked), PAUSE_MS);
   }
 
   #revoke(): void {
-    /** By token, because checking one takes as long as comparing it with all others. */
+    /** Caches holder names by token, because each lookup compares the token with all known tokens. */
     const names = new Map<string, string | undefined>();
     const revoked: Grant[] = [];
     for (const grant of this.#grants) {

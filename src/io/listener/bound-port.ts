@@ -9,17 +9,20 @@ import { refuseReservedPort, reservePort } from "./port-reservation.ts";
 /** Only Linux spreads connections over the sockets that share a port. */
 export const CAN_SHARE_PORTS = process.platform === "linux";
 
-/** Connections that the kernel accepts while the event loop is busy; 4,096 is its default maximum. */
+/** The length of the kernel's accept queue. 4,096 is the kernel's default maximum. */
 const BACKLOG = 4_096;
 
-/** How a port that expects crowds accepts its connections. */
+/** Accept options for a port that expects bursts of connections. */
 interface CrowdOptions {
   /**
-   * Sockets that share the port, where the system allows that. Node accepts one connection from each in a turn of the
-   * event loop, which takes milliseconds under load.
+   * The number of sockets that share the port, where the system allows it. Node accepts only one connection per socket
+   * in each event loop turn, and a turn takes milliseconds under load.
    */
   readonly socketCount: number;
-  /** Shortens the accept queues during a flood. On a database's port, an ignored connection could cause a failover. */
+  /**
+   * Shortens the accept queues during a flood. Unsuitable for a database's port, where a dropped connection could cause
+   * a failover.
+   */
   readonly admission: Admission;
 }
 
@@ -28,11 +31,11 @@ export interface SocketOptions extends BindOptions {
   readonly crowds?: CrowdOptions;
 }
 
-/** Gets each connection paused, before anything was read from it. */
+/** A listener's callback for new connections, which arrive paused and unread. */
 type Holder = (socket: Socket) => void;
 
 interface BoundPort {
-  /** With the host as configured. */
+  /** `host:port`, with the host as configured. */
   readonly key: string;
   readonly bound: HostPort;
   /** Empty while the port is suspended. */
@@ -40,13 +43,13 @@ interface BoundPort {
   readonly crowds: CrowdOptions | undefined;
   unreserve?: () => void;
   reopening?: Promise<void> | undefined;
-  /** The first one gets the connections. */
+  /** The listeners that hold the port. The first one receives the connections. */
   readonly holders: Holder[];
 }
 
-/** One listener's use of a port. */
+/** One listener's handle on a port, which other listeners may share. */
 export interface HeldPort extends HostPort {
-  /** The holder gets no connection afterwards. */
+  /** Stops passing connections to this listener. */
   release(): void;
   /** Whether `release` would close the sockets, which resets the connections in their accept queues. */
   isLastHolder(): boolean;
@@ -104,7 +107,7 @@ function isWanted({ holders }: BoundPort): boolean {
   return holders.some((holder) => !SUSPENDED.has(holder));
 }
 
-/** The kernel refuses connections only while no socket listens. */
+/** Closes the port's sockets if no listener is accepting, so that the kernel refuses connections. */
 function suspendIfUnwanted(port: BoundPort): void {
   if (isWanted(port)) return;
   if (port.holders.length === 0) port.unreserve?.();
@@ -135,18 +138,18 @@ async function withFurtherSockets(
   crowds: CrowdOptions | undefined,
 ): Promise<Server[]> {
   const length = CAN_SHARE_PORTS && crowds ? crowds.socketCount - 1 : 0;
-  // The port works without the further sockets, so one that cannot be bound is left out.
+  // Additional sockets are optional, so a failure to bind one is ignored.
   const further = Array.from({ length }, () =>
     open(newSocket(holders), addressOf(first), true).catch(() => []),
   );
   const sockets = [first, ...(await Promise.all(further)).flat()];
-  // For example out of file descriptors: one connection is lost, but the listener keeps working.
+  // After an accept error, such as EMFILE, one connection is lost but the listener keeps working.
   for (const one of sockets) one.on("error", (error) => process.emitWarning(error));
   if (sockets.length > 1) crowds?.admission.limitBacklog(sockets, BACKLOG);
   return sockets;
 }
 
-/** Whether a listener of this process is in the way of an address. */
+/** Whether a listener of this process is bound to an address that overlaps `address`. */
 export function isHeldByThisProcess(address: string): boolean {
   return [...PORTS.values()].some(({ bound }) =>
     overlaps(joinHostPort(bound.host, bound.port), address),

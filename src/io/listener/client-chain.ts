@@ -4,8 +4,8 @@ import type { Server, TLSSocket } from "node:tls";
 const leaves = new WeakMap<TLSSocket, X509Certificate | undefined>();
 
 /**
- * Node hands out a client's chain only once, and its server asks first. Of the events that show a socket before
- * that, only `keylog` comes in every handshake; its line is not read.
+ * Saves each client's certificate chain before Node's server reads it, because Node returns the chain only once.
+ * `keylog` is the only earlier event that exposes the socket in every handshake; the key material is ignored.
  */
 export function keepClientChains(server: Server): void {
   server.on("keylog", (_line, socket) => {
@@ -15,7 +15,7 @@ export function keepClientChains(server: Server): void {
   });
 }
 
-/** The certificate of a client, with the rest of its chain as `issuerCertificate`. Ask once for each connection. */
+/** Returns a client's certificate, with its chain as `issuerCertificate`. Works only once per connection. */
 export function takeClientChain(socket: TLSSocket): X509Certificate | undefined {
   const leaf = leaves.get(socket);
   leaves.delete(socket);

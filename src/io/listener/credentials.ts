@@ -18,16 +18,16 @@ export const PROXY_CHALLENGE = 'Bearer realm="weir", Basic realm="weir"';
 export interface Peer {
   /** `address:port`. */
   readonly address: string;
-  /** From its verified certificate; `undefined` without one. */
+  /** The name in the peer's verified certificate; `undefined` without such a certificate. */
   readonly certificateName: string | undefined;
-  /** On the ports of an initialised cluster: the member whose certificate it showed, or why it is refused. */
+  /** In an initialised cluster: the member whose certificate the peer presented, or the reason for rejecting it. */
   readonly member?: Member | string | undefined;
-  /** On those ports: whether it is on this machine, and whether it is not and speaks plaintext. */
+  /** In an initialised cluster: whether the peer is on this machine. `isExposed` marks a remote plaintext peer. */
   readonly isLocal?: boolean;
   readonly isExposed?: boolean;
 }
 
-/** Ask once for each connection: reading a certificate is slow. */
+/** Describes a socket's peer. Call it once per connection, because reading a certificate is slow. */
 export function peerOf(socket: Socket | TLSSocket, security: ListenerSecurity = {}): Peer {
   if (security.mesh !== undefined) return meshPeerOf(socket, security.mesh, security);
   const certificate =
@@ -45,7 +45,7 @@ function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: Listene
   if (!(socket instanceof TLSSocket)) return { ...unnamed, isExposed: !isLocal };
   const leaf = socket.getPeerCertificate();
   if (leaf.raw === undefined) return unnamed;
-  // `authorized` is by the CAs of the certificate that the port showed.
+  // `socket.authorized` refers to the client CAs that belong to the certificate that the port presented.
   const isMesh = certificates === undefined || socket.servername === CONTROL_PLANE_NAME;
   const isOwnCa = !isMesh && certificates.current().clientCa !== undefined;
   if (isOwnCa && socket.authorized) return { ...unnamed, certificateName: nameIn(leaf) };
@@ -55,10 +55,10 @@ function meshPeerOf(socket: Socket, mesh: MeshCallers, { certificates }: Listene
 export const JOIN =
   "get an identity with a token of `weir token create`: `weir join TOKEN`, or `weir agent --join TOKEN`";
 
-/** Its first URI, then DNS name, then common name. Source: SPIFFE names workloads by URI. */
+/** Returns a certificate's first URI (as used by SPIFFE), else its first DNS name, else its common name. */
 export function nameIn(certificate: PeerCertificate | undefined): string | undefined {
   const alternatives = certificate?.subjectaltname ?? "";
-  // Node quotes names that contain the separator; only a forged certificate has one.
+  // Node quotes names that contain the separator. Only a forged certificate has such a name.
   const names = alternatives.includes('"') ? [] : alternatives.split(", ");
   for (const kind of ["URI:", "DNS:"]) {
     const name = names.find((text) => text.startsWith(kind));
@@ -72,7 +72,7 @@ export function bearerToken(header = ""): string | undefined {
   return BEARER.exec(header)?.[1];
 }
 
-/** Also the password of Basic, which clients send for `http://weir:TOKEN@HOST`. */
+/** Returns a Bearer token, or the Basic password that clients send for `http://weir:TOKEN@HOST`. */
 export function bearerOrBasicToken(header: string): string | undefined {
   const basic = BASIC.exec(header)?.[1];
   if (basic === undefined) return bearerToken(header);

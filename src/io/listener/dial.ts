@@ -8,19 +8,19 @@ type DialOptions = { readonly noDelay: true } & (
   | { readonly host: string; readonly port: number; readonly lookup: LookupFunction }
 );
 
-/** With the number of listeners: a reload replaces one by another. */
+/** Addresses that this process must not dial, with their listener counts. Listeners overlap during a reload. */
 const OWN_PORTS = new Map<string, number>();
 
-/** For `net.connect`. Names go through the shared resolver, so that a slow name server cannot take all of Node's threads. */
+/** Returns options for `net.connect`. They use the shared resolver, so that slow DNS cannot block all of Node's threads. */
 export function dialOptions({ kind, value }: Address, port: number): DialOptions {
   if (kind === "unix") return { path: value, noDelay: true };
   if (OWN_PORTS.size === 0) return { host: value, port, lookup: lookupHost, noDelay: true };
-  // Node looks up no IP address, and only a lookup can fail a connect.
+  // Only a lookup can fail the connect, and Node skips it for IP addresses, so substitute a dummy name.
   const host = OWN_PORTS.has(joinHostPort(value, port)) ? "loop.invalid" : value;
   return { host, port, lookup: lookupOther(value, port), noDelay: true };
 }
 
-/** Keeps this process from connecting to a port of its own that forwards connections, which would loop. */
+/** Prevents this process from dialling one of its own forwarding ports, which would loop. */
 export function neverDial(address: string): void {
   OWN_PORTS.set(address, (OWN_PORTS.get(address) ?? 0) + 1);
 }
@@ -31,7 +31,7 @@ export function dialAgain(address: string): void {
   else OWN_PORTS.delete(address);
 }
 
-/** The agent may read the same hosts file as its program. */
+/** Returns a lookup that fails for the agent's own ports, to which a hosts file shared with the application may point. */
 function lookupOther(host: string, port: number): LookupFunction {
   return (_name, options, callback) =>
     lookupHost(host, options, (error, found, family) => {

@@ -12,42 +12,42 @@ import { keepClientChains } from "./client-chain.ts";
 import { handshakeOptions, serverContext } from "./tls-options.ts";
 import { detectTls, type TlsOrPlaintext } from "./tls-or-plaintext.ts";
 
-/** Connections beyond a port's limit, and their time to send a request and read the response. */
+/** How many connections over a port's limit are accepted briefly, for SPARE_MS, to send them an error response. */
 const SPARE_CONNECTIONS = 1_024;
 const SPARE_MS = 5_000;
 
-/** Gets each new connection of a port, and calls `accept` with it, or with the TLS socket that it carries. */
+/** Creates a handler for new connections, which calls `accept` with the socket or with a TLS socket on top of it. */
 export type Acceptor = (accept: (socket: Socket) => void) => (socket: Socket) => void;
 
 export interface ListenOptions extends SocketOptions {
-  /** For errors: `the admin port`. */
+  /** The port's name in error messages, such as `the admin port`. */
   readonly name: string;
-  /** The setting that moves it: `--admin`. */
+  /** The flag that sets the port's address, such as `--admin`. */
   readonly flag: string;
   /** Default: LISTEN_FAILED. It decides the program's exit code. */
   readonly errorCode?: MeshErrorCode;
-  /** Enables TLS. Replaced ones apply to new connections. */
+  /** Enables TLS. Updated certificates apply to new connections. */
   readonly certificates?: ServerCertificates | undefined;
   /** With `certificates`: accepts plaintext on the same port. Such sockets have no property `encrypted`. */
   readonly alsoPlaintext?: TlsOrPlaintext | undefined;
-  /** Replaces options of the handshake, such as `MESH_SERVER_TLS`. */
+  /** Overrides the TLS options, for example with `MESH_SERVER_TLS`. */
   readonly tls?: TlsOptions | undefined;
-  /** In place of `certificates`, for a port that reads something before the handshake. */
+  /** Used instead of `certificates` by a port that reads data before the TLS handshake. */
   readonly acceptor?: Acceptor;
   /** Makes new connections and their TLS handshakes wait for admission. Admin ports leave it out, so that they respond during an overload. */
   readonly admission?: Admission;
   /** Offered by ALPN, the preferred one first. */
   readonly protocols?: readonly string[];
-  /** Further connections are accepted for a moment, so that their clients get a refusal. Default: no limit. */
+  /** Connections over this limit are accepted briefly, so that clients get an error response. Default: no limit. */
   readonly maxConnections?: number;
-  /** It still accepts connections when the process is short of file descriptors. */
+  /** Whether the port still accepts connections when the process is low on file descriptors. */
   readonly usesReserve?: boolean;
 }
 
 export interface Listener {
   /** `host:port` with the host as configured, and the port as bound. */
   readonly address: string;
-  /** The same with the IP address of that host. */
+  /** `host:port` with the bound IP address and port. */
   readonly bound: string;
   /**
    * With `false`, the kernel refuses new connections until a call with `true`. Open connections continue.
@@ -59,10 +59,9 @@ export interface Listener {
 }
 
 /**
- * Opens a port, so that a successor can take it over while this process still serves it.
- *
- * @param accept gets each connection, after its TLS handshake. It stays writable when the client ends its side.
- *   With `isFull` it exceeds `maxConnections`: answer one request, and close it.
+ * Listens on a port in a way that lets a successor process take it over without a gap.
+ * @param accept receives each connection after its TLS handshake; the socket allows half-open. If `isFull`, the
+ * connection exceeds `maxConnections`: respond to one request and close it.
  * @throws MeshError that names the address and the fix.
  */
 export async function listen(
@@ -97,7 +96,7 @@ export async function listen(
     waiting = undefined;
   });
   const open = (socket: Socket): void => {
-    // This gives the paused socket the state of a new one: it reads, and bytes flow once there is a reader.
+    // Resets the paused socket to the state of a new socket: it reads, and data flows once a listener is added.
     Object.assign(socket, { readableFlowing: null }).read(0);
     server.emit("connection", socket);
   };
@@ -146,7 +145,7 @@ export async function listen(
   };
 }
 
-/** Calls `sweep` at least once a second: one timer for the timeouts of all connections. @returns stops that */
+/** Calls `sweep` at least once a second, as one timer for all connections' timeouts. @returns a stop function */
 export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => void): () => void {
   const intervalMs = Math.min(1_000, shortestMs);
   // After a stall, timers run before sockets are read: a connection with a waiting request would count as idle.
@@ -154,14 +153,14 @@ export function sweepEvery(shortestMs: number, sweep: (elapsedMs: number) => voi
   return () => clearInterval(timer);
 }
 
-/** Also for connections that were accepted elsewhere: emit `connection` with each. */
+/** Creates a port's TCP or TLS server. Pass it connections that were accepted elsewhere by emitting `connection`. */
 export function newServer(port: ListenOptions, accept: (socket: Socket) => void): Server {
   const { certificates, protocols = [], tls = {}, alsoPlaintext, admission } = port;
   const enter = port.acceptor?.(accept);
   if (enter) return createServer({ noDelay: true }, (socket) => enter(socket.on("error", ignore)));
   if (certificates === undefined) return createServer({ noDelay: true }, accept);
   const context = () => ({ ...serverContext(certificates), ...tls });
-  // Not half-open from the start, because a connection that ends during its handshake would never close.
+  // `allowHalfOpen` is set later, because with it a connection that ends during its handshake would never close.
   const options = {
     noDelay: true,
     ALPNProtocols: [...protocols],

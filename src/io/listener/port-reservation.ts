@@ -31,12 +31,12 @@ export function reservePort(bound: HostPort): () => void {
   };
 }
 
-/** The kernel gives a bound port to no outgoing connection, and refuses connections to it while no socket listens. */
+/** Keeps outgoing connections from taking the port. The kernel still refuses incoming ones while nothing listens. */
 function bindWithoutListening(bound: HostPort): net.BoundSocket | undefined {
   try {
     return new net.BoundSocket({ ...bound, reusePort: true });
   } catch {
-    // Node has this class since 24.19. Without it, the listener retries until the port is free again.
+    // `net.BoundSocket` needs Node 24.19. Without it, the listener retries until the port is free again.
     return undefined;
   }
 }

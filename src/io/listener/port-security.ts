@@ -8,8 +8,8 @@ import { MESH_SERVER_TLS, serverContext } from "./tls-options.ts";
 type PortSecurity = Pick<ListenOptions, "certificates" | "tls" | "alsoPlaintext">;
 
 /**
- * How a port of the control plane shakes hands. In an initialised cluster it also takes plaintext, for probes and so that
- * a refusal can be read. A certificate of the operator's own stays the default: members ask for the mesh's by its name.
+ * Returns the TLS options of a control plane port. With only the mesh certificate, it also accepts plaintext for probes
+ * and readable errors. An operator's certificate is the default; members select the mesh's by SNI.
  */
 export function portSecurity({ certificates, mesh }: ListenerSecurity): PortSecurity {
   if (mesh === undefined) return { certificates };

@@ -24,8 +24,8 @@ export const MESH_TLS = {
 } as const;
 
 /**
- * For a port whose owner judges each client itself, by `authorized` and the certificate: a client that the handshake
- * refuses would learn no reason. Sessions are not resumed, because that skips the check of the certificate.
+ * TLS options for a port that checks client certificates itself, because a failed handshake gives the client no reason.
+ * Session resumption is disabled, because it skips the certificate check.
  */
 export const MESH_SERVER_TLS = {
   ...MESH_TLS,
@@ -34,24 +34,24 @@ export const MESH_SERVER_TLS = {
   secureOptions: constants.SSL_OP_NO_TICKET,
 } as const;
 
-/** What stays the same for the life of a port. */
+/** Returns the TLS options that do not change when a port's certificates are reloaded. */
 export function handshakeOptions(certificates: ServerCertificates) {
   const requestCert = certificates.current().clientCa !== undefined;
   return { requestCert, rejectUnauthorized: requestCert, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
 }
 
-/** The current certificate of a port. */
+/** Returns the TLS context options for a port's current certificate. */
 export function serverContext(certificates: ServerCertificates) {
   const { cert, key, clientCa } = certificates.current();
   return { cert, key, ecdhCurve: SERVER_GROUPS, ...(clientCa !== undefined && { ca: clientCa }) };
 }
 
-/** What a client trusts and presents. Without a CA it trusts those of the system. */
+/** Returns a client's TLS options: its CA, certificate and key. Without a CA, the system's CAs apply. */
 export function clientContext({ ca, cert, key }: Partial<ClientCertificate> = {}) {
   return { ...(ca && { ca }), ...(cert && key && { cert, key }) };
 }
 
-/** Checks the server's certificate for `host`. Only a name may also be sent to the server. Source: RFC 6066, 3. */
+/** Returns TLS options to verify the server as `host`. SNI is omitted for an IP address. Source: RFC 6066, 3. */
 export function serverIdentity(host: string): {
   readonly host: string;
   readonly servername?: string;

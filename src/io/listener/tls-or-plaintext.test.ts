@@ -29,7 +29,7 @@ async function open(alsoPlaintext: TlsOrPlaintext, accept = echo) {
   return { host: "127.0.0.1", port: Number(portOf(listener.bound)) };
 }
 
-test("one port takes TLS and plaintext, and loses no byte", async () => {
+test("one port accepts both TLS and plaintext without losing bytes", async () => {
   const at = await open({});
   expect(await text(connect(at).end("hello"))).toBe("plain:hello");
   expect(await text(connectTls({ ...at, ...UNCHECKED }).end("hello"))).toBe("tls:hello");
@@ -41,11 +41,11 @@ test("a client that waits for the server's greeting gets it in plaintext", async
   expect(await text(socket.end("hello"))).toBe("hello");
 });
 
-test("a probe that connects and closes is no connection", async () => {
+test("a probe that connects and closes without data is not passed to the handler", async () => {
   expect(await text(connect(await open({ silenceMs: () => 60_000 })).end())).toBe("");
 });
 
-test("a handshake without the required protocol belongs to the program", async () => {
+test("a TLS handshake without the required ALPN protocol is passed to the handler undecrypted", async () => {
   const seen: boolean[] = [];
   const at = await open({ requiredProtocol: "weir-tcp" }, (socket) => {
     seen.push("encrypted" in socket);
@@ -58,7 +58,7 @@ test("a handshake without the required protocol belongs to the program", async (
   expect(seen).toEqual([false, true]);
 });
 
-test("no session is resumed", async () => {
+test("a mesh port does not resume TLS sessions", async () => {
   const at = await open({});
   for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
     const first = connectTls({ ...at, ...UNCHECKED, maxVersion });

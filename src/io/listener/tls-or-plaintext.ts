@@ -2,18 +2,18 @@ import type { Socket } from "node:net";
 import { peerTimeout } from "../../core/resilience/peer-timeout.ts";
 import { systemClock } from "../system-clock.ts";
 
-/** How a port that takes both tells TLS from plaintext. */
+/** How a port that accepts both TLS and plaintext distinguishes them. */
 export interface TlsOrPlaintext {
   /**
-   * For protocols whose server speaks first: a client that is silent for this long uses plaintext. Asked for each
+   * For server-first protocols: a client that is silent for this long is treated as plaintext. Called for each
    * connection. Default: silent clients are closed after a timeout.
    */
   readonly silenceMs?: () => number | undefined;
-  /** For protocols that may be TLS themselves: only a handshake that offers this ALPN protocol is for the port. */
+  /** For applications that may use TLS themselves: the port only terminates handshakes that offer this ALPN protocol. */
   readonly requiredProtocol?: string;
 }
 
-/** As long as an idle HTTP connection is kept: pools and browsers connect before they have a request. */
+/** Equals the HTTP idle timeout, because pools and browsers connect before they have a request. */
 const MAX_SILENCE_MS = 75_000;
 
 /** A record starts with its type, the major version, the minor version and its length. Source: RFC 8446, 5.1. */
@@ -22,8 +22,8 @@ const MAJOR_VERSION = 3;
 const RECORD_HEAD_BYTES = 5;
 
 /**
- * Waits for the first bytes of a connection, and leaves them unread and the socket paused. A connection that
- * ends without a byte, such as a probe's, is closed.
+ * Detects TLS from a connection's first bytes, and leaves the bytes unread and the socket paused. A connection that
+ * ends without data, such as a probe, is closed.
  */
 export function detectTls(
   socket: Socket,
@@ -54,12 +54,12 @@ export function detectTls(
   socket.on("data", received).once("close", stop);
 }
 
-/** @returns `undefined` while the bytes do not tell. */
+/** @returns `undefined` if more bytes are needed to decide */
 function startsHandshake(bytes: Buffer, protocol: string | undefined): boolean | undefined {
   if (bytes[0] !== HANDSHAKE) return false;
   if (protocol === undefined) return true;
   if (bytes.length > 1 && bytes[1] !== MAJOR_VERSION) return false;
-  // ALPN lists each name behind its length.
+  // ALPN prefixes each protocol name with its length.
   if (bytes.includes(String.fromCharCode(protocol.length) + protocol, 0, "latin1")) return true;
   if (bytes.length < RECORD_HEAD_BYTES) return undefined;
   return bytes.length < RECORD_HEAD_BYTES + bytes.readUInt16BE(3) ? undefined : false;
