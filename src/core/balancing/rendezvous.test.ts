@@ -51,14 +51,14 @@ test("raising an endpoint's weight moves keys only to that endpoint", () => {
   );
 });
 
-test("agents agree even when two ids have the same hash", () => {
+test("agents pick the same endpoint even when two ids have the same hash", () => {
   const ids = ["pod-mfvbne-1v7w", "pod-1souwey-1an0"] as const;
   expect(hash32(ids[0])).toBe(hash32(ids[1]));
   const loads = ids.map((id) => new EndpointLoad(endpointNamed(id)));
   expect(owners(loads.toReversed())).toEqual(owners(loads));
 });
 
-test("what an agent picks does not depend on earlier updates", () => {
+test("a rendezvous pick does not depend on earlier updates", () => {
   const all = loadsWeighing(...Array.from({ length: 20 }, (_, i) => 10 * (1 + (i % 7))));
   fc.assert(
     fc.property(
@@ -78,8 +78,8 @@ test("what an agent picks does not depend on earlier updates", () => {
   );
 });
 
-// Shares differ by 3 % (standard deviation), and 1,000 keys each by 3 %, too: 25 % is more than five times both.
-test("300 endpoints get equal shares", () => {
+// Shares have a standard deviation of 3 %, and sampling 1,000 keys adds 3 %. 25 % is over five times the total.
+test("rendezvous hashing gives 300 endpoints equal shares", () => {
   const policy = new Rendezvous();
   policy.update(equalLoads(300));
   const counts = new Map<EndpointLoad | undefined, number>();
@@ -95,7 +95,7 @@ test("300 endpoints get equal shares", () => {
 describe("bounded load", () => {
   const weights = [100, 100, 100, 100, 300, 300];
 
-  /** Places requests of one client that do not end, and returns where. */
+  /** Places 400 never-ending requests with the same key, and returns the ids of the picked endpoints. */
   function placed(loads: readonly EndpointLoad[], maxLoad: number | undefined): string[] {
     const ids: string[] = [];
     const inFlight = (): number => loads.reduce((sum, load) => sum + load.inFlight, 0);
@@ -110,11 +110,11 @@ describe("bounded load", () => {
     return ids;
   }
 
-  test("is off unless it is asked for", () => {
+  test("the load limit is disabled by default", () => {
     expect(new Set(placed(loadsWeighing(...weights), undefined)).size).toBe(1);
   });
 
-  test("an endpoint gets no more than its share and a quarter", () => {
+  test("with maxLoad 1.25, no endpoint gets more than 1.25 times its share", () => {
     const loads = loadsWeighing(...weights);
     placed(loads, 1.25);
     for (const { endpoint, inFlight } of loads) {
@@ -122,12 +122,12 @@ describe("bounded load", () => {
     }
   });
 
-  test("agents agree on where the rest goes", () => {
+  test("agents pick the same endpoints for requests that exceed the load limit", () => {
     const loads = loadsWeighing(...weights);
     expect(placed(loadsWeighing(...weights).toReversed(), 1.25)).toEqual(placed(loads, 1.25));
   });
 
-  test("keys of other endpoints stay where they are", () => {
+  test("a full endpoint does not move the keys of other endpoints", () => {
     const loads = loadsWeighing(...weights);
     const before = owners(loads);
     const [busy] = loads;
@@ -137,7 +137,7 @@ describe("bounded load", () => {
     for (const [i, owner] of before.entries()) if (owner !== "e0") expect(after[i]).toBe(owner);
   });
 
-  test("a limit that leaves no room is refused", () => {
+  test("a maxLoad that is not above 1 is rejected", () => {
     for (const maxLoad of [1, 0, Number.NaN]) {
       expect(() => new Rendezvous({ maxLoad, inFlight: () => 0 })).toThrow(`maxLoad is ${maxLoad}`);
     }

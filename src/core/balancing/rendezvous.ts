@@ -6,18 +6,17 @@ import type { Policy } from "./policy.ts";
 import { weightOf, withoutZeroWeights } from "./weights.ts";
 
 /**
- * Picks the same endpoint for the same key on every agent: each endpoint has a score for the key, how far the key walks until
- * it takes it, divided by its weight; and the lowest wins. Removing an endpoint moves only its own keys; shares follow weights,
- * within some 3 %. O(1).
+ * Picks the same endpoint for the same key on every agent, in O(1). The endpoint with the lowest score in the
+ * `HashRing` wins. Removing an endpoint moves only its own keys. Shares follow the weights within about 3 %.
  * Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998.
  */
 export class Rendezvous implements Policy {
   readonly #bound: BoundedLoad | undefined;
-  /** One for each class of endpoints whose weights differ by less than twice. */
+  /** One ring per group of endpoints whose weights differ by less than a factor of two. */
   #rings: readonly HashRing[] = [];
   readonly #best = new Best();
 
-  /** @param bound no limit when left out */
+  /** @param bound the load limit; default: no limit */
   constructor(bound?: BoundedLoadOptions) {
     this.#bound = bound && new BoundedLoad(bound);
   }
@@ -32,7 +31,7 @@ export class Rendezvous implements Policy {
       if (similar === undefined) classes.set(magnitude, [load]);
       else similar.push(load);
     }
-    // Where the lowest score probably is comes first, because the others need only a short walk then.
+    // Search the heaviest ring first: it probably has the lowest score, which shortens the other searches.
     this.#rings = [...classes.values()]
       .sort((a, b) => totalOf(b) - totalOf(a))
       .map((similar) => new HashRing(similar));

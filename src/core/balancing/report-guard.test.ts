@@ -4,13 +4,13 @@ import { seededRandom } from "../../../test/support/determinism/seeded-random.ts
 import type { Random } from "../model/random.ts";
 import { ReportGuard } from "./report-guard.ts";
 
-/** No request is placed without reports for so long by chance: there are a thousand per second. */
+/** A gap this long without using reports counts as a pause. At 1,000 requests per second it cannot be chance. */
 const LONG_MS = 1_000;
 
 interface Run {
-  /** The share of requests that were placed by reports. */
+  /** The share of requests that were routed using load reports. */
   readonly trusted: number;
-  /** How long no request was, in seconds, each time. */
+  /** The length of each pause in the use of reports, in seconds. */
   readonly pausesS: readonly number[];
 }
 
@@ -35,13 +35,13 @@ function run(seconds: number, responseMs: (random: Random, usesReports: boolean)
   return { trusted: trusted / requests, pausesS };
 }
 
-test("a few requests do without reports", () => {
+test("ReportGuard routes a small share of requests without load reports", () => {
   const { trusted } = run(100, () => 20);
   expect(trusted).toBeGreaterThan(0.98);
   expect(trusted).toBeLessThan(0.99);
 });
 
-test("reports with which requests are slower are given up for a minute, then for twice as long", () => {
+test("load reports that slow down requests are paused for a minute, and each further pause doubles", () => {
   const { pausesS } = run(500, (random, usesReports) => lognormal(random, usesReports ? 60 : 30));
   expect(pausesS).toEqual([60, 120, 240]);
 });
@@ -50,6 +50,6 @@ test.each([
   ["requests of any size", (random: Random) => lognormal(random, 30)],
   ["quick and slow requests", (random: Random) => (random() < 0.9 ? 1 : 500) + random()],
   ["a cache that answers some", (random: Random) => (random() < 0.02 ? 0.1 : 200 + 20 * random())],
-])("reports that make no difference stay in use: %s", (_name, responseMs) => {
+])("load reports that do not affect response times stay in use: %s", (_name, responseMs) => {
   expect(run(2_000, responseMs).pausesS).toEqual([]);
 });

@@ -1,31 +1,31 @@
-/** One pick in 64 is made without reports: with twice as many the others take 1 % longer. */
+/** One pick in 64 is a trial that ignores reports. Twice as many trials slow down the other requests by 1 %. */
 const TRIAL_BITS = 6;
 
-/** Fibonacci hashing: spreads times evenly. */
+/** The Fibonacci hashing multiplier, which spreads start times evenly. */
 const SPREAD = 0x9e3779b1;
 
-/** A new response time's share in what is typical. */
+/** The weight of a new sample in the moving average of response times. */
 const NEW_SHARE = 0.02;
 
-/** With fewer nothing is typical yet. */
+/** The minimum number of responses for a meaningful baseline. */
 const MIN_RESPONSES = 50;
 
-/** How much faster requests must be without reports, in standard deviations: reports that harm less may stay. */
+/** The CUSUM slack, in standard deviations. Reports that slow down requests by less are tolerated. */
 const ALLOWANCE = 0.15;
 
-/** The sum of what is beyond that, at which reports are given up. By chance that takes some hundred million requests. */
+/** The CUSUM threshold at which reports are paused. Reaching it by chance takes some hundred million requests. */
 const ENOUGH = 40;
 
-/** A few answers that are much faster than usual, for example from a cache, are no evidence. */
+/** Caps one sample's evidence, in standard deviations, so that a few very fast responses (cache hits) prove nothing. */
 const MAX_FASTER = 2;
 
 const MIN_PAUSE_MS = 60_000;
 const MAX_PAUSE_MS = 3_600_000;
 
 /**
- * Finds out whether the reports of a service's endpoints do harm: they may be wrong, late, or not what they are thought to be.
- * A few requests are placed without them; when those are answered faster, none is used for a minute, and each time for
- * twice as long. Which requests follows from the time at which they began, so nothing is remembered for each.
+ * Detects when a service's load reports harm balancing, because they are wrong, late or misinterpreted. A few trial
+ * requests are routed without reports. If the trials are faster, reports are ignored for a minute, and each further
+ * pause doubles. A hash of the start time selects the trials, so no per-request state is needed.
  * Source: Page, "Continuous inspection schemes", 1954 (CUSUM), on logarithms, because response times differ by factors.
  */
 export class ReportGuard {
@@ -34,15 +34,15 @@ export class ReportGuard {
   #responses = 0;
   #evidence = 0;
   #pauseMs = MIN_PAUSE_MS;
-  /** When reports are used again, or were after the last pause. */
+  /** The end time of the current or most recent pause. */
   #againAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Whether a request that begins now is placed by reports. */
+  /** Whether a request that starts now is routed using load reports. */
   trusts(nowMs: number): boolean {
     return nowMs >= this.#againAtMs && !isTrial(nowMs);
   }
 
-  /** @param startedAtMs what `trusts` was given */
+  /** Records a response time. @param startedAtMs the time that was passed to `trusts` */
   ended(startedAtMs: number, responseMs: number): void {
     if (startedAtMs < this.#againAtMs) return;
     const slower = Math.log(1 + responseMs) - this.#typical;

@@ -8,64 +8,68 @@ import { isOfSimilarWeight, weightOf, withoutZeroWeights } from "./weights.ts";
 /** How many endpoints may have a report in the pool. */
 export const MAX_REPORTS = 16;
 
-/** With fewer there is no choice between reports. */
+/** The minimum number of reports needed for a comparison. */
 const MIN_REPORTS = 2;
 
-/** An older report says little, and keeps a client at the few endpoints that it knows. */
+/** Older reports are dropped: they are stale, and would keep a client on the few endpoints that it knows. */
 const MAX_AGE_MS = 1_000;
 
-/** The same when the pool has room for all endpoints: a client that sends two requests a second has no newer ones. */
+/** The maximum report age if all endpoints fit in the pool. Longer, for clients with only two requests a second. */
 const MAX_AGE_OF_ALL_MS = 10_000;
 
-/** After this time a report would say no more than that the load is as usual. */
+/** The time over which a reported load decays to the typical load. */
 const FADE_MS = 12_000;
 
-/** How many reports the usual values go back. */
+/** The window of the moving averages, in reports. */
 const REPORTS = 50;
 
-/** With fewer requests in flight most endpoints are idle, and their reports differ by chance. */
+/** Below this typical number of requests in flight, most endpoints are idle and reports differ only by chance. */
 const MIN_USUAL_LOAD = 1 / 3;
 
-/** Even then, an endpoint stands out that reports this cost. An idle one has 1. */
+/** Reports are used even at low load if an endpoint's cost reaches this value. An idle endpoint costs 1. */
 const STRIKING_COST = 3;
 
-/** Logarithms of times, and error rates, that differ by less are equal. */
+/** Differences in log time and in error rate are ignored up to these tolerances. */
 const TIME_TOLERANCE = 0.15;
 const ERROR_TOLERANCE = 0.1;
 
-/** Below 1, because a program that only waits seems the slower, the fewer requests it has: it would never get more. */
+/**
+ * The exponent applied to slowness. Below 1, because an I/O-bound program seems slower the fewer requests it has, and
+ * would otherwise never get more.
+ */
 const SLOWNESS_POWER = 0.65;
 
-/** A claim to be faster than others gains little: when it is wrong, the endpoint gets more than it can do. */
+/** Limits the benefit of reporting above-average speed, because a wrong claim would overload the endpoint. */
 const MIN_CLAIMED_SLOWNESS = 0.85;
 
-/** So many owed turns outweigh one request in flight. More than for a client's own requests, since a report counts all. */
+/** The owed turns that offset one request in flight. Higher than in two choices, since reports count all clients. */
 const TURNS_PER_REQUEST = 20;
 
-/** With `?.` instead, V8 would allocate each number that is read. */
+/** A default report. Using `?.` instead would make V8 allocate each number that is read. */
 const NO_REPORT: LoadReport = { inFlight: 0, idleMs: 0, errorRate: 0 };
 
-/** Costs are whole numbers of this part of a request: V8 allocates 16 bytes for any other number that a function returns. */
+/** The fixed-point scale of costs. Costs are integers, because V8 allocates 16 bytes to return any other number. */
 const PARTS = 1_024;
 const MAX_COST = 2 ** 30 - 1;
 
 /**
- * The newest reports of a service's endpoints. Each informs one decision, because the response to that request brings the
- * next one: so clients do not all follow the same report. All constants come from simulation; see docs/reference/balancing.md.
+ * Holds the latest load reports of a service's endpoints. Each report is used for one pick, whose response brings a new
+ * report, so clients do not all follow the same report. All constants come from simulation; see
+ * docs/reference/balancing.md.
  */
 export class ReportPool {
-  /** Oldest first, each endpoint once. */
+  /** The endpoints that have a report in the pool, oldest report first, without duplicates. */
   readonly #loads: EndpointLoad[] = [];
-  /** Not of logarithms: endpoints that claim to be very fast would make the honest ones seem slow. */
+  /** A plain mean. With logarithms, endpoints that claim to be very fast would make honest endpoints seem slow. */
   readonly #usualIdleMs = new Mean();
   readonly #usualLoadPerWeight = new Mean();
-  /** Rises slowly, so that requests have left a failing endpoint before its errors seem usual. */
+  /** Rises slowly, so that traffic leaves a failing endpoint before its error rate becomes the baseline. */
   readonly #usualErrorRate = new Mean(0, REPORTS);
   #maxAgeMs = MAX_AGE_MS;
-  /** Of the pick that is under way. */
+  /** The time of the current pick. */
   #nowMs = 0;
 
-  /** Call it when `load.report` is new. One absurd report hardly moves what is usual. */
+  /** Adds an endpoint's new report. Values are clamped, so one absurd report barely moves the averages. */
   add(load: EndpointLoad, report: LoadReport): void {
     const weight = weightOf(load);
     const mostLoad = 2 * this.#usualLoadPerWeight.value + 4 / weight;
@@ -81,7 +85,7 @@ export class ReportPool {
     }
     const moreErrors = report.errorRate - this.#usualErrorRate.value - ERROR_TOLERANCE;
     this.#usualErrorRate.add(report.errorRate - Math.max(0, moreErrors), REPORTS);
-    // Errors weigh more than load: an endpoint that fails at once is always idle.
+    // Errors weigh more than load, because an endpoint that fails immediately always looks idle.
     load.reportedCost =
       Math.max(MIN_CLAIMED_SLOWNESS, slowness) / (1 - Math.max(0, moreErrors)) ** 3;
     const known = this.#loads.indexOf(load);
@@ -98,7 +102,7 @@ export class ReportPool {
     }
   }
 
-  /** Whether reports can tell a better endpoint than the one whose turn it is. */
+  /** Whether the reports are informative enough to find a better endpoint than `holder`, whose turn it is. */
   canAdvise(holder: EndpointLoad, nowMs: number): boolean {
     this.#nowMs = nowMs;
     for (let oldest = this.#loads[0]; oldest !== undefined; oldest = this.#loads[0]) {
@@ -110,7 +114,7 @@ export class ReportPool {
     return ((holder.report ?? NO_REPORT).inFlight + 1) * holder.reportedCost >= STRIKING_COST;
   }
 
-  /** @returns the endpoint of a similar weight with the least load; the holder of the turn while it is probably as good */
+  /** @returns the least loaded endpoint of similar weight, or `holder` if it is probably just as good */
   take(holder: EndpointLoad, random: Random): EndpointLoad {
     const countsOwed = claimsOwedTurns(holder);
     const own = this.#loads.indexOf(holder);
@@ -137,23 +141,23 @@ export class ReportPool {
     const usual = this.#usualLoadPerWeight.value * weightOf(load);
     const fresh = (load.report ?? NO_REPORT).inFlight;
     const faded = (this.#nowMs - load.reportedAtMs) / FADE_MS;
-    // Without a report it is taken to have somewhat more than usual.
+    // An endpoint without a report is assumed to have a slightly above-average load.
     const reported = hasReport
       ? fresh + (usual - fresh) * faded
       : Math.floor(usual + 1 + Math.sqrt(usual) / 2);
-    // All that are idle are equally good.
+    // Round loads below 1 down to 0, so that all idle endpoints tie.
     const requests = Math.max(reported < 1 ? 0 : reported, load.inFlight) + 1;
     const stillFails = load.isFailing && this.#nowMs - load.reportedAtMs <= MAX_AGE_OF_ALL_MS;
     const each = hasReport || stillFails ? load.reportedCost : 1;
-    // What this client measured itself exposes an endpoint that claims to be idle.
+    // This client's own measurements correct for an endpoint that falsely claims to be idle.
     const cost = (requests * each) / (load.reliability * Math.min(1, load.speed));
-    // In halves, so that a few owed turns break no ties.
+    // Truncate to half requests, so that a few owed turns do not break ties.
     const owed = countsOwed ? Math.trunc((2 * load.owedTurns) / TURNS_PER_REQUEST) / 2 : 0;
     return Math.min(MAX_COST, (cost - owed) * PARTS) | 0;
   }
 
   #remove(index: number): void {
-    // For so few much faster than `splice`, which also allocates.
+    // For a short array, this loop is much faster than `splice`, which also allocates.
     for (let i = index + 1; i < this.#loads.length; i++) {
       this.#loads[i - 1] = this.#loads[i] as EndpointLoad;
     }

@@ -15,13 +15,13 @@ function roundRobinOver(loads: readonly EndpointLoad[]): RoundRobin {
   return policy;
 }
 
-test("serves each endpoint once per round", () => {
+test("round robin picks each endpoint once per round", () => {
   const ids = idsOf(roundRobinOver(equalLoads(5)), 10);
   expect(new Set(ids.slice(0, 5)).size).toBe(5);
   expect(ids.slice(5)).toEqual(ids.slice(0, 5));
 });
 
-test("continues with the endpoint that was next, wherever an update moved it", () => {
+test("round robin continues with the next endpoint after an update reorders the list", () => {
   const loads = equalLoads(4);
   const policy = roundRobinOver(loads);
   const [first, next] = idsOf(policy, 8).slice(4, 6);
@@ -30,7 +30,7 @@ test("continues with the endpoint that was next, wherever an update moved it", (
   expect(idsOf(policy, 1)).toEqual([next]);
 });
 
-test("reaches every endpoint even with an update before every request", () => {
+test("round robin reaches every endpoint even with an update before every request", () => {
   const loads = equalLoads(6);
   const policy = roundRobinOver(loads);
   const seen = new Set<string>();

@@ -4,15 +4,15 @@ import type { Policy } from "./policy.ts";
 import { withoutZeroWeights } from "./weights.ts";
 
 /**
- * Each endpoint in turn. Fair by count; ignores load, latency and weight. Starts at a random
- * endpoint, so that agents started together do not all begin with the first one.
+ * Picks each endpoint in turn, ignoring load, latency and weight. Starts at a random endpoint, so that agents started
+ * together do not all begin with the first endpoint.
  */
 export class RoundRobin implements Policy {
   #candidates: readonly EndpointLoad[] = [];
-  /** Index of the next pick; negative until the first one. */
+  /** The index of the next pick; negative before the first pick. */
   #next = -1;
 
-  /** Continues with the endpoint that was next, or with the one that now has its index. */
+  /** Replaces the candidates. Continues with the endpoint that was next or, if it was removed, at the same index. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = this.#candidates[this.#next];
     this.#candidates = withoutZeroWeights(candidates);

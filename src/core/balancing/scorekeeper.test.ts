@@ -9,7 +9,7 @@ type Result = readonly [outcome: AttemptOutcome, ms: number];
 
 const USUAL: Result = ["success", 20];
 
-/** Two endpoints that get their requests in turn. */
+/** Creates two endpoints that receive requests alternately. */
 function aPair() {
   const loads = equalLoads(2);
   const [first, second] = loads as [EndpointLoad, EndpointLoad];
@@ -28,7 +28,7 @@ test.each<Result>([
   ["failure", 1],
   ["client_error", 1],
   ["success", 30_000],
-])("one %s after %d ms changes no weight", (...result) => {
+])("a single %s after %d ms does not change the endpoint's scores", (...result) => {
   const { first, rounds } = aPair();
   rounds(50, () => USUAL);
   rounds(1, () => result);
@@ -37,7 +37,7 @@ test.each<Result>([
   expect(first.isFailing).toBe(false);
 });
 
-test("a slow first response leaves an endpoint a quarter of its weight, and makes no other seem much faster", () => {
+test("a slow first response costs at most three quarters of the weight, and barely boosts other endpoints", () => {
   const { first, second, rounds } = aPair();
   rounds(1, () => ["success", 2_000]);
   rounds(20, () => undefined);
@@ -45,7 +45,7 @@ test("a slow first response leaves an endpoint a quarter of its weight, and make
   expect(second.speed).toBeLessThan(2);
 });
 
-test.each(["failure", "client_error"] as const)("a quick %s is no sign of speed", (outcome) => {
+test.each(["failure", "client_error"] as const)("a fast %s does not raise the endpoint's speed score", (outcome) => {
   const { first, second, rounds } = aPair();
   rounds(50, () => USUAL);
   rounds(30, () => [outcome, 1]);
@@ -59,7 +59,7 @@ test("an endpoint that takes five times as long loses most of its weight", () =>
   expect(first.speed / second.speed).toBeLessThan(0.2);
 });
 
-test("evidence thins out while an endpoint gets no requests", () => {
+test("an endpoint's error penalty decays while it gets no requests", () => {
   const { first, rounds } = aPair();
   rounds(30, () => ["client_error", 1]);
   rounds(300, () => undefined);
@@ -68,7 +68,7 @@ test("evidence thins out while an endpoint gets no requests", () => {
   expect(first.reliability).toBe(1);
 });
 
-test("times and errors that differ by chance hardly ever count", () => {
+test("random variation in times and errors rarely changes the scores", () => {
   const random = seededRandom(3);
   const anyResult = (): Result => [
     random() < 0.3 ? "client_error" : "success",

@@ -3,33 +3,36 @@ import { type EndpointLoad, LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import { beyond, FEW_SAMPLES, MAX_DEVIATION, Mean } from "./mean.ts";
 import { weightOf } from "./weights.ts";
 
-/** How many of an endpoint's turns its scores go back. */
+/** The window of an endpoint's scores, in turns of that endpoint. */
 const TURNS = 32;
 
-/** What is usual goes back one round of visits, and at least so many. If it lagged, all would seem to differ from it. */
+/**
+ * The minimum window of the service-wide averages, which otherwise span one visit per candidate. A longer window would
+ * lag, and make every endpoint seem to deviate.
+ */
 const MIN_VISITS = 6;
 
-/** How many responses the success rate goes back. */
+/** The window of the success rate, in responses. */
 const OUTCOMES = 20;
 
-/** Added to each time: differences of a few milliseconds are the network's. */
+/** Added to each response time, so that a few milliseconds of network jitter do not count. */
 const NETWORK_MS = 3;
 
-/** Logarithms of times, and error rates, that differ by less are equal. */
+/** Differences in log time and in error rate are ignored up to these tolerances. */
 const TIME_TOLERANCE = 0.1;
 const ERROR_TOLERANCE = 0.03;
 
-/** Standard errors by which an endpoint differs likely, and certainly. */
+/** The number of standard errors for a likely difference, and for a certain difference. */
 const LIKELY = 0.5;
 const CERTAIN = 2.5;
 
-/** An endpoint that takes twice as long has an eighth of its weight: it makes the tail long before it is full. */
+/** An endpoint that takes twice as long gets an eighth of its weight, since it raises tail latency before it saturates. */
 const SLOWNESS_POWER = 3;
 
-/** Each slow response takes at most three quarters of the weight, so that the next one can still refute it. */
+/** One slow response removes at most three quarters of the weight, so the endpoint still gets requests to recover. */
 const MIN_SPEED_PER_SAMPLE = 0.25;
 
-/** A longer row of errors costs weight until the next success; at most so much that this comes soon after a recovery. */
+/** A longer error streak reduces the weight until the next success. The floor lets a recovery be detected soon. */
 const HARMLESS_ROW = 3;
 const MIN_ROW_FACTOR = 1 / 8;
 
@@ -37,19 +40,19 @@ const MIN_ROW_FACTOR = 1 / 8;
 const MIN_SUCCESSES = 0.02;
 
 /**
- * Scores the endpoints of one service against each other: by their times to the first byte, and apart from that by their
- * errors. Only what chance does not explain counts. Evidence ages by requests rather than by time, so the same constants fit a
- * request a minute and thousands a second, and an endpoint that is avoided is tried again as its evidence thins out.
+ * Scores the endpoints of one service against each other, separately by time to first byte and by errors. Only
+ * statistically significant differences count. Samples age by request count rather than by time, so the same constants
+ * suit any request rate, and an avoided endpoint is retried as its samples decay.
  * The constants come from simulation; see docs/reference/balancing.md.
  */
 export class Scorekeeper {
   #candidates: readonly EndpointLoad[] = [];
   #meanWeight = 1;
   #visited = 0;
-  /** Each candidate counts the same here: by requests, one that fails at once would be what is usual. */
+  /** Service-wide averages per candidate. Averaged per request, an endpoint that fails fast would dominate them. */
   readonly #usualLogTime = new Mean();
   readonly #usualErrors = new Mean();
-  /** Of one endpoint's `logTimes`. Wide at first, since a few responses cannot show that all are alike. */
+  /** The variance of one endpoint's log times. Starts high, because a few responses cannot prove low variance. */
   readonly #variance = new Mean(1, 2);
 
   update(candidates: readonly EndpointLoad[]): void {
@@ -66,9 +69,9 @@ export class Scorekeeper {
     load.takenFrom = undefined;
   }
 
-  /** @param firstByteMs for an attempt without a response, how long it lasted */
+  /** @param firstByteMs the time to first byte, or the attempt's duration if there was no response */
   ended(load: EndpointLoad, outcome: AttemptOutcome, firstByteMs: number, nowMs: number): void {
-    // An attempt without a result would have taken at least this long. If it ended quickly, its time says nothing.
+    // An unsuccessful attempt's duration is only a lower bound, so it is recorded only if it is slower than usual.
     if (outcome === "success" || this.#isSlow(load, outcome, firstByteMs)) {
       this.#addTime(load, firstByteMs, nowMs);
     }
@@ -108,7 +111,7 @@ export class Scorekeeper {
     load.ewmaAtMs = nowMs;
   }
 
-  /** Each response ages one candidate, so that each is aged by its turns once in a round, in O(1). */
+  /** Ages the samples of the next candidate. Called once per response, so each round ages every candidate in O(1) steps. */
   #visitNext(): void {
     const candidates = this.#candidates;
     this.#visited = this.#visited + 1 < candidates.length ? this.#visited + 1 : 0;
@@ -116,7 +119,7 @@ export class Scorekeeper {
     if (load === undefined) return;
     const { logTimes, errors } = load;
     const window = Math.max(MIN_VISITS, candidates.length);
-    // One slow response must not make all others seem fast.
+    // Down-weight endpoints with few samples, so that one slow response does not make all other endpoints seem fast.
     const weight = Math.min(1, logTimes.count / FEW_SAMPLES);
     if (weight > 0) this.#usualLogTime.add(logTimes.value, window, weight);
     if (errors.count > 0) this.#usualErrors.add(errors.value, window);
@@ -144,7 +147,7 @@ export class Scorekeeper {
     }
     const excess = errors.value - usual;
     const error = Math.sqrt((usual * (1 - usual)) / errors.count);
-    // One error proves nothing, however rare errors are.
+    // Always tolerate a single error, however rare errors are.
     const one = 1 / errors.count;
     const more = beyond(excess, ERROR_TOLERANCE + Math.max(one, CERTAIN * error));
     load.reliability = more === 0 ? 1 : (1 - more / (1 - usual + MIN_SUCCESSES)) ** 3;

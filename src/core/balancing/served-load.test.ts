@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { FEW_SAMPLES } from "./mean.ts";
 import { ServedLoad } from "./served-load.ts";
 
-test("tells what a request takes while nothing else runs, however busy the instance is", () => {
+test("idleMs estimates the request duration without concurrency, even on a busy instance", () => {
   const served = new ServedLoad(0);
-  // Four at a time share one core: each takes 40 ms instead of 10.
+  // Four concurrent requests share one core, so each takes 40 ms instead of 10.
   for (let round = 0; round < 50; round++) {
     const requests = Array.from({ length: 4 }, () => served.begin(round * 40));
     for (const request of requests) served.end(request, "success", round * 40 + 40);
@@ -12,7 +12,7 @@ test("tells what a request takes while nothing else runs, however busy the insta
   expect(served.report(2_000).idleMs).toBeCloseTo(10, 5);
 });
 
-test("counts requests in flight, a part of them as it was in the last moments", () => {
+test("the reported inFlight blends the current count with its recent average", () => {
   const served = new ServedLoad(0);
   const requests = [served.begin(0), served.begin(0), served.begin(0), served.begin(0)];
   expect(served.report(10_000).inFlight).toBeCloseTo(4, 5);
@@ -21,7 +21,7 @@ test("counts requests in flight, a part of them as it was in the last moments", 
   expect(served.report(20_000).inFlight).toBeCloseTo(0, 5);
 });
 
-test("failures count as errors and not as fast responses; cancelled requests as neither", () => {
+test("failures raise the error rate but do not affect idleMs, and cancelled requests affect neither", () => {
   const served = new ServedLoad(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   for (let i = 0; i < 300; i++) served.end(served.begin(i), "failure", i + 1);
@@ -32,10 +32,10 @@ test("failures count as errors and not as fast responses; cancelled requests as 
   expect(inFlight).toBeCloseTo(0, 5);
 });
 
-test("rates are those of the last seconds", () => {
+test("reported rates cover only the last few seconds", () => {
   const served = new ServedLoad(0);
   let nowMs = 0;
-  /** One request after the other, each of which takes half of its time. */
+  /** Serves sequential requests, each of which lasts half of the interval. */
   const serve = (count: number, everyMs: number, outcome: "success" | "failure") => {
     for (let i = 0; i < count; i++, nowMs += everyMs) {
       served.end(served.begin(nowMs), outcome, nowMs + everyMs / 2);
@@ -49,7 +49,7 @@ test("rates are those of the last seconds", () => {
   expect(report.meanInFlight).toBeCloseTo(0.5, 2);
 });
 
-test("a stream that lasts for minutes says nothing about how long requests take", () => {
+test("a stream that lasts for minutes does not affect idleMs", () => {
   const served = new ServedLoad(0);
   for (let i = 0; i < FEW_SAMPLES; i++) served.end(served.begin(20 * i), "success", 20 * i + 20);
   served.end(served.begin(200), "success", 600_020);
@@ -61,7 +61,7 @@ test.each([
   { outcome: "failure", requestsPerSecond: 1, failuresPerSecond: 1 },
   { outcome: "cancelled", requestsPerSecond: 0, failuresPerSecond: 0 },
 ] as const)(
-  "a response has the rates that hold after its end: $outcome",
+  "the rates in a report include the response that carries it: $outcome",
   ({ outcome, ...rates }) => {
     const served = new ServedLoad(0);
     const request = served.begin(0);
@@ -72,7 +72,7 @@ test.each([
 );
 
 test.each([0, 30])(
-  "one download, as response %i, hardly changes the time that requests take",
+  "one long download, as response %i, barely changes idleMs",
   (at) => {
     const served = new ServedLoad(0);
     let nowMs = 0;
@@ -86,7 +86,7 @@ test.each([0, 30])(
   },
 );
 
-test("refusals count as errors, and not as fast responses", () => {
+test("client errors raise the error rate but do not affect idleMs", () => {
   const served = new ServedLoad(0);
   for (let i = 0; i < 200; i++) served.end(served.begin(i), "client_error", i + 0.5);
   expect(served.report(200)).toMatchObject({ idleMs: 0, errorRate: expect.closeTo(1, 2) });

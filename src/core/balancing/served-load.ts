@@ -3,32 +3,32 @@ import { LONGEST_RESPONSE_MS } from "./endpoint-load.ts";
 import type { ServedReport } from "./load-report.ts";
 import { LogTimeMean } from "./mean.ts";
 
-/** How many responses the averages go back. */
+/** The window of the moving averages, in responses. */
 const RESPONSES = 30;
 
 /**
- * A report is a little old when it is used, so a part of it is the average of the last moments. Source: the simulation,
- * where it takes 2 to 4 % off the p99 of servers of unequal speed.
+ * The weight of the recent average in the reported `inFlight`, because a report is slightly stale when it is used. In
+ * the simulation, this lowers the p99 of servers of unequal speed by 2 to 4 %.
  */
 const RECENT_SHARE = 0.25;
 const RECENT_MS = 100;
 
-/** The rates cover this time at least, and twice as much at most. */
+/** Rates are measured over one to two times this window. */
 const RATE_WINDOW_MS = 5_000;
 
-/** One request in the first millisecond is not a thousand a second. */
+/** The minimum period for a rate, so that one request in the first millisecond does not count as 1,000 per second. */
 const MIN_RATE_MS = 1_000;
 
-/** Fewer say too little about the time that a request takes. */
+/** The minimum number of responses for an estimate of `idleMs`. */
 const MIN_RESPONSES = 4;
 
-/** A request that the instance serves, as it was when it came. */
+/** A request in flight: its start time, and the instance's cumulative load at that time. */
 export interface ServedRequest {
   readonly startedAtMs: number;
   readonly load: number;
 }
 
-/** What was served until a time. */
+/** A snapshot of the cumulative counters. */
 interface Totals {
   readonly atMs: number;
   readonly load: number;
@@ -36,18 +36,18 @@ interface Totals {
   readonly failures: number;
 }
 
-/** What one instance serves for all clients, measured beside it. */
+/** Measures the load on one instance from all clients, on the server side, and produces its load reports. */
 export class ServedLoad {
   #inFlight = 0;
   #recentInFlight = 0;
-  /** Requests in flight x milliseconds: differences give the average during a request. */
+  /** The integral of requests in flight over milliseconds. Differences give the mean concurrency during a request. */
   #load = 0;
   #changedAtMs: number;
   readonly #logIdleMs = new LogTimeMean();
   #errorRate = 0;
   #requests = 0;
   #failures = 0;
-  /** The rates count from here. */
+  /** The snapshot from which rates are computed. */
   #since: Totals;
   #nextSince: Totals;
 
@@ -57,7 +57,7 @@ export class ServedLoad {
     this.#nextSince = this.#since;
   }
 
-  /** Exactly one `end` must follow. */
+  /** Records the start of a request. Call `end` exactly once for it. */
   begin(nowMs: number): ServedRequest {
     this.#advance(nowMs);
     this.#inFlight += 1;
@@ -68,7 +68,7 @@ export class ServedLoad {
     this.#advance(nowMs);
     this.#inFlight -= 1;
     const tookMs = nowMs - startedAtMs;
-    // A stream that waits for events says nothing about how long requests take.
+    // Skip cancelled requests and long-lived streams, whose duration does not reflect the processing time.
     if (outcome === "cancelled" || tookMs > LONGEST_RESPONSE_MS) return;
     const failed = outcome === "success" ? 0 : 1;
     this.#requests += 1;
@@ -80,8 +80,9 @@ export class ServedLoad {
   }
 
   /**
-   * @param answering how the response that carries the report turned out; its request has not ended yet. The rates count it:
-   * gRPC's libraries give no weight to an instance with a rate of 0, and far too much to one whose quick failure is not told.
+   * @param answering the outcome of the still unfinished request whose response carries the report. The rates include
+   * it, because gRPC libraries give no weight to an instance with a rate of 0, and far too much to an instance with an
+   * unreported fast failure.
    */
   report(nowMs: number, answering?: AttemptOutcome): ServedReport {
     this.#advance(nowMs);

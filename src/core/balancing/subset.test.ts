@@ -8,7 +8,7 @@ function subsetOf(loads: readonly EndpointLoad[], size: number, seed: number): s
   return (level?.loads ?? []).map(({ endpoint }) => endpoint.id).sort();
 }
 
-test("an agent keeps its endpoints while others come and go, and replaces only those that leave", () => {
+test("when an endpoint leaves, an agent replaces only that endpoint in its subset", () => {
   const loads = equalLoads(100);
   const before = subsetOf(loads, 20, 7);
   expect(new Set(before).size).toBe(20);
@@ -22,12 +22,12 @@ test("an agent keeps its endpoints while others come and go, and replaces only t
   expect(after).toHaveLength(20);
 });
 
-test("all are used when there are no more", () => {
+test("a subset contains all endpoints if their number does not exceed its size", () => {
   expect(subsetOf(equalLoads(20), 20, 7)).toHaveLength(20);
 });
 
-// Each endpoint is expected at 200 of 1,000 agents; the deviation is 13, and 70 are more than five of them.
-test("agents spread over all endpoints", () => {
+// Each endpoint is expected in 200 of 1,000 subsets. The tolerance of 70 is over five standard deviations (13).
+test("the subsets of many agents cover all endpoints evenly", () => {
   const counts = new Map<string, number>();
   for (let agent = 0; agent < 1_000; agent++) {
     for (const id of subsetOf(equalLoads(100), 20, agent * 0x9e3779b1)) {

@@ -4,15 +4,15 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 
 /** Which endpoints one agent uses. */
 export interface Subset {
-  /** Of each level. */
+  /** The maximum number of endpoints per priority level. */
   readonly size: number;
   /** Differs between agents, so that together they use all endpoints. */
   readonly seed: number;
 }
 
 /**
- * Limits how many endpoints of each level one agent uses, and so its connections. When one leaves, another takes its place, and
- * the rest stay. Source: gRPC A68, random subsetting.
+ * Limits how many endpoints of each level one agent uses, and thus its connections. When an endpoint leaves, only that
+ * endpoint is replaced. Source: gRPC A68, random subsetting.
  */
 export function withSubsets(levels: readonly Level[], { size, seed }: Subset): Level[] {
   return levels.map((level) => ({ ...level, loads: subsetOf(level.loads, size, seed) }));

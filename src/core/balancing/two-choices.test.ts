@@ -6,7 +6,7 @@ import { TwoChoices } from "./two-choices.ts";
 
 type State = Partial<EndpointLoad>;
 
-/** The first endpoint's share, while the state stays as it is. */
+/** Returns the first endpoint's share of the picks, with both endpoints' states held constant. */
 function shareOf(
   first: State,
   second: State,
@@ -45,20 +45,20 @@ test.each<{ what: string; first: State; second: State; share: number }>([
     second: { inFlight: 2 },
     share: 0,
   },
-])("an endpoint that $what gets $share", ({ first, second, share }) => {
+])("an endpoint that $what gets a share of $share", ({ first, second, share }) => {
   expect(shareOf(first, second)).toBeCloseTo(share, 1);
 });
 
-test("by requests alone, speed plays no part", () => {
+test("two choices by requests ignores the speed scores", () => {
   expect(shareOf({ likelySpeed: 0.2, speed: 0.2 }, {}, [100, 100], "requests")).toBe(0.5);
 });
 
-test("a light endpoint takes over from a heavy one that fails or hangs", () => {
+test("a low-weight endpoint takes over from a high-weight endpoint that fails or hangs", () => {
   expect(shareOf({}, { reliability: 0.001 }, [5, 95])).toBeGreaterThan(0.9);
   expect(shareOf({}, { inFlight: 100, unanswered: 100 }, [5, 95])).toBe(1);
 });
 
-test("a turn is owed once its request has begun", () => {
+test("a passed turn is recorded as owed when its request begins", () => {
   const loads = loadsWeighing(100, 100);
   const [busy, idle] = loads as [EndpointLoad, EndpointLoad];
   busy.inFlight = 5;

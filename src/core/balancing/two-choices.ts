@@ -6,13 +6,13 @@ import { WeightedLottery } from "./weighted-lottery.ts";
 import { WeightedRoundRobin } from "./weighted-round-robin.ts";
 import { isOfSimilarWeight, weightOf, weightsOf, withoutZeroWeights } from "./weights.ts";
 
-/** Where a draw lies within its part is independent of which part that is. */
+/** Scales a random draw so that its fractional part serves as a second, independent draw. */
 const PARTS = 65_536;
 
 /**
- * Weighted round robin, in which one other endpoint may take the turn if it is less loaded, or better. Equal endpoints take as
- * many turns from each other as they lose, so their shares follow their weights. Unlike a global minimum, it does not stampede
- * one idle endpoint.
+ * Weighted round robin in which a random challenger takes the turn if it is less loaded or scores better. Equal
+ * endpoints win as many turns as they lose, so shares follow the weights. Unlike picking the global minimum, this does
+ * not stampede one idle endpoint.
  * Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
  */
 export class TwoChoices implements Policy {
@@ -43,33 +43,33 @@ export class TwoChoices implements Policy {
     return this.winner(holder, challenger, random);
   }
 
-  /** The first step of a pick: the endpoint whose turn it is. */
+  /** Step 1 of a pick: returns the holder, which is the endpoint whose turn it is. */
   nextHolder(random: Random): EndpointLoad | undefined {
     this.#turn = this.#turns.next(random);
     return this.#candidates[this.#turn];
   }
 
-  /** The second step: any other endpoint, drawn by weight. */
+  /** Step 2 of a pick: draws an endpoint other than the holder, by weight. */
   challenger(random: Random): EndpointLoad | undefined {
     if (this.#candidates.length < 2) return undefined;
     return this.#candidates[this.#lottery.drawOther(random, this.#turn)];
   }
 
-  /** The last step. */
+  /** Step 3 of a pick: decides whether the holder or the challenger gets the request. */
   winner(holder: EndpointLoad, challenger: EndpointLoad, random: Random): EndpointLoad {
     if (challenger.isFailing && !holder.isFailing) return holder;
-    // An endpoint of three times the weight is compared as one of three, among which its requests are spread.
+    // Normalise by weight: an endpoint with three times the weight is compared using a third of its requests.
     const unit = Math.min(weightOf(holder), weightOf(challenger));
     const holderPart = unit / weightOf(holder);
     const challengerPart = unit / weightOf(challenger);
-    // One draw serves three decisions: V8 would not inline more calls, and then allocate their results.
+    // One draw serves three decisions, because V8 would not inline more calls and would allocate their results.
     const draw = random();
     const rounding = draw * PARTS - Math.floor(draw * PARTS);
     const held = Math.floor(holder.inFlight * holderPart + rounding);
     const offered = Math.floor(challenger.inFlight * challengerPart + rounding);
     let quality = holder.reliability / challenger.reliability;
     if (this.#usesSpeed) {
-      // Wrong guesses cancel out between equals. A light endpoint would lose more by them than it gains.
+      // Use the noisier `likelySpeed` only between similar weights, where its errors cancel out.
       const isEqual = isOfSimilarWeight(holder, challenger);
       quality *= isEqual
         ? holder.likelySpeed / challenger.likelySpeed
@@ -77,7 +77,7 @@ export class TwoChoices implements Policy {
     }
     if ((offered + 1) * quality > held + 1) return holder;
 
-    // A light endpoint challenges a heavy one more often than the other way round. Source: Metropolis and Hastings.
+    // Compensate for low-weight endpoints challenging high-weight ones more often. Source: Metropolis and Hastings.
     const total = this.#totalWeight;
     const chance = Math.min(1, (total - weightOf(holder)) / (total - weightOf(challenger)));
     const weightLost = (1 - quality) * chance;

@@ -7,14 +7,14 @@ import { pickUntried } from "./untried.ts";
 
 const random = seededRandom(1);
 
-test("finds the one that was not tried", () => {
+test("pickUntried returns the only untried endpoint, or undefined if all were tried", () => {
   const loads = equalLoads(5);
   const tried = loads.filter(({ endpoint }) => endpoint.id !== "e3");
   expect(pickUntried(loads, tried, random)?.endpoint.id).toBe("e3");
   expect(pickUntried(loads, loads, random)).toBeUndefined();
 });
 
-test("prefers the least loaded, and a master to an idle backup", () => {
+test("pickUntried prefers the least loaded endpoint, and a busy master over an idle backup", () => {
   const [a, b] = equalLoads(2);
   const backup = new EndpointLoad(endpointNamed("backup", { priority: 1 }));
   if (a === undefined || b === undefined) throw new Error("two loads expected");
@@ -25,13 +25,13 @@ test("prefers the least loaded, and a master to an idle backup", () => {
   expect(pickUntried([a, b, backup], [a, b], random)).toBe(backup);
 });
 
-test("spreads ties", () => {
+test("pickUntried breaks ties randomly", () => {
   const loads = equalLoads(3);
   const picked = new Set(Array.from({ length: 50 }, () => pickUntried(loads, [], random)));
   expect(picked.size).toBe(3);
 });
 
-test("backups are usable; draining, unhealthy and weightless endpoints are not", () => {
+test("backups are usable, but draining, unhealthy and zero-weight endpoints are not", () => {
   const loads = [
     endpointNamed("backup", { priority: 5 }),
     endpointNamed("draining", { state: "draining" }),

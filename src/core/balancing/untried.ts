@@ -3,9 +3,9 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 import { weightOf } from "./weights.ts";
 
 /**
- * The target of a retry when the policy keeps picking endpoints that were already tried: the least
- * loaded untried endpoint with the lowest priority number. A backup thus takes over this request
- * before the master is declared dead. O(n): for retries only.
+ * Picks a retry target when the policy keeps returning endpoints that were already tried: the least loaded untried
+ * endpoint with the lowest priority number. A backup can thus serve the request before the master is declared dead.
+ * O(n), so use it for retries only.
  */
 export function pickUntried(
   loads: readonly EndpointLoad[],
@@ -13,7 +13,7 @@ export function pickUntried(
   random: Random,
 ): EndpointLoad | undefined {
   let best: EndpointLoad | undefined;
-  // A random start spreads ties.
+  // Start at a random index to break ties randomly.
   const start = Math.floor(random() * loads.length);
   for (let i = 0; i < loads.length; i++) {
     const load = loads[(start + i) % loads.length];

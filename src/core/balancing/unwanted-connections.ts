@@ -3,14 +3,14 @@ import { isUsable } from "./candidates.ts";
 import type { EndpointLoad } from "./endpoint-load.ts";
 
 /**
- * Occasions on which open connections to an instance are closed. `unhealthy`: it fails its checks, or is no longer registered.
- * `failback`: it is a backup, and instances with a lower priority number take all new connections again.
+ * Events that close open connections to an instance. `unhealthy`: the instance fails its checks or is unregistered.
+ * `failback`: the instance is a backup, and instances with a lower priority number serve all new connections again.
  */
 export const CLOSE_OCCASIONS = ["unhealthy", "failback"] as const;
 
 export type CloseOccasion = (typeof CLOSE_OCCASIONS)[number];
 
-/** The reason that `whyUnwanted` gives for a failback. */
+/** The reason that `reasonToCloseConnections` returns for a failback. */
 export const FAILBACK = "the instance is a backup, and its master is back";
 
 /** The endpoints of a service as one agent sees them. */
@@ -20,14 +20,14 @@ export interface ServedBy {
   loadOf(id: string): EndpointLoad | undefined;
 }
 
-/** @returns why the connections to an endpoint, listed or not, should end now; `""` when they may stay. */
+/** @returns why the connections to an endpoint (even an unlisted one) should be closed now; `""` to keep them. */
 export function whyUnwanted(
   load: EndpointLoad,
   service: ServedBy,
   occasions: readonly CloseOccasion[],
 ): string {
   const listed = service.loadOf(load.endpoint.id);
-  // An agent that takes over registers the same program again, which then counts for its former registration too.
+  // After an agent takeover the same server has a new registration, whose state also applies to the old one.
   const now =
     listed !== undefined && isSameServer(listed.endpoint, load.endpoint) ? listed : undefined;
   if (occasions.includes("unhealthy")) {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../../test/support/determinism/seeded-random.ts";
 import { WeightedLottery } from "./weighted-lottery.ts";
 
-test("draws each index by its weight", () => {
+test("the lottery draws each index in proportion to its weight", () => {
   const weights = Float64Array.of(1, 2, 3, 4, 90);
   const lottery = new WeightedLottery();
   lottery.update(weights);
@@ -14,7 +14,7 @@ test("draws each index by its weight", () => {
     counts[index] = (counts[index] ?? 0) + 1;
   }
   for (const [i, weight] of weights.entries()) {
-    // Five deviations of a binomial count.
+    // Five standard deviations of a binomial count.
     const tolerance = 5 * Math.sqrt(1_000 * weight * (1 - weight / 100));
     expect(Math.abs((counts[i] ?? 0) - 1_000 * weight)).toBeLessThan(tolerance);
   }
@@ -41,12 +41,12 @@ test("the second draw is a different valid index, even with one dominating weigh
   );
 });
 
-test("forgets former weights", () => {
+test("a lottery update replaces the previous weights", () => {
   const lottery = new WeightedLottery();
   lottery.update(Float64Array.of(1, 10_000));
   lottery.update(Float64Array.of(5, 5));
   const random = seededRandom(2);
   const firsts = Array.from({ length: 1_000 }, () => lottery.draw(random));
-  // 500 expected, deviation 16.
+  // The expected count is 500, with a standard deviation of 16.
   expect(Math.abs(firsts.filter((index) => index === 0).length - 500)).toBeLessThan(80);
 });

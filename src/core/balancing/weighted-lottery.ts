@@ -1,8 +1,8 @@
 import type { Random } from "../model/random.ts";
 
 /**
- * Draws an index with a probability proportional to its weight, in O(1), by the alias method: each
- * column holds its own share and part of one other's. Equal weights need no table.
+ * Draws an index with a probability proportional to its weight, in O(1), by the alias method: each column holds its own
+ * share and part of one other column's share. Equal weights need no table.
  * Source: Vose, "A linear algorithm for generating random numbers with a given distribution", 1991.
  */
 export class WeightedLottery {
@@ -10,7 +10,7 @@ export class WeightedLottery {
   /** Probability that a column keeps the draw. Empty when all weights are equal. */
   #keep = new Float64Array(0);
   #alias = new Uint32Array(0);
-  /** The index with more than half of all weight, or -1; and a lottery without it, since drawing again could take long. */
+  /** The index with over half of the total weight, or -1. `#rest` is a lottery without it, which avoids many redraws. */
   #dominant = -1;
   #rest: WeightedLottery | undefined;
 
@@ -34,16 +34,16 @@ export class WeightedLottery {
     this.#build(weights);
   }
 
-  /** An index below the number of weights; there must be at least one. */
+  /** Draws an index. Requires at least one weight. */
   draw(random: Random): number {
     const ticket = random() * this.#size;
     const column = Math.floor(ticket);
     if (this.#keep.length === 0) return column;
-    // The fraction of the same draw is uniform again: one call of `random` per draw.
+    // The fractional part of the draw is also uniform, so one call of `random` is enough.
     return ticket - column < (this.#keep[column] ?? 1) ? column : (this.#alias[column] ?? column);
   }
 
-  /** An index other than `first`, drawn without replacement; there must be at least two. */
+  /** Draws an index other than `first`. Requires at least two weights. */
   drawOther(random: Random, first: number): number {
     if (first === this.#dominant && this.#rest !== undefined) {
       const slot = this.#rest.draw(random);
@@ -51,7 +51,7 @@ export class WeightedLottery {
     }
     if (this.#keep.length > 0) {
       const index = this.draw(random);
-      // At most every second draw is repeated.
+      // On average, at most half of the draws are repeated.
       return index === first ? this.drawOther(random, first) : index;
     }
     // Draws from one slot fewer and skips `first`: distinct and unbiased without a loop.
@@ -73,7 +73,7 @@ export class WeightedLottery {
     }
     for (let poor = small.pop(); poor !== undefined; poor = small.pop()) {
       const rich = large.pop();
-      // Rounding errors can leave a column without a partner: it keeps all its draws.
+      // Rounding errors can leave a column without an alias. That column keeps all its draws.
       if (rich === undefined) break;
       this.#keep[poor] = share[poor] ?? 1;
       this.#alias[poor] = rich;

@@ -9,7 +9,7 @@ function pickIds(policy: WeightedRoundRobin, count: number, seed: number): strin
   return Array.from({ length: count }, () => policy.pick(0, random)?.endpoint.id ?? "none");
 }
 
-test("every total weight of picks gives each endpoint exactly its weight", () => {
+test("in any run of picks as long as the total weight, each endpoint is picked as often as its weight", () => {
   fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 }),
@@ -29,7 +29,7 @@ test("every total weight of picks gives each endpoint exactly its weight", () =>
 });
 
 test.each([1, 2, 3, 4, 5])(
-  "spreads the heavy one of 5, 1, 1: never five in a row (seed %i)",
+  "with weights 5, 1, 1, the heavy endpoint is never picked five times in a row (seed %i)",
   (seed) => {
     const policy = new WeightedRoundRobin();
     policy.update(loadsWeighing(5, 1, 1));
@@ -37,7 +37,7 @@ test.each([1, 2, 3, 4, 5])(
   },
 );
 
-test("a weight that changes takes effect at once", () => {
+test("weighted round robin applies a weight change immediately", () => {
   const loads = loadsWeighing(1, 1_000);
   const policy = new WeightedRoundRobin();
   policy.update(loads);
@@ -47,7 +47,7 @@ test("a weight that changes takes effect at once", () => {
   expect(pickIds(policy, 100, 1).filter((id) => id === "e0")).toHaveLength(50);
 });
 
-test("does not starve a light endpoint with an update before every request", () => {
+test("an update before every request does not starve a low-weight endpoint", () => {
   const loads = loadsWeighing(9, 1);
   const policy = new WeightedRoundRobin();
   const random = seededRandom(2);

@@ -4,32 +4,33 @@ import type { EndpointLoad } from "./endpoint-load.ts";
 import type { Policy } from "./policy.ts";
 import { weightsOf, withoutZeroWeights } from "./weights.ts";
 
-/** Multiples of it are spread evenly between whole numbers, however many there are: turns of light endpoints do not meet. */
+/** Multiples of the golden ratio are evenly spread modulo 1, so the turns of low-weight endpoints do not coincide. */
 const GOLDEN = (Math.sqrt(5) - 1) / 2;
 
 /**
- * Each endpoint in proportion to its weight, interleaved evenly: with a total weight of W, shares are exact in any W picks in
- * a row. An endpoint of weight w has w turns in each unit of a virtual time, and the earliest turn is next. O(log n).
+ * Picks endpoints in proportion to their weights, evenly interleaved: with a total weight of W, shares are exact in any
+ * W consecutive picks. An endpoint of weight w has w turns per unit of virtual time, and the earliest turn is next.
+ * O(log n).
  * Source: Envoy, edf_scheduler.h (earliest deadline first).
  */
 export class WeightedRoundRobin implements Policy {
   #candidates: readonly EndpointLoad[] = [];
   #weights = new Float64Array(0);
-  /** When each endpoint has its next turn. */
+  /** The virtual time of each endpoint's next turn. */
   #turns = new Float64Array(0);
-  /** Indices of endpoints as a binary heap: the next turn first. */
+  /** A binary min-heap of endpoint indices, ordered by next turn. */
   #heap = new Uint32Array(0);
   #now = 0;
-  /** Random, so that agents started together do not all begin with the same endpoint. */
+  /** A random offset, so that agents started together do not all begin with the same endpoint. */
   #phase: number | undefined;
 
-  /** Remaining endpoints keep their turns, else frequent updates would favour the heaviest. */
+  /** Replaces the candidates. Remaining endpoints keep their turns, or frequent updates would favour the heaviest. */
   update(candidates: readonly EndpointLoad[]): void {
     const next = withoutZeroWeights(candidates);
     this.updateWeighted(next, weightsOf(next));
   }
 
-  /** `update` for a caller that has already applied `withoutZeroWeights` and `weightsOf`, and changes neither result. */
+  /** Like `update`, but takes the results of `withoutZeroWeights` and `weightsOf`. The caller must not modify them. */
   updateWeighted(next: readonly EndpointLoad[], weights: Float64Array<ArrayBuffer>): void {
     const { start, formerEnd, nextEnd } = changedPart(this.#candidates, next);
     const moved = new Map(
@@ -54,7 +55,7 @@ export class WeightedRoundRobin implements Policy {
     return this.#candidates[this.next(random)];
   }
 
-  /** Whose turn it is, as an index among the candidates that `withoutZeroWeights` keeps. */
+  /** Advances to the next turn, and returns its index among the candidates that `withoutZeroWeights` keeps. */
   next(random: Random): number {
     if (this.#candidates.length < 2) return 0;
     if (this.#phase === undefined) this.#start(random());
@@ -71,7 +72,7 @@ export class WeightedRoundRobin implements Policy {
     this.#order();
   }
 
-  /** Where in its first interval between two turns an endpoint begins, 0 to 1. */
+  /** Returns the offset of an endpoint's first turn, as a fraction of its interval between turns. */
   #shareAt(index: number): number {
     return ((this.#phase ?? 0) + index * GOLDEN) % 1;
   }

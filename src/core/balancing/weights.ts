@@ -11,13 +11,13 @@ export function weightOf(load: EndpointLoad): number {
   return Math.max(1, load.endpoint.weight);
 }
 
-/** Weights by index, side by side in memory: a scan of 10,000 endpoints touches few cache lines. */
+/** Returns the weights as a contiguous array, so that a scan of 10,000 endpoints touches few cache lines. */
 export function weightsOf(candidates: readonly EndpointLoad[]): Float64Array<ArrayBuffer> {
   // `Float64Array.from` with a function takes ten times as long.
   return new Float64Array(candidates.map(weightOf));
 }
 
-/** Endpoints whose weights differ by less may be treated alike: their shares stay well within a fifth of what is due. */
+/** Weights within this factor are treated as equal. Shares then stay well within 20 % of their targets. */
 const SIMILAR = 1.15;
 
 export function isOfSimilarWeight(a: EndpointLoad, b: EndpointLoad): boolean {

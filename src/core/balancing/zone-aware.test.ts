@@ -23,7 +23,7 @@ interface Fixture {
   readonly localities?: readonly (typeof HERE)[];
 }
 
-/** @returns the share of requests that stay in the zone, in percent; each is answered with its endpoint's report */
+/** @returns the percentage of requests that stay in the client's zone. Each response carries its endpoint's report. */
 function percentInZone({ own, other, localities = [HERE, HERE, ELSEWHERE, ELSEWHERE] }: Fixture) {
   const loads = localities.map(
     (locality, i) => new EndpointLoad(endpointNamed(`e${i}`, { locality })),
@@ -70,7 +70,7 @@ test.each<{ fixture: Fixture; from: number; to: number; because: string }>([
     to: 100,
     because: "a zone of the same name in another region is another one",
   },
-])("$from to $to % stay in the zone: $because", ({ fixture, from, to }) => {
+])("$from to $to % of requests stay in the client's zone: $because", ({ fixture, from, to }) => {
   const percent = percentInZone(fixture);
   expect(percent).toBeGreaterThanOrEqual(from);
   expect(percent).toBeLessThanOrEqual(to);

@@ -6,37 +6,37 @@ import type { LoadReport } from "./load-report.ts";
 import type { Policy } from "./policy.ts";
 import { weightOf } from "./weights.ts";
 
-/** Requests that an endpoint of the own zone may have more than the others before requests leave the zone. */
+/** How many more requests a local endpoint may have than remote endpoints before traffic leaves the zone. */
 const MORE_REQUESTS = 0.25;
 
-/** A new report's share in the average of its side. */
+/** The weight of a new report in the moving average of the local or remote load. */
 const NEW_SHARE = 0.1;
 
-/** More requests than this without a report, and the zone's load is unknown. */
+/** After more requests than this without a report, the local zone's load counts as unknown. */
 const MAX_UNREPORTED = 8;
 
-/** Counting on would delay the return of reports. */
+/** Caps the count of missing reports, so that zone preference resumes soon after reports return. */
 const MOST_UNREPORTED = 64;
 
-/** How many missing reports one report makes up for: a fifth of them may always be missing. */
+/** How many missing reports one report offsets. 1.25 tolerates a fifth of the reports being missing. */
 const REPORT_MAKES_UP_FOR = 1.25;
 
-/** After so many requests in the own zone one may leave it, to learn the others' load. */
+/** After this many consecutive local requests, one request may leave the zone to sample the remote load. */
 const MAX_IN_A_ROW = 64;
 
-/** Limits what errors count for, else a zone in which everything failed would be avoided for minutes after that. */
+/** A floor on the success rate. Without it, a zone would be avoided for minutes after a total failure. */
 const MIN_SUCCESSES = 0.3;
 
 /**
- * Keeps requests in the agent's own zone while its endpoints report no more load than those elsewhere; otherwise any endpoint
- * may be picked. Counts of endpoints play no part: how many clients each zone has is unknown. Without reports all zones are
- * equal. All constants come from simulation; see docs/reference/balancing.md.
+ * Keeps requests in the agent's zone while its endpoints report no more load than other zones; otherwise any endpoint
+ * may be picked. Endpoint counts are ignored, because the number of clients per zone is unknown. Without reports, all
+ * zones are equal. All constants come from simulation; see docs/reference/balancing.md.
  */
 export class ZoneAware implements Policy {
   readonly #locality: Locality;
   readonly #own: Policy;
   readonly #all: Policy;
-  /** Whether endpoints are both in the own zone and elsewhere. */
+  /** Whether there are endpoints both inside and outside the agent's zone. */
   #hasChoice = false;
   /** Average loads per weight; 0 before the first report. */
   #ownLoad = 0;
@@ -45,7 +45,10 @@ export class ZoneAware implements Policy {
   #unreported = 0;
   #inARow = 0;
 
-  /** @param newPolicy one that uses reports. What it learns in `ended` must hold for all that this makes. */
+  /**
+   * @param newPolicy creates a policy that uses reports. All created policies must share the state that `ended`
+   * updates.
+   */
   constructor(locality: Locality, newPolicy: () => Policy) {
     this.#locality = locality;
     this.#own = newPolicy();
@@ -65,7 +68,7 @@ export class ZoneAware implements Policy {
     return (this.#staysInZone() ? this.#own : this.#all).pick(nowMs, random, key);
   }
 
-  /** Both policies have one guard. */
+  /** Notifies only one of the two policies, because they share a `ReportGuard`. */
   ended(outcome: AttemptOutcome, startedAtMs: number, responseMs: number): void {
     this.#all.ended?.(outcome, startedAtMs, responseMs);
   }

@@ -15,12 +15,12 @@ test.each([
     ["v1", LONG, "v2"],
     ["v1,", "l".repeat(256), `${"l".repeat(44)},v2`],
   ],
-])("tags become values of metadata, and come back: case %#", (tags, values) => {
+])("tags survive conversion to metadata and back: case %#", (tags, values) => {
   const metadata = new Map(tagsToMetadata(tags));
   expect([...metadata.values()]).toEqual(values);
   expect(tagsIn(metadata)).toEqual(tags);
 });
 
-test("tags that a program wrote by itself are taken as they are", () => {
+test("tags that a program wrote without escaping are read unchanged", () => {
   expect(tagsIn(new Map([["consul-tags", "100%,v1"]]))).toEqual(["100%", "v1"]);
 });

@@ -3,30 +3,30 @@ import type { Metadata } from "../model/instance.ts";
 import { MAX_METADATA_VALUE_BYTES } from "../model/validate-metadata.ts";
 
 /**
- * What Consul knows of a service and Weir has no field for, as metadata. Consul reserves this prefix in its own Meta.
+ * The prefix of metadata keys for Consul data that has no Weir field. Consul reserves this prefix in its own Meta.
  * Source: developer.hashicorp.com/consul/docs/reference/service, `meta`.
  */
 const PREFIX = "consul-";
 
-/** Separated by commas. Those that do not fit continue in `consul-tags-2` and so on. */
+/** The metadata key for comma-separated tags. Tags that do not fit continue in `consul-tags-2` and so on. */
 const TAGS = "consul-tags";
-/** As registered, where Weir's name or id differs. */
+/** Metadata keys for the name and id as registered in Consul, set if Weir's name or id differs. */
 export const NAME = "consul-name";
 export const ID = "consul-id";
-/** The replica that runs its checks. */
+/** The metadata key for the replica that runs the instance's checks. */
 export const AGENT = "consul-agent";
-/** The state of each check, separated by commas, where they say more than the instance's health. */
+/** The metadata key for the comma-separated check states, set if they add detail to the instance's health. */
 export const CHECKS = "consul-checks";
 
-/** Set where name or tags do not fit into the metadata: the native registration has them. */
+/** A metadata flag, set if the name or tags do not fit into the metadata and are stored in `native` instead. */
 export const MORE = "consul-more";
-/** Set for a service without a port, which the mesh lists at a placeholder. */
+/** A metadata flag for a service without a port, which the mesh lists with a placeholder. */
 export const NO_PORT = "consul-no-port";
 
-/** Begins the `native` of an instance that a client of Consul registered. */
+/** The prefix of the `native` field of instances that a Consul client registered. */
 export const NATIVE_PREFIX = "consul:";
 
-/** A comma separates tags, and values must be as long in bytes as in characters. */
+/** Characters to escape in tags: the separator, `%`, and non-ASCII, so that byte length equals character length. */
 const NOT_PLAIN = /[^ -~]|[,%]/gu;
 
 const PIECE = new RegExp(
@@ -34,7 +34,7 @@ const PIECE = new RegExp(
   "g",
 );
 
-/** Cut between tags, unless one is longer than a value may be. */
+/** Encodes tags as metadata entries. Values are split between tags, unless one tag exceeds the value size limit. */
 export function tagsToMetadata(tags: readonly string[]): [string, string][] {
   const all = tags
     .map((tag) => tag.toWellFormed().replace(NOT_PLAIN, encodeURIComponent))
@@ -52,7 +52,7 @@ export function tagsIn(metadata: Metadata): string[] {
 
 type Labelled = Pick<Endpoint, "metadata" | "native">;
 
-/** The name that a Consul client registered it under; `undefined` for an instance that came another way. */
+/** Returns the name under which a Consul client registered the endpoint; `undefined` for other endpoints. */
 export function nameIn(endpoint: Labelled, service: string): string | undefined {
   const { metadata } = endpoint;
   return (
@@ -69,7 +69,7 @@ function overflowOf({ metadata, native }: Labelled): { name: string; tags: strin
   return isThere ? JSON.parse(native?.slice(NATIVE_PREFIX.length) ?? "").definition : undefined;
 }
 
-/** What its program registered, and metadata of instances that came another way. */
+/** Returns Consul's `Meta` for an instance: all metadata except the reserved `consul-` keys. */
 export function metaIn(metadata: Metadata): Record<string, string> {
   return Object.fromEntries([...metadata].filter(([key]) => !isReserved(key)));
 }
@@ -82,7 +82,7 @@ function keyOfPiece(index: number): string {
   return index === 0 ? TAGS : `${TAGS}-${index + 1}`;
 }
 
-/** Programs may write this metadata themselves, without escapes. */
+/** Decodes a tag. Returns invalid escapes unchanged, because programs may write this metadata themselves. */
 function decoded(tag: string): string {
   try {
     return decodeURIComponent(tag);

@@ -8,16 +8,16 @@ import {
   serviceKey,
 } from "../model/names.ts";
 
-/** The port of Consul's servers among themselves: clients show it, and do not use it. */
+/** Consul's server-to-server port. Clients display it but do not connect to it. */
 export const SERVER_PORT = 8_300;
 
-/** Leaves room for the hash. */
+/** Length limits for the readable part of an id and of a name, which leave room for the hash suffix. */
 const MAX_KEPT_CHARACTERS = 100;
 const MAX_START_CHARACTERS = 54;
 
 /**
- * Consul takes any text as a service's name. Weir's are host names, too, so `User_Service` is `user-service`, for clients of
- * either.
+ * Converts a Consul service name, which can be any text, to a Weir name, which must be a valid host name. For example,
+ * `User_Service` becomes `user-service` for both Consul and Weir clients.
  */
 export function serviceNameOf(name: string): string {
   return name
@@ -26,30 +26,30 @@ export function serviceNameOf(name: string): string {
     .replace(/^-+|-+$/g, "");
 }
 
-/** Its label lacks letters of the name, and so could be that of an unrelated service: `订单-web` is not `web`. */
+/** Whether `serviceNameOf` drops letters of the name, which risks a collision: `订单-web` would become `web`. */
 export function losesLetters(name: string): boolean {
   return /[^ -~]/.test(name);
 }
 
-/** A label that no other identity has: for a name that is too long, has no letters of a label, or collides. */
+/** Returns a unique DNS label with a hash suffix, for a name that is too long, has no valid letters, or collides. */
 export function hashedNameOf(name: string, identity = name.toLowerCase()): string {
   const start = serviceNameOf(serviceNameOf(name).slice(0, MAX_START_CHARACTERS));
   const hash = hash64(identity).toString(36).slice(-8);
   return `${start || "service"}-${hash}`;
 }
 
-/** The services of the mesh that a name may be: its label, if that is valid, and the hashed one. */
+/** Returns the service keys that a Consul name may map to: the plain name, if valid, and the hashed name. */
 export function serviceKeysOf(name: string): [ServiceKey, ServiceKey?] {
   const [plain, hashed] = [serviceNameOf(name), serviceKey(DEFAULT_NAMESPACE, hashedNameOf(name))];
   return isName(plain) ? [serviceKey(DEFAULT_NAMESPACE, plain), hashed] : [hashed];
 }
 
-/** An instance's id when the service of another machine has the plain one. */
+/** Returns a machine-scoped instance id, for use when another machine's service already has the plain id. */
 export function scopedIdOf(id: string, machine: string): InstanceId {
   return instanceIdOf(`${id}@${machine}`);
 }
 
-/** Consul takes any text as an ID: two that differ must not become one. */
+/** Converts a Consul ID, which can be any text, to an instance id. A hash suffix keeps different IDs distinct. */
 export function instanceIdOf(id: string): InstanceId {
   if (isInstanceId(id)) return id as InstanceId;
   const kept = id

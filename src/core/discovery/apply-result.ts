@@ -12,14 +12,14 @@ export interface ApplyResult {
   readonly outcome: "applied" | "collected" | "kept" | "out-of-step";
   /** True when `endpoints()` changed. */
   readonly changed: boolean;
-  /** True when something was drained or removed: acknowledge at once. */
+  /** True when an endpoint was drained or removed, so the update must be acknowledged immediately. */
   readonly urgent: boolean;
   readonly rejected: readonly RejectedEndpoint[];
-  /** True from the second mismatch in a row: subscribe again without a resume token. */
+  /** True after two or more consecutive digest mismatches. The caller must resubscribe without a resume token. */
   readonly digestMismatch: boolean;
-  /** True while endpoints are held that an unsettled server omitted. */
+  /** True while the set retains endpoints that an unsettled server omitted. */
   readonly held: boolean;
-  /** Draining endpoints in this update, unusable ones included: report the requests in flight to them. */
+  /** The update's draining endpoints, including unusable ones. The caller must report their requests in flight. */
   readonly draining: readonly Endpoint[];
   /** Ids of the instances that the update removes because an operator evicted them. */
   readonly evicted: readonly string[];

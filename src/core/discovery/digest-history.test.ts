@@ -5,7 +5,7 @@ function digest(n: number) {
   return { count: n % 7, sum: BigInt(n) * 0x1_0000_0001n };
 }
 
-test("finds the version of a former digest, and the digest of a former version", () => {
+test("DigestHistory finds a past version by digest, and a past digest by version", () => {
   const history = new DigestHistory();
   for (const version of [3, 5, 9]) history.add(version, digest(version));
   expect(history.versionOf(digest(5))).toBe(5);
@@ -14,7 +14,7 @@ test("finds the version of a former digest, and the digest of a former version",
   expect(history.digestAt(4)).toBeUndefined();
 });
 
-test("a repeated digest is found with its newest version", () => {
+test("a repeated digest resolves to its newest version", () => {
   const history = new DigestHistory();
   history.add(1, digest(1));
   history.add(2, digest(2));
@@ -22,13 +22,13 @@ test("a repeated digest is found with its newest version", () => {
   expect(history.versionOf(digest(1))).toBe(3);
 });
 
-test("equal sums of different counts are different sets", () => {
+test("digests with equal sums but different counts do not match", () => {
   const history = new DigestHistory();
   history.add(1, { count: 2, sum: 5n });
   expect(history.versionOf({ count: 1, sum: 5n })).toBeUndefined();
 });
 
-test("the oldest states are dropped when there are too many", () => {
+test("DigestHistory drops the oldest entries when it is full", () => {
   const history = new DigestHistory();
   for (let version = 1; version <= MAX_FORMER_STATES + 5; version++) {
     history.add(version, digest(version));

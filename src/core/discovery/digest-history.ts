@@ -1,16 +1,16 @@
 import type { Digest } from "../model/digest.ts";
 
 /**
- * How many former states of a service are recognized: half a minute of four changes a second, in
- * 2.5 KB. An agent with an older state receives a snapshot.
+ * The number of past digests kept per service: 30 seconds at four changes a second, in 2.5 KB. An agent with an older
+ * state receives a snapshot.
  */
 export const MAX_FORMER_STATES = 128;
 
 const SMALLEST = 8;
 
 /**
- * The digests of a service's former versions. An agent that comes from another replica brings that replica's
- * version, which means nothing here, and a digest, which finds the same state.
+ * The digests of a service's past versions. Version numbers differ between replicas, so an agent that switches replicas
+ * is matched to a local version by its digest.
  */
 export class DigestHistory {
   /** Three ring buffers, which grow on demand because most services change rarely. */
@@ -19,7 +19,7 @@ export class DigestHistory {
   #sums = new BigUint64Array(SMALLEST);
   #size = 0;
 
-  /** @param version higher than all earlier ones */
+  /** @param version must be higher than all versions added before */
   add(version: number, { count, sum }: Digest): void {
     const capacity = this.#versions.length;
     if (this.#size === capacity && capacity < MAX_FORMER_STATES) this.#grow(capacity * 2);
@@ -29,7 +29,7 @@ export class DigestHistory {
     this.#sums[at] = sum;
   }
 
-  /** The newest version with that digest. */
+  /** Returns the newest version that has the digest. */
   versionOf({ count, sum }: Digest): number | undefined {
     const at = this.#find((i) => this.#sums[i] === sum && this.#counts[i] === count);
     return at === undefined ? undefined : this.#versions[at];
@@ -48,7 +48,7 @@ export class DigestHistory {
     return undefined;
   }
 
-  /** Called only before the rings wrap around, so that the order stays. */
+  /** Called only before the ring buffers wrap around, so copying preserves the order. */
   #grow(capacity: number): void {
     const [versions, counts, sums] = [this.#versions, this.#counts, this.#sums];
     this.#versions = new Float64Array(capacity);

@@ -3,7 +3,7 @@ import { endpoint } from "../../../test/support/client/endpoint-updates.ts";
 import type { EndpointState } from "../model/endpoint.ts";
 import { endpointListOf } from "./endpoint-list.ts";
 
-/** Each word is `STATE[:WEIGHT[:PRIORITY]]`, and the ids are a, b, c and so on. */
+/** Builds an endpoint list from words of the form `STATE[:WEIGHT[:PRIORITY]]`. The ids are a, b, c and so on. */
 function listOf(words: string) {
   const all = words.split(" ").map((word, i) => {
     const [state, weight = "100", priority = "0"] = word.split(":");

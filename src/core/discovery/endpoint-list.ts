@@ -1,10 +1,10 @@
-/** The choice of endpoints that a replica makes for clients in simple mode. */
+/** Server-side endpoint selection for clients in simple mode. */
 import { isUsable, type Level, selectLevels } from "../balancing/candidates.ts";
 import { EndpointLoad } from "../balancing/endpoint-load.ts";
 import type { Endpoint } from "../model/endpoint.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
-/** Healthy endpoints take the requests of suspect ones only while that multiplies their load by at most this factor. */
+/** Suspect endpoints are excluded only if that raises the load on healthy endpoints by at most this factor. */
 const MAX_LOAD_FACTOR = 4;
 
 /** The highest weight of an endpoint. */
@@ -12,13 +12,13 @@ const FULL_WEIGHT = 10_000;
 
 /** The endpoints of one version of a service, as a client uses them. */
 export interface EndpointList {
-  /** They share the requests in proportion to their weights, which are above 0. */
+  /** The active endpoints, which share requests in proportion to their weights. All weights are above 0. */
   readonly endpoints: readonly Endpoint[];
-  /** For requests that cannot connect to any of `endpoints`. The best one is first. */
+  /** Fallbacks for requests that cannot connect to any of `endpoints`, best first. */
   readonly backups: readonly Endpoint[];
 }
 
-/** Chooses as Weir's agents do, but avoids suspect endpoints, because a simple client does not eject dead ones. */
+/** Selects endpoints as agents do, but avoids suspect endpoints, because a simple client cannot eject dead ones. */
 export function endpointListOf(all: readonly Endpoint[]): EndpointList {
   const loads = all.map((endpoint) => new EndpointLoad(endpoint));
   const levels = selectLevels(loads);
@@ -31,7 +31,7 @@ export function endpointListOf(all: readonly Endpoint[]): EndpointList {
   return { endpoints, backups };
 }
 
-/** @param isShared several priorities get requests, so the weights must also express the level's share */
+/** @param isShared whether several priorities get requests, so the weights must also express the level's share */
 function weighted({ loads, share }: Level, isShared: boolean): Endpoint[] {
   const all = loads.map(({ endpoint }) => endpoint);
   const unsuspected = all.filter((endpoint) => !isSuspect(endpoint));

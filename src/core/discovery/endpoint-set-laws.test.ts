@@ -18,7 +18,7 @@ import type { Endpoint, Removal } from "../model/endpoint.ts";
 import { EndpointSet } from "./endpoint-set.ts";
 import type { EndpointsUpdate } from "./update.ts";
 
-/** A minimal server: the true set, its versions, and the updates it would send. */
+/** A minimal fake server that holds the true endpoint set and its versions, and produces updates. */
 class Source {
   readonly now = new Map<string, Endpoint>();
   readonly #log: { version: number; id: string; removal: Removal | undefined }[] = [];
@@ -103,7 +103,7 @@ const send = fc.record({
   chunkSize: fc.integer({ min: 1, max: 3 }),
 });
 
-test("a settled answer always makes the agent's set equal the server's", () => {
+test("a settled update always makes the agent's endpoint set equal to the server's", () => {
   fc.assert(
     fc.property(fc.array(fc.oneof({ weight: 3, arbitrary: change }, send)), (steps) => {
       const source = new Source();
@@ -128,7 +128,7 @@ test("a settled answer always makes the agent's set equal the server's", () => {
   );
 });
 
-test("without a settled answer only explicit removals remove an endpoint", () => {
+test("unsettled updates remove an endpoint only through an explicit removal", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.subarray(["a", "b", "c", "d"]), fc.boolean())), (rounds) => {
       const set = setWith(A, B, C);

@@ -19,7 +19,7 @@ import { EndpointSet } from "./endpoint-set.ts";
 describe("an unusable endpoint", () => {
   const bad = endpoint("a", { port: 0 });
 
-  test("keeps its former content, while digest and version advance", () => {
+  test("an endpoint keeps its previous content after an unusable update, while digest and version advance", () => {
     const set = setWith(A, B);
     const result = set.apply(delta(1, [bad, B], { upserts: [bad] }), EPOCH);
     expect(result.rejected).toEqual([{ id: "a", reason: "it has no port from 1 to 65535" }]);
@@ -28,7 +28,7 @@ describe("an unusable endpoint", () => {
     expect(set.resumeToken()).toEqual({ epoch: EPOCH, version: 2, digest: digestOf([bad, B]) });
   });
 
-  test("without former content is not routed to, and can be removed", () => {
+  test("a new unusable endpoint is not routed to, and can be removed", () => {
     const set = setWith(B);
     set.apply(delta(1, [bad, B], { upserts: [bad] }), EPOCH);
     expect(ids(set)).toEqual(["b"]);
@@ -37,7 +37,7 @@ describe("an unusable endpoint", () => {
     expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
   });
 
-  test("still drains, and the drain is reported", () => {
+  test("an unusable update still drains the endpoint, and the drain is reported", () => {
     const set = setWith(A);
     const worse = endpoint("a", { port: 0, state: "draining", revision: 1 });
     const result = set.apply(delta(1, [worse], { upserts: [worse] }), EPOCH);
@@ -50,11 +50,11 @@ describe("an unusable endpoint", () => {
   });
 });
 
-describe("snapshots in chunks", () => {
+describe("chunked snapshots", () => {
   const first = snapshot([A], { version: 5, isLastChunk: false });
   const second = snapshot([B], { version: 5, chunk: 1, digest: digestOf([A, B]) });
 
-  test("take effect only with the last chunk", () => {
+  test("a chunked snapshot takes effect only with its last chunk", () => {
     const set = setWith(C);
     expect(set.apply(first, EPOCH).outcome).toBe("collected");
     expect(ids(set)).toEqual(["c"]);
@@ -67,7 +67,7 @@ describe("snapshots in chunks", () => {
     { name: "a chunk is missing", updates: [first, { ...second, chunk: 2 }] },
     { name: "the beginning is missing", updates: [second] },
     { name: "two versions mix", updates: [first, { ...second, version: 6 }] },
-  ])("$name: out of step, and nothing changes", ({ updates }) => {
+  ])("a chunked snapshot is out-of-step and changes nothing when $name", ({ updates }) => {
     const set = setWith(C);
     const outcomes = updates.map((update) => set.apply(update, EPOCH).outcome);
     expect(outcomes.at(-1)).toBe("out-of-step");
@@ -75,11 +75,11 @@ describe("snapshots in chunks", () => {
   });
 });
 
-describe("position", () => {
+describe("the version and epoch of an endpoint set", () => {
   test.each([
     { name: "another version", from: 4, epoch: EPOCH },
     { name: "another epoch", from: 1, epoch: EPOCH + 1 },
-  ])("a delta to $name is out of step", ({ from, epoch }) => {
+  ])("a delta based on $name is out-of-step", ({ from, epoch }) => {
     const set = setWith(A);
     const result = set.apply(delta(from, [A, B], { upserts: [B] }), epoch);
     expect(result).toMatchObject({ outcome: "out-of-step", changed: false });
@@ -87,21 +87,21 @@ describe("position", () => {
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH, version: 1 });
   });
 
-  test("resumed moves it to the server's version and epoch", () => {
+  test("a resumed update moves the set to the server's version and epoch", () => {
     const set = setWith(A);
     set.apply({ ...BASE, kind: "resumed", version: 40 }, EPOCH + 1);
     expect(set.resumeToken()).toMatchObject({ epoch: EPOCH + 1, version: 40 });
     expect(set.apply(delta(40, [A, B], { upserts: [B] }), EPOCH + 1).outcome).toBe("applied");
   });
 
-  test("resumed lists the draining endpoints again, because another server waits for reports on them", () => {
+  test("a resumed update lists the draining endpoints again, because the new server expects reports on them", () => {
     const set = setWith(A_DRAINING, B);
     const result = set.apply({ ...BASE, kind: "resumed", version: 2 }, EPOCH);
     expect(result.draining).toEqual([A_DRAINING]);
   });
 });
 
-test("a removal frees the id, even when the removed process was never seen", () => {
+test("a removal deletes the endpoint with that id, even if the removed process was never seen", () => {
   const set = setWith(A, B);
   const result = set.apply(
     delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }),
@@ -112,7 +112,7 @@ test("a removal frees the id, even when the removed process was never seen", () 
   expect(set.resumeToken()?.digest).toEqual(digestOf([B]));
 });
 
-test("a removal of another process keeps an endpoint that this server does not list", () => {
+test("removing a different process with the same id does not delete a held endpoint", () => {
   const set = setWith(A, B);
   set.apply(snapshot([B], { version: 5, settled: false }), EPOCH + 1);
   const removals = [removal("a", "deregistered", "a-0")];
@@ -124,7 +124,7 @@ test.each([
   { name: "settled", settled: true, left: [] },
   { name: "unsettled", settled: false, left: ["a"] },
 ])(
-  "a removal by a lagging, $name server ends the process that it lists, not the newer one",
+  "a lagging, $name server's removal of an older process does not retire the newer process",
   ({ settled, left }) => {
     const former = endpoint("a", { since: 1 });
     const newer = endpoint("a", { process: "a-2", since: 2, weight: 1 });
@@ -135,13 +135,13 @@ test.each([
     expect(set.endpoints()).toEqual([newer]);
     set.apply({ ...delta(5, [], { removals: [removal("a")] }), settled }, behind);
     expect(ids(set)).toEqual(left);
-    // Then it receives the newer one as well.
+    // The lagging server then catches up with the newer process.
     set.apply({ ...delta(6, [newer], { upserts: [newer] }), settled }, behind);
     expect(set.endpoints()).toEqual([newer]);
   },
 );
 
-test("the first chunk of a snapshot requested after mismatches raises no alarm", () => {
+test("the first chunk of a snapshot requested after digest mismatches reports no mismatch", () => {
   const set = setWith(A);
   const wrong = digestOf([C]);
   set.apply(delta(1, [], { digest: wrong }), EPOCH);
@@ -153,7 +153,7 @@ test("the first chunk of a snapshot requested after mismatches raises no alarm",
   expect(set.apply(last, EPOCH)).toMatchObject({ outcome: "applied", digestMismatch: false });
 });
 
-test("one digest mismatch is tolerated, two in a row raise an alarm until a digest matches", () => {
+test("digestMismatch is set from the second consecutive mismatch until a digest matches", () => {
   const set = setWith(A);
   const wrong = digestOf([C]);
   const alarms = [
@@ -165,7 +165,7 @@ test("one digest mismatch is tolerated, two in a row raise an alarm until a dige
   expect(alarms).toEqual([false, true, true, false]);
 });
 
-test("a saved set resumes only with a matching token", () => {
+test("a restored endpoint set resumes only if the token's digest matches", () => {
   const good = new EndpointSet();
   good.restore([A, B], { epoch: 3, version: 9, digest: digestOf([A, B]) });
   expect(good.resumeToken()).toMatchObject({ epoch: 3, version: 9 });
@@ -175,7 +175,7 @@ test("a saved set resumes only with a matching token", () => {
   expect(ids(bad)).toEqual(["a", "b"]);
 });
 
-test("an update without changes reports so, and keeps the same array", () => {
+test("an update without changes returns changed: false and keeps the same endpoints array", () => {
   const set = setWith(A, B);
   const before = set.endpoints();
   const result = set.apply(snapshot([endpoint("a"), endpoint("b")], { version: 2 }), EPOCH);

@@ -14,7 +14,7 @@ import {
   snapshot,
 } from "../../../test/support/client/endpoint-updates.ts";
 
-describe("settled answers are obeyed", () => {
+describe("settled updates are authoritative", () => {
   test.each([
     { name: "a snapshot replaces", update: snapshot([B, C], { version: 2 }), left: ["b", "c"] },
     {
@@ -37,7 +37,7 @@ describe("settled answers are obeyed", () => {
       update: { ...BASE, kind: "resumed" as const, version: 9 },
       left: ["a", "b"],
     },
-  ])("$name", ({ update, left }) => {
+  ])("settled update: $name", ({ update, left }) => {
     const set = setWith(A, B);
     const result = set.apply(update, EPOCH);
     expect(ids(set)).toEqual(left);
@@ -46,7 +46,7 @@ describe("settled answers are obeyed", () => {
   });
 });
 
-describe("unsettled answers are merged", () => {
+describe("unsettled updates are merged into the set", () => {
   test.each([
     {
       name: "absence from a snapshot removes nothing",
@@ -72,7 +72,7 @@ describe("unsettled answers are merged", () => {
       left: ["a:draining", "b"],
       held: false,
     },
-  ])("$name", ({ update, left, held }) => {
+  ])("unsettled update: $name", ({ update, left, held }) => {
     const set = setWith(A, B);
     const result = set.apply(update, EPOCH);
     expect(ids(set)).toEqual(left);
@@ -83,7 +83,7 @@ describe("unsettled answers are merged", () => {
     { settles: { ...BASE, kind: "resumed" as const, version: 2 }, by: "resumed" },
     { settles: snapshot([C], { version: 3 }), by: "a snapshot" },
     { settles: delta(2, [C], {}), by: "a delta" },
-  ])("held endpoints are removed when $by is settled", ({ settles }) => {
+  ])("held endpoints are removed by a settled update: $by", ({ settles }) => {
     const set = setWith(A, B);
     set.apply(snapshot([C], { version: 2, settled: false }), EPOCH);
     expect(set.heldCount).toBe(2);
@@ -106,7 +106,7 @@ describe("unsettled answers are merged", () => {
   });
 });
 
-describe("old state does not return", () => {
+describe("stale updates do not restore old state", () => {
   test.each([
     { sent: endpoint("a", { revision: 0 }), left: ["a:draining"], because: "an older revision" },
     { sent: endpoint("a", { revision: 1 }), left: ["a:draining"], because: "the same revision" },
@@ -116,7 +116,7 @@ describe("old state does not return", () => {
       left: ["a"],
       because: "another process was never drained",
     },
-  ])("after a drain, $because: $left", ({ sent, left }) => {
+  ])("a drained endpoint is listed as healthy again ($because), and the set holds $left", ({ sent, left }) => {
     const set = setWith(A_DRAINING);
     const result = set.apply(snapshot([sent], { version: 2 }), EPOCH);
     expect(ids(set)).toEqual(left);
@@ -128,7 +128,7 @@ describe("old state does not return", () => {
     { reason: "evicted" as const, left: [] },
     { reason: "superseded" as const, left: [] },
     { reason: "expired" as const, left: ["a"] },
-  ])("a process that was $reason and listed again: $left", ({ reason, left }) => {
+  ])("a process is removed as $reason and then listed again, and the set holds $left", ({ reason, left }) => {
     const set = setWith(A);
     set.apply(delta(1, [], { removals: [removal("a", reason)] }), EPOCH);
     set.apply(snapshot([A], { version: 1, settled: false }), EPOCH + 1);
@@ -144,7 +144,7 @@ describe("old state does not return", () => {
     expect(set.endpoints()).toEqual([a2]);
   });
 
-  test("nor the predecessor of a process that appeared and left within one update", () => {
+  test("a lagging replica does not restore the predecessor of a process that came and went within one update", () => {
     const set = setWith(A, B);
     set.apply(delta(1, [B], { removals: [removal("a", "deregistered", "a-2")] }), EPOCH);
     expect(ids(set)).toEqual(["b"]);
@@ -157,7 +157,7 @@ describe("old state does not return", () => {
     const newer = endpoint("a", { process: "a-2", since: 2 });
     const behind = { version: 5, settled: false };
 
-    test("stays with the newer one while an unsettled, lagging replica lists the older", () => {
+    test("the set keeps the newer process of an id while an unsettled replica lists the older process", () => {
       const set = setWith(newer, B);
       const result = set.apply(snapshot([older, B], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer, B]);
@@ -167,7 +167,7 @@ describe("old state does not return", () => {
       expect(set.heldCount).toBe(0);
     });
 
-    test("is no longer held once that replica knows the newer one", () => {
+    test("a newer process is no longer held once the lagging replica lists it", () => {
       const set = setWith(newer);
       set.apply(snapshot([older], behind), EPOCH + 1);
       const more = { upserts: [newer], settled: false };
@@ -178,7 +178,7 @@ describe("old state does not return", () => {
     test.each([
       { name: "the older one leaves there", removed: "a-1", left: [newer] },
       { name: "the newer one leaves there", removed: "a-2", left: [] },
-    ])("$name", ({ removed, left }) => {
+    ])("a lagging replica removes one of two processes with the same id: $name", ({ removed, left }) => {
       const set = setWith(newer);
       set.apply(snapshot([older], behind), EPOCH + 1);
       const removals = [removal("a", "deregistered", removed)];
@@ -187,16 +187,16 @@ describe("old state does not return", () => {
       expect(result).toMatchObject({ held: left.length > 0, digestMismatch: false });
     });
 
-    test("switches to the newer one at once, even on an unsettled answer", () => {
+    test("the set switches to the newer process of an id immediately, even on an unsettled update", () => {
       const set = setWith(older);
       set.apply(snapshot([newer], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
-      // Afterwards not even a settled replica brings the older one back.
+      // Afterwards, not even a settled replica restores the older process.
       set.apply(snapshot([older], { version: 6 }), EPOCH + 1);
       expect(set.endpoints()).toEqual([newer]);
     });
 
-    test("remembers the drain of the older one, reported by a lagging replica", () => {
+    test("the set remembers a drain of an id's older process that a lagging replica reported", () => {
       const set = setWith(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 3 });
       set.apply(snapshot([drained], behind), EPOCH + 1);
@@ -204,27 +204,27 @@ describe("old state does not return", () => {
       expect(ids(set)).toEqual(["a:draining"]);
     });
 
-    test("remembers that the drain of the older one was undone", () => {
+    test("the set remembers that the drain of an id's older process was undone", () => {
       const set = setWith(newer);
       const drained = endpoint("a", { process: "a-1", since: 1, state: "draining", revision: 1 });
       const undrained = endpoint("a", { process: "a-1", since: 1, revision: 2 });
       set.apply(snapshot([drained], behind), EPOCH + 1);
       set.apply(delta(5, [undrained], { upserts: [undrained], settled: false }), EPOCH + 1);
-      // A server that lost its disk counts decisions from 0 again.
+      // A server that lost its disk restarts operator revisions at 0.
       set.apply(snapshot([older], { version: 6 }), EPOCH + 2);
       expect(ids(set)).toEqual(["a"]);
     });
 
-    test("follows the last answer when servers do not report which process is newer", () => {
+    test("the set follows the latest update when servers do not report which process is newer", () => {
       const set = setWith(endpoint("a", { process: "a-2" }));
       set.apply(snapshot([older], behind), EPOCH + 1);
       expect(set.endpoints()).toEqual([older]);
     });
   });
 
-  test("a process that was seen to end is not brought back by a replica with an older operator revision", () => {
+  test("a process evicted by a replica with an older operator revision is not restored by a later snapshot", () => {
     const set = setWith(endpoint("a", { revision: 2 }));
-    // From a replica that lost its disk and counts revisions from 0 again.
+    // This update comes from a replica that lost its disk and restarted operator revisions at 0.
     set.apply(snapshot([endpoint("a", { port: 81 })], { version: 4 }), EPOCH + 1);
     expect(set.endpoints()).toMatchObject([{ operatorRevision: 2, ports: [{ port: 81 }] }]);
     set.apply(delta(4, [], { removals: [removal("a", "evicted")] }), EPOCH + 1);

@@ -16,7 +16,7 @@ import { whyUnusable } from "./usable-endpoint.ts";
 /** Far above the largest service (40 MB of endpoints); a server that sends more is faulty. */
 const MAX_ENDPOINTS = 100_000;
 
-/** One mismatch may be a race that the next update repairs; two in a row mean a wrong set. */
+/** One digest mismatch may be a race that the next update repairs. Two in a row mean that the set is wrong. */
 const MISMATCHES_UNTIL_ALARM = 2;
 
 /** How far an update can be trusted to be newer than what the agent has. */
@@ -25,20 +25,19 @@ type Freshness = Pick<EndpointsUpdate, "settled" | "lacksResources">;
 const SETTLED: Freshness = { settled: true };
 
 interface Slot {
-  /** As listed by the server, even when it was rejected, had ended or is held; `undefined` when unlisted. */
+  /** The endpoint as the server lists it, even if rejected, ended or held; `undefined` if it is not listed. */
   listed: Endpoint | undefined;
-  /** Used for routing; `undefined` when the first content was unusable or had ended. */
+  /** The endpoint used for routing; `undefined` if it was unusable or had already ended when first listed. */
   readonly content: Endpoint | undefined;
-  /** An unsettled server omits it, or lists an older state: kept until a settled answer decides. */
+  /** Whether an unsettled server omits the endpoint or lists an older state. It is kept until a settled update. */
   isHeld: boolean;
 }
 
 /**
- * One service's endpoints as an agent holds them.
- *
- * Holds two sets: the endpoints that the server lists, which version and digest describe, and those that
- * the agent routes to. They differ by rejected endpoints, by registrations known to have ended, and by
- * endpoints that an unsettled server omits or lists in an older state, which are held until a settled answer arrives.
+ * An agent's copy of one service's endpoints.
+ * Tracks two sets: the endpoints that the server lists, which the version and digest describe, and the endpoints that
+ * the agent routes to. The sets differ by rejected endpoints, ended registrations and held endpoints. An endpoint is
+ * held until the next settled update if an unsettled server omits it or lists an older state.
  */
 export class EndpointSet {
   readonly #slots = new Map<InstanceId, Slot>();
@@ -54,7 +53,7 @@ export class EndpointSet {
     this.#retired = retired;
   }
 
-  /** The endpoints to route to, held ones included; the same array until something changes. */
+  /** Returns the endpoints to route to, including held endpoints. Returns the same array until the set changes. */
   endpoints(): readonly Endpoint[] {
     if (this.#endpoints === undefined) {
       const list: Endpoint[] = [];
@@ -64,7 +63,7 @@ export class EndpointSet {
     return this.#endpoints;
   }
 
-  /** Endpoints that are kept, or kept unchanged, only because the server is not settled. */
+  /** The number of endpoints that are retained, or left unchanged, only because the server is unsettled. */
   get heldCount(): number {
     return this.#heldCount;
   }
@@ -79,11 +78,11 @@ export class EndpointSet {
     return this.#cursor && { ...this.#cursor, digest: this.#digest };
   }
 
-  /** Forgets the position but keeps the endpoints: the next answer will be a snapshot. */
+  /** Discards the resume position but keeps the endpoints, so the next update will be a snapshot. */
   forgetPosition(): void {
     this.#cursor = undefined;
     this.#chunks.forget();
-    // Otherwise the first chunk of the new snapshot would raise the alarm again.
+    // Otherwise the first chunk of the new snapshot would report a digest mismatch again.
     this.#mismatchCount = 0;
   }
 
@@ -99,7 +98,7 @@ export class EndpointSet {
     }
   }
 
-  /** @param epoch of the server that sent the update; versions are comparable within one epoch only. */
+  /** @param epoch the sending server's epoch. Versions are comparable only within one epoch. */
   apply(update: EndpointsUpdate, epoch: number): ApplyResult {
     const effects = newEffects();
     if (update.kind !== "snapshot") this.#chunks.forget();
@@ -140,7 +139,7 @@ export class EndpointSet {
     this.#merge(collected, freshness, effects);
   }
 
-  /** Explicit removals have a known reason, so they apply even when the server is not settled. */
+  /** Applies upserts and removals. Explicit removals have a known reason, so they apply even from an unsettled server. */
   #merge(
     { upserts, removals }: Pick<EndpointsUpdate, "upserts" | "removals">,
     freshness: Freshness,
@@ -181,7 +180,7 @@ export class EndpointSet {
     effects.urgent ||= content === undefined || (content.state === "draining" && !wasDraining);
   }
 
-  /** @returns `undefined` for a process that this agent has seen leave since */
+  /** @returns the offered endpoint without stale state; `undefined` if this agent has since seen its process leave */
   #newerPartOf(
     offered: Endpoint,
     known: Endpoint | undefined,
@@ -236,14 +235,14 @@ export class EndpointSet {
     if (slot === undefined) return;
     const { listed, content } = slot;
     if (content?.registrationId !== removal.registrationId) {
-      // The server did not list the held process: it may be newer than the removed one.
+      // The server did not list the held process, which may be newer than the removed process.
       if (listed === undefined) return;
-      // The server is behind and listed an older process: its removal does not concern the newer one.
+      // A lagging server removed an older process, which does not affect the newer process.
       if (isOlderProcess(listed, content)) {
         this.#unlist(removal.id, slot);
         return;
       }
-      // The id is free now, so its earlier process has ended too, even if the removed one was never seen here.
+      // The id is free, so the process known here has ended too, even if the removed process was never seen.
       this.#retire(content);
     }
     this.#delete(removal.id, slot);
