@@ -10,8 +10,8 @@ import { EXIT } from "./exit-code.ts";
 import { outageReport } from "./outage-report.ts";
 
 /**
- * Keeps one instance registered until a signal, then deregisters it. @returns the exit code
- * @throws MeshError when the control plane refuses it, in particular SUPERSEDED when another process took over the id.
+ * Keeps one instance registered until a stop signal, then deregisters it. @returns the exit code
+ * @throws MeshError if the registration is rejected; SUPERSEDED if another process took over the id.
  */
 export async function stayRegistered(
   context: CliContext,
@@ -23,7 +23,7 @@ export async function stayRegistered(
   const failure = Promise.withResolvers<never>();
   const report = outageReport(terminal, failure.reject);
   let wasRegistered = false;
-  /** The code of the last failure since it was registered. */
+  /** The error code of the last failure since the last successful registration. */
   let trouble = "";
   const registered = (): void => {
     const at = formatAddress(address, ports[0]?.port ?? 0);
@@ -38,7 +38,7 @@ export async function stayRegistered(
     if (view.status === "registered" && !wasRegistered) sayWarnings(context, view.warnings ?? []);
     if (view.status === "registered") registered();
     if (view.reason === "" || view.status === "sent") return;
-    // A full server or disk can have room again a moment later.
+    // // Retry a failed re-registration, because a full server or disk may recover soon.
     if (view.status !== "away" || !wasRegistered) failure.reject(refusalOf(view, id));
     else if (view.reason !== trouble) terminal.say(`${view.detail}; trying again`);
     trouble = view.reason;
@@ -68,7 +68,7 @@ export async function stayRegistered(
   return signal === "SIGINT" ? EXIT.interrupted : EXIT.ok;
 }
 
-/** Omits the warning about a loopback address, which `weir register` gives itself before it registers. */
+/** Prints registration warnings, except the loopback warning, which `weir register` has already printed. */
 export function sayWarnings(
   { terminal }: CliContext,
   warnings: readonly RegistrationWarning[],

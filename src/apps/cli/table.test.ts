@@ -18,7 +18,7 @@ const FRUITS = [
   { name: "blackberry", count: 120_000 },
 ];
 
-test("columns are as wide as their widest cell, and figures are aligned to the right", () => {
+test("table columns fit their widest cell, and numbers are right-aligned", () => {
   expect(table(COLUMNS, FRUITS, false)).toBe(
     ["NAME         COUNT  NOTE", "fig              3  -", "blackberry  120000  many", ""].join(
       "\n",
@@ -26,18 +26,18 @@ test("columns are as wide as their widest cell, and figures are aligned to the r
   );
 });
 
-test("colours change the look and not the text", () => {
+test("colours do not change a table's text", () => {
   const plain = table(COLUMNS, FRUITS, false);
   const coloured = table(COLUMNS, FRUITS, true);
   expect(coloured).not.toBe(plain);
   expect(stripVTControlCharacters(coloured)).toBe(plain);
 });
 
-test("without rows, only the heading is printed", () => {
+test("a table without rows prints only the heading", () => {
   expect(table(COLUMNS, [], false)).toBe("NAME  COUNT  NOTE\n");
 });
 
-test("a label cannot move the cursor or ring the bell", () => {
+test("control characters in table cells are replaced", () => {
   expect(printable("a\u001b[2Jb\u0007c\nd\u009be")).toBe("a?[2Jb?c?d?e");
   const cell = table(COLUMNS, [{ name: "\u001b[31mred", count: 1 }], false);
   expect(cell).toContain("?[31mred");

@@ -1,16 +1,15 @@
 import { styleText } from "node:util";
 
-/** A column of a table. Figures are aligned to the right. */
+/** A table column. Numeric columns are right-aligned. */
 export interface Column<Row> {
   readonly title: string;
   readonly text: (row: Row) => string;
   readonly isNumeric?: boolean;
 }
 
-/** Between columns. */
 const GAP = "  ";
 
-/** A terminal would execute these instead of showing them; labels in tables come from other programs. */
+/** Characters that a terminal would interpret. Table cells contain labels from other programs. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the point.
 const CONTROL_CHARACTERS = /[\u0000-\u001f\u007f-\u009f]/g;
 

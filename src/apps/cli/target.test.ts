@@ -12,7 +12,7 @@ test.each([
 });
 
 test.each(["", "8081", "127.0.0.1", "127.0.0.1:0", "127.0.0.1:65536", "::1:80", "[db]:80", ":80"])(
-  "%j is refused with how to write it",
+  "parseTarget rejects %j and shows the expected format",
   (text) => {
     expect(() => parseTarget(text)).toThrow("HOST:PORT");
   },
@@ -24,11 +24,11 @@ test.each([
   "db.local:5432",
   "unix:/run/x.sock",
   `unix:/${"x".repeat(200)}`,
-])("the id made from %s is one that the control plane takes", (text) => {
+])("the id derived from %s is a valid instance id", (text) => {
   expect(isInstanceId(idFromTarget(text))).toBe(true);
 });
 
-test("different addresses get different ids", () => {
+test("different addresses get different instance ids", () => {
   const ids = ["127.0.0.1:80", "127.0.0.1:81", "[::1]:80", "[::2]:80"].map(idFromTarget);
   expect(new Set(ids).size).toBe(4);
 });

@@ -11,7 +11,7 @@ export interface Target {
 
 const HOW = "Write HOST:PORT, [IPV6]:PORT or unix:/path/of.sock.";
 
-/** `127.0.0.1:8081`, `[::1]:8081`, `db.local:5432` or `unix:/run/x.sock`. */
+/** Parses `127.0.0.1:8081`, `[::1]:8081`, `db.local:5432` or `unix:/run/x.sock`. */
 export function parseTarget(text: string): Target {
   if (text.startsWith("unix:")) {
     return { address: { kind: "unix", value: text.slice("unix:".length) }, port: 0 };
@@ -27,7 +27,7 @@ export function parseTarget(text: string): Target {
   return { address: { kind: "hostname", value: host }, port };
 }
 
-/** An instance id made from the address, the same for every registration of it. */
+/** Derives a deterministic instance id from an address. */
 export function idFromTarget(text: string): string {
   const looksLikeId = text.replaceAll(/[^A-Za-z0-9._:@-]/g, "-");
   return looksLikeId.slice(-128).replaceAll(/^[^A-Za-z0-9]+|[^A-Za-z0-9]+$/g, "");

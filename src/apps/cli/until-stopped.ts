@@ -2,7 +2,7 @@ import { pause } from "../../timing/pause.ts";
 import type { CliContext } from "./context.ts";
 import { EXIT } from "./exit-code.ts";
 
-/** Runs `step`, which may fail, again and again with a pause in between. @returns the exit code, after Ctrl-C */
+/** Runs `step` repeatedly, with a pause, until Ctrl-C. Errors from `step` propagate. @returns the exit code */
 export async function untilStopped(
   { clock, signals }: CliContext,
   pauseMs: number,

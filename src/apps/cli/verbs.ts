@@ -11,18 +11,18 @@ export type DefineVerb = (
   programs: Programs,
 ) => void;
 
-/** A verb as `weir --help` lists it. */
+/** A top-level subcommand of `weir`. */
 export interface Verb {
   readonly name: string;
   /** Empty for a hidden verb that only completion scripts use. */
   readonly description: string;
-  /** It changes nothing, so without a named control plane it may use that of an agent on this machine. */
+  /** Marks a read-only command, which may use a local agent's control plane if none is configured. */
   readonly findsServer?: true;
-  /** Loads the verb on demand, so that it does not wait for the packages of others. */
+  /** Imports the command on demand, so that other commands do not load its dependencies. */
   readonly load: () => Promise<DefineVerb>;
 }
 
-/** By task, in the order of `weir --help`. */
+/** The commands grouped by task, in the order of `weir --help`. */
 export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
   Run: [
     {
@@ -341,11 +341,11 @@ export const VERB_GROUPS: Readonly<Record<string, readonly Verb[]>> = {
 
 export const VERBS: readonly Verb[] = Object.values(VERB_GROUPS).flat();
 
-/** The verbs whose definitions a command line needs; `completion` describes all of them. */
+/** Returns the commands that must be loaded for a command line. `completion` needs all commands. */
 export function verbsFor(args: readonly string[]): readonly Verb[] {
   const [first, second] = args.filter((arg) => !arg.startsWith("-"));
   if (first === "completion") return VERBS;
-  // These two need the verb that follows them.
+  // // `help` and `__complete` also need the command named in their argument.
   const names = first === "help" || first === "__complete" ? [first, second] : [first];
   return VERBS.filter(({ name }) => names.includes(name));
 }

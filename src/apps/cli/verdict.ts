@@ -1,4 +1,4 @@
-/** The exit code of a verb that ran without an error, for example after a drain that is not safe yet. */
+/** Lets a command set a non-zero exit code without throwing, for example when a drain reaches its deadline. */
 export interface Verdict {
   exitCode: number;
 }

@@ -74,17 +74,17 @@ function snapshot(...upserts: Endpoint[]): EndpointsUpdate {
   return update({ kind: "snapshot", upserts });
 }
 
-test("the first snapshot shows existing endpoints, later ones are registered", () => {
+test("WatchView marks endpoints of the first snapshot as already registered, and later ones as registered", () => {
   expect(notes(view.apply(snapshot(endpoint("a"))))).toEqual(["+a already registered"]);
   expect(notes(view.apply(update({ upserts: [endpoint("b")] })))).toEqual(["+b registered"]);
 });
 
-test("a service that was absent at first shows arrivals as registered", () => {
+test("WatchView reports endpoints of an initially absent service as newly registered", () => {
   view.apply(update({ kind: "absent", exists: false }));
   expect(notes(view.apply(update({ upserts: [endpoint("a")] })))).toEqual(["+a registered"]);
 });
 
-test("a removal says why", () => {
+test("a removal event includes the reason", () => {
   view.apply(snapshot(endpoint("a")));
   const events = view.apply(update({ removals: [removal("a", "expired")] }));
   expect(notes(events)).toEqual(["-a expired"]);
@@ -101,14 +101,14 @@ test.each<{ changes: Partial<Endpoint>; says: string }>([
   },
   { changes: { hash: 2n }, says: "labels, ports or locality" },
   { changes: { state: "unhealthy", weight: 0 }, says: "healthy -> unhealthy, weight 100 -> 0" },
-])("a change says what changed: $says", ({ changes, says }) => {
+])("a change event describes the change: $says", ({ changes, says }) => {
   view.apply(snapshot(endpoint("a")));
   expect(notes(view.apply(update({ upserts: [endpoint("a", { hash: 3n, ...changes })] })))).toEqual(
     [`~a ${says}`],
   );
 });
 
-test("a snapshot after a lost connection shows only what changed meanwhile", () => {
+test("after a reconnection, WatchView reports only the differences in the new snapshot", () => {
   view.apply(snapshot(endpoint("a"), endpoint("b"), endpoint("c")));
   const events = view.apply(
     snapshot(endpoint("a"), endpoint("b", { weight: 1, hash: 2n }), endpoint("d")),
@@ -116,21 +116,21 @@ test("a snapshot after a lost connection shows only what changed meanwhile", () 
   expect(notes(events)).toEqual(["-c no longer listed", "~b weight 100 -> 1", "+d registered"]);
 });
 
-test("absence removes nothing while the server has not settled", () => {
+test("WatchView reports no removals for missing endpoints while the server is unsettled", () => {
   view.apply(snapshot(endpoint("a")));
   expect(view.apply(update({ kind: "snapshot", settled: false }))).toEqual([]);
   expect(view.apply(update({ kind: "absent", settled: false }))).toEqual([]);
   expect(notes(view.apply(update({ kind: "absent" })))).toEqual(["-a no longer listed"]);
 });
 
-test("the chunks of a snapshot are combined", () => {
+test("WatchView reports a chunked snapshot after its last chunk", () => {
   const first = update({ kind: "snapshot", isLastChunk: false, upserts: [endpoint("a")] });
   const last = update({ kind: "snapshot", chunk: 1, upserts: [endpoint("b")] });
   expect(view.apply(first)).toEqual([]);
   expect(notes(view.apply(last))).toEqual(["+a already registered", "+b already registered"]);
 });
 
-test("with a filter, an endpoint that loses its label leaves", () => {
+test("with a label filter, an endpoint that loses the label is reported as removed", () => {
   const labelled = new Map([["version", "v2"]]);
   view = viewOf(labelled);
   const events = view.apply(
@@ -142,7 +142,7 @@ test("with a filter, an endpoint that loses its label leaves", () => {
   ]);
 });
 
-test("a process that replaces another one in one update is a removal and an arrival", () => {
+test("a superseded process is reported as a removal followed by an addition", () => {
   view.apply(snapshot(endpoint("a")));
   const upserts = [endpoint("a", { registrationId: "r2" as RegistrationId, hash: 2n })];
   const events = view.apply(update({ upserts, removals: [removal("a", "superseded")] }));

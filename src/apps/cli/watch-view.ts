@@ -10,11 +10,11 @@ export interface WatchEvent {
   readonly service: string;
   /** The current endpoint, or the last known one when it was removed. */
   readonly endpoint: Endpoint;
-  /** The reason, for people. */
+  /** A human-readable reason for the event. */
   readonly reason: string;
 }
 
-/** What `weir watch` has already printed of one service. Turns its endpoints into the changes since then. */
+/** Tracks the endpoints that `weir watch` has printed for one service, and turns updates into change events. */
 export class WatchView {
   readonly #seen = new Map<string, Endpoint>();
   #isFirst = true;
@@ -25,7 +25,7 @@ export class WatchView {
     this.#filter = filter;
   }
 
-  /** @param endpoints of the service after `update` */
+  /** @param endpoints the service's endpoints after `update` was applied */
   apply(endpoints: readonly Endpoint[], update: EndpointsUpdate): WatchEvent[] {
     const now = new Map(endpoints.map((endpoint) => [endpoint.id, endpoint]));
     const reasons = new Map(update.removals.map(({ id, reason }) => [id, reason]));
@@ -80,7 +80,7 @@ function difference(former: Endpoint, now: Endpoint): string {
   return changes.join(", ");
 }
 
-/** `host:port` of its default port. */
+/** Formats `host:port` for the endpoint's default port. */
 export function addressOf({ address, ports }: Endpoint): string {
   return formatAddress(address, ports[0]?.port ?? 0);
 }

@@ -12,7 +12,7 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-/** Lets everything run that waits for nothing but other promises. */
+/** Waits until all pending promise callbacks have run. */
 async function settled(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
@@ -31,7 +31,7 @@ const endpoint: Endpoint = {
   operatorRevision: 0,
 };
 
-/** Ends the present stream, and waits until the next one is open. */
+/** Fails the current stream, and advances the clock until the next stream opens. */
 function fail(code: MeshErrorCode, message: string): void {
   const { length } = cli.watches.streams;
   cli.watches.last.listener.end(streamEnd(14, { error: new MeshError(code, message) }));
@@ -39,7 +39,7 @@ function fail(code: MeshErrorCode, message: string): void {
 }
 
 describe("watch", () => {
-  test("fails when none of the named replicas responds, and names each", async () => {
+  test("`weir watch` fails and names each replica when no replica responds", async () => {
     const ended = cli.run("watch orders --server a:1,b:2");
     await settled();
     fail("UNREACHABLE", "a:1 is away; start one");
@@ -48,11 +48,11 @@ describe("watch", () => {
     expect(cli.said).toBe("weir: a:1 is away; b:2 is away; start one (UNREACHABLE)\n");
   });
 
-  test("a replica that accepts the connection and stays silent is a timeout", async () => {
+  test("`weir watch` times out if a replica accepts the connection but never responds", async () => {
     expect(await cli.runToEnd("watch orders")).toBe(7);
   });
 
-  test("a name that the server refuses ends it", async () => {
+  test("`weir watch` exits with 2 when the server rejects the service name", async () => {
     const ended = cli.run("watch Orders!");
     await settled();
     cli.watches.last.welcome();
@@ -60,7 +60,7 @@ describe("watch", () => {
     expect(await ended).toBe(2);
   });
 
-  test("reports an outage once, a different error during it once, and its end", async () => {
+  test("`weir watch` reports each kind of error once per outage, and reports the reconnection", async () => {
     const ended = cli.run("watch --all");
     await settled();
     cli.watches.last.welcome();
@@ -81,7 +81,7 @@ describe("watch", () => {
     ]);
   });
 
-  test("prints one line of JSON for each event", async () => {
+  test("`weir watch -o json` prints one line per event", async () => {
     const ended = cli.run("watch orders -o json");
     await settled();
     cli.watches.last.welcome();

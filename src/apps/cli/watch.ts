@@ -32,7 +32,7 @@ interface WatchOptions extends ConnectionOptions {
 const SIGNS = { added: "+", changed: "~", removed: "-" } as const;
 const COLOURS = { added: "green", changed: "yellow", removed: "red" } as const;
 
-/** `weir watch SERVICE`: prints the updates that agents receive, as they happen. Drains never wait for it. */
+/** `weir watch SERVICE`: prints endpoint updates as agents receive them. Drains never wait for this command. */
 export function defineWatch(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .argument("[service]", "service name, or NAMESPACE/NAME")
@@ -83,7 +83,7 @@ async function watch(
   }
 }
 
-/** @param namespace services of other ones are skipped; `undefined` for all */
+/** Returns a listener that prints events. @param namespace the only namespace to print; `undefined` for all */
 function printer(
   context: CliContext,
   options: WatchOptions,

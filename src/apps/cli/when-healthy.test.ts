@@ -3,7 +3,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { InstanceListing } from "../../ports/control-plane-api.ts";
 import { whenHealthy } from "./when-healthy.ts";
 
-test("an instance that the other replicas lack does not count, and the error says so", async () => {
+test("waitForHealthyInstances ignores an instance that other replicas have not received, and its error explains why", async () => {
   let nowMs = 0;
   const clock: Clock = {
     nowMs: () => nowMs,

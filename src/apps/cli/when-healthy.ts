@@ -9,10 +9,10 @@ const WAIT_MS = 60_000;
 const POLL_INTERVAL_MS = 250;
 
 /**
- * Calls `poll` until enough instances are healthy and known to all replicas, for up to a minute. Also waits for a service that does not exist yet
- * and for a control plane that is still starting.
- * @param wanted number of healthy instances; 0 looks once
- * @throws MeshError TIMEOUT that says how many are healthy, and what to do
+ * Polls for up to a minute until enough instances are healthy and known to all replicas. Keeps polling if the service
+ * does not exist yet or the control plane is still starting.
+ * @param wanted number of healthy instances; 0 polls once
+ * @throws MeshError TIMEOUT with the healthy count and advice
  */
 export async function whenHealthy(
   clock: Clock,

@@ -35,7 +35,7 @@ export function rolloutsTable(rollouts: readonly RolloutStatus[], hasColours: bo
   return table(ROLLOUT_COLUMNS, rollouts, hasColours);
 }
 
-/** `default/orders to version=v2: observing at 10 % (steps 1 [10] 50 100)` */
+/** Formats a summary such as `default/orders to version=v2: observing at 10 % (steps 1 [10] 50 100)`. */
 function headline({
   namespace,
   service,
@@ -78,14 +78,14 @@ export function statusText(status: RolloutStatus): string {
   return `${[headline(status), ...lines].join("\n")}\n${stats}`;
 }
 
-/** In a terminal the status is replaced each second; a log gets it whenever the state changes. */
+/** Shows rollout progress: redraws the status in a terminal, and otherwise prints it when the state changes. */
 export class Progress {
   readonly #terminal: Terminal;
   readonly #live: LiveText | undefined;
   readonly #isAside: boolean;
   #shown = "";
 
-  /** @param isAside standard output is for JSON */
+  /** @param isAside print progress to stderr, because stdout carries JSON */
   constructor(terminal: Terminal, isAside: boolean) {
     this.#terminal = terminal;
     this.#isAside = isAside;

@@ -21,10 +21,16 @@ import { Progress, rolloutsTable, statusText } from "./rollout-text.ts";
 
 const POLL_MS = 1_000;
 
-/** A control plane that restarts or elects a leader is back sooner. The rollout goes on without this command. */
+/**
+ * The longest control plane outage to wait through; a restart or leader election takes less. The rollout continues
+ * regardless.
+ */
 const MAX_OUTAGE_MS = 120_000;
 
-/** For the last change to reach every agent. Longer than the 30 s for which a lost agent counts. */
+/**
+ * How long to wait for the last change to reach every agent. Exceeds the 30 s for which a disconnected agent still
+ * counts.
+ */
 const MAX_DELIVERY_MS = 60_000;
 
 interface WaitOptions extends ConnectionOptions {
@@ -47,7 +53,7 @@ interface Run {
   readonly verdict: Verdict;
 }
 
-/** With the states in which `--wait` succeeds. */
+/** Each action's description, followed by the states in which `--wait` succeeds. */
 const ACTIONS = {
   pause: [
     "pause a rollout at the current traffic percentage; a failing version is still rolled back",
@@ -188,7 +194,7 @@ async function list(
   else terminal.say("no rollouts; start one with: weir rollout start orders --to version=v2");
 }
 
-/** Prints a status, or follows it to its end. @param wanted the states that are a success */
+/** Prints a rollout status, or with `--wait` follows the rollout to its end. @param wanted the successful states */
 async function report(
   { context, verdict }: Run,
   api: ControlPlaneApi,
@@ -210,7 +216,7 @@ async function report(
   if (isJson) printJson(context, { rollout: status });
 }
 
-/** @returns `problem`: why it stopped before the end; `""` when it did not */
+/** Polls the rollout until it ends. @returns the last status, and in `problem` why polling stopped early, or `""` */
 async function follow(
   { clock }: CliContext,
   api: ControlPlaneApi,
@@ -238,7 +244,7 @@ function whyLeft({ namespace, service, isStalled }: RolloutStatus): string {
   return `${why}; the rollout goes on until \`weir rollout abort ${namespace}/${service}\` or a verdict`;
 }
 
-/** Waits out an outage, and a replica that has not heard of `first` yet. */
+/** Fetches the rollout status. Retries during an outage, and while the replica's status is older than `first`. */
 async function nextStatus(
   clock: CliContext["clock"],
   api: ControlPlaneApi,

@@ -5,10 +5,10 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 import { type AccessOptions, withApi } from "../connection.ts";
 import type { CliContext } from "../context.ts";
 
-/** A replica that is up answers within milliseconds. */
+/** The timeout for querying another replica. A running replica responds within milliseconds. */
 const OTHER_REPLICA_MS = 3_000;
 
-/** What is valid in the Routes among these resources, but probably not meant. Each replica knows only its own xDS clients. */
+/** Returns warnings about valid but suspicious Routes. Asks every replica, because each knows only its own xDS clients. */
 export async function routeWarnings(
   context: CliContext,
   api: ControlPlaneApi,
@@ -26,7 +26,7 @@ export async function routeWarnings(
       for (const address of response.otherReplicas) others.add(address);
     }
   };
-  // The change is stored, so a review that fails is no failure of the command.
+  // // The change is already stored, so a failed review is only a warning.
   const note = (what: string) => (error: unknown) => {
     if (!(error instanceof MeshError)) throw error;
     warnings.add(`${what} could not be checked: ${error.message}`);

@@ -5,13 +5,13 @@ import { printable } from "../table.ts";
 
 const POLL_MS = 250;
 
-/** Each attempt starts a process and logs a line. */
+/** The retry delay is long, because each attempt starts a process and logs a line. */
 const RETRY_MS = 10_000;
 
 /** systemd discards a notification of more than 4,096 bytes. */
 const MAX_STATUS_CHARACTERS = 500;
 
-/** Tells systemd what a started program waits for, and then that the program is ready. Never rejects. */
+/** Notifies systemd of the reasons why the program is not ready, and then of its readiness. Never rejects. */
 export async function reportReadiness(
   { systemd: { notify }, clock, terminal }: CliContext,
   whyNotReady: () => readonly string[],

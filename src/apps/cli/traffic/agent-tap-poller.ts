@@ -60,12 +60,12 @@ const COUNTERS: z.ZodType<TrafficCounters> = z.object({
   ),
 });
 
-/** A batch, with the buckets of its latencies where an agent names them. */
+/** A tap batch, with the latency bucket bounds if the agent reported them. */
 export interface Batch extends TapBatch {
   readonly latencyBoundsMs?: readonly number[] | undefined;
 }
 
-/** Looks at one agent through its admin port, whose address stands for its id. */
+/** Polls one agent through its admin port. The admin address serves as the agent's id. */
 export class AgentTapPoller {
   readonly address: string;
   readonly #context: CliContext;
@@ -103,7 +103,7 @@ export class AgentTapPoller {
     this.#counters = after;
     if (after.atMs > before.atMs)
       return { services: countedBetween(before, after), latencyBoundsMs: after.latencyBoundsMs };
-    // Another run of the agent counts from 0.
+    // // The agent restarted and reset its counters, so measure again.
     if (mayRepeat) return this.#count(false);
     throw new MeshError("UNREACHABLE", "the agent was restarted just now: try again");
   }

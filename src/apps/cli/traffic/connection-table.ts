@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<ConnectionStats & Named>[] = [
   },
 ];
 
-/** Returns the table of the rows that have TCP connections or WebSockets, or no table if there are none. */
+/** Returns one table of the rows that have TCP or WebSocket connections, or an empty list if no row has any. */
 export function connectionTables(all: readonly Named[], hasColours: boolean): string[] {
   const rows = all.flatMap(({ name, connections }) =>
     connections ? { name, ...connections } : [],

@@ -9,7 +9,7 @@ export type ServiceMeshRates = ReturnType<typeof serviceMeshRates>;
 
 export type ServiceMeshDetail = ReturnType<typeof serviceMeshDetail>;
 
-/** A service as `weir stat` publishes it: what the agents of the whole mesh saw during the last 10 to 20 s. */
+/** A service's statistics for `weir stat`, as measured by all agents during the last 10 to 20 s. */
 export function serviceMeshRates(measured: MeasuredService) {
   const { instanceCount, servingCount, traffic, requests, connections } = measured;
   const service = serviceKey(measured.namespace, measured.service);
@@ -23,7 +23,7 @@ export function serviceMeshRates(measured: MeasuredService) {
   };
 }
 
-/** One service by instance and by caller, the busiest first. */
+/** A service's statistics by instance and by caller, busiest first. */
 export function serviceMeshDetail(detail: TrafficDetail) {
   const instances = detail.instances.map(({ id, state, traffic, requests, connections }) => ({
     id,
@@ -52,14 +52,17 @@ export function serviceMeshDetail(detail: TrafficDetail) {
 
 export type Outcomes = ReturnType<typeof outcomes>;
 
-/** What callers saw. @returns `null` without requests during the last hour, and from a server that counts only attempts */
+/**
+ * Request outcomes as seen by callers. @returns `null` without requests in the last hour, or if the server counts only
+ * attempts
+ */
 function outcomes(stats: MeasuredService["requests"]) {
   if (stats === undefined) return null;
   const { p50Ms = null, p95Ms = null, p99Ms = null } = stats;
   return { ...stats, p50Ms, p95Ms, p99Ms };
 }
 
-/** The rates of requests where they are known, else those of attempts. A client error counts as a success here. */
+/** Replaces a row's attempt rates with request rates, if known. A client error counts as a success. */
 export function seenRates<Row extends { readonly requests: Outcomes }>(row: Row) {
   if (row.requests === null) return row;
   const { perSecond: requestsPerSecond, p50Ms, p95Ms, p99Ms } = row.requests;

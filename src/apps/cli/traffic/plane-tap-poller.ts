@@ -7,14 +7,14 @@ import type { CliContext } from "../context.ts";
 
 const RETRY_MS = 1_000;
 
-/** Waiting does not help. */
+/** Errors that are not retried. */
 const FINAL: readonly MeshErrorCode[] = [
   "PERMISSION_DENIED",
   "UNAUTHENTICATED",
   "INVALID_ARGUMENT",
 ];
 
-/** Looks at agents through the control plane. After the first poll, an outage is a gap and no error. */
+/** Polls agents through the control plane. After the first poll, an outage is reported as a gap instead of an error. */
 export class PlaneTapPoller {
   readonly #context: CliContext;
   readonly #options: ConnectionOptions;
@@ -37,7 +37,7 @@ export class PlaneTapPoller {
       this.#hasPolled = true;
       return batch;
     } catch (error) {
-      // A new channel connects at once, where the old one would back off for up to two minutes.
+      // // Reconnect with a new channel, because the old channel would back off for up to two minutes.
       this.close();
       if (!this.#hasPolled || !(error instanceof MeshError) || FINAL.includes(error.code))
         throw error;
@@ -51,7 +51,7 @@ export class PlaneTapPoller {
     this.#api = undefined;
   }
 
-  /** During an upgrade, another replica may know the call. */
+  /** Polls a replica. On UNIMPLEMENTED tries the next replica, which may already be upgraded. */
   async #poll(triesLeft = this.#servers.length): Promise<TapBatch> {
     this.#api ??= await connectAny(this.#context, { ...this.#options, server: this.#servers });
     try {

@@ -14,14 +14,14 @@ import { RATES, rateText } from "./traffic-table.ts";
 /** A service, or one of its instances. */
 interface Row extends TrafficRates {
   readonly name: string;
-  /** How many can serve, or the state of this one. */
+  /** For a service, the serving and total instance counts; for an instance, its state. */
   readonly instances: string;
   readonly retriesPerSecond?: number;
   readonly ejectedBy?: number;
   readonly requests?: Outcomes;
 }
 
-/** More would not fit a line. */
+/** The number of error causes that fit on one line. */
 const MAX_CAUSES = 2;
 
 const ERRORS: Column<{ readonly requests?: Outcomes }> = {
@@ -70,7 +70,7 @@ const NO_RATES = {
   ...{ p50Ms: null, p95Ms: null, p99Ms: null },
 };
 
-/** A line for each service. */
+/** Formats a table with one line per service. */
 export function servicesText(services: readonly ServiceMeshRates[], hasColours: boolean): string {
   const named = services.map((one) => ({ ...one, name: one.service }));
   return [
@@ -79,10 +79,10 @@ export function servicesText(services: readonly ServiceMeshRates[], hasColours: 
   ].join("\n");
 }
 
-/** A service with its instances below it, then its connections, its operations and its callers. */
+/** Formats the tables of one service: instances, connections, operations and callers. */
 export function detailText(detail: ServiceMeshDetail, hasColours: boolean): string {
   const instances = detail.instances.map((one): Row => {
-    // Attempts show the failures that retries hid, and requests what callers gave up on.
+    // // Show the lower success rate: attempts reveal retried failures, and requests reveal abandoned calls.
     const seen = seenRates(one);
     const successRate = one.successRate && Math.min(one.successRate, seen.successRate ?? 1);
     const { requestsPerSecond } = one;
@@ -110,7 +110,7 @@ function serviceRow(service: ServiceMeshRates): Row {
   return { ...seenRates(service), name: service.service, instances };
 }
 
-/** Never rounded down to 0: a failure must show. */
+/** Formats a share as at least 0.1 %, so that rare failures stay visible. */
 function shareText(share: number): string {
   return `${rateText(Math.max(0.1, share * 100))} %`;
 }

@@ -51,7 +51,7 @@ const ORDERS: TrafficDetail = {
   ],
 };
 
-test("services with trouble come first, then those with the most requests", async () => {
+test("`weir stat` lists failing services first, then the busiest", async () => {
   const others = [
     service("idle", 2, stats(0)),
     service("busy", 2, stats(99, { failedShare: 0.005 })),
@@ -68,7 +68,7 @@ test("services with trouble come first, then those with the most requests", asyn
   ]);
 });
 
-test("one service is shown by instance and by caller", async () => {
+test("`weir stat SERVICE` breaks traffic down by instance and by caller", async () => {
   cli.api.measured = [ORDERS];
   expect(await cli.run("stat orders")).toBe(0);
   expect(cli.api.calls).toEqual(["traffic default/orders"]);
@@ -85,7 +85,7 @@ test("one service is shown by instance and by caller", async () => {
   ]);
 });
 
-test("requests take the place of attempts, and operations name their errors", async () => {
+test("`weir stat` prefers request statistics to attempts, and lists errors per operation", async () => {
   const none = { clientErrorShare: 0, serverErrorShare: 0, abandonedShare: 0, noResponseShare: 0 };
   const causes = [{ outcome: "refused", cause: "limit:all", share: 0.75 }] as const;
   const seen = { perSecond: 8, successShare: 0.25, refusedShare: 0.75, causes };
@@ -102,7 +102,7 @@ test("requests take the place of attempts, and operations name their errors", as
   ]);
 });
 
-test("programs get all of it", async () => {
+test("`weir stat -o json` prints all statistics", async () => {
   cli.api.measured = [ORDERS];
   await cli.run("stat -n default -o json");
   expect(cli.api.calls).toEqual(["traffic default"]);
@@ -126,7 +126,7 @@ test("programs get all of it", async () => {
   });
 });
 
-test("--watch refreshes the table in its place, until Ctrl-C", async () => {
+test("`weir stat --watch` redraws the table in place until Ctrl-C", async () => {
   cli.terminalSize = { rows: 24, columns: 80 };
   cli.api.measured = [ORDERS];
   let seconds = 0;
@@ -138,13 +138,13 @@ test("--watch refreshes the table in its place, until Ctrl-C", async () => {
   expect(cli.api.isClosed).toBe(true);
 });
 
-test.each(["stat --watch", "stat --watch -o json"])("`%s` needs a terminal", async (line) => {
+test.each(["stat --watch", "stat --watch -o json"])("`%s` is rejected unless it prints a table to a terminal", async (line) => {
   if (line.endsWith("json")) cli.terminalSize = { rows: 24, columns: 80 };
   expect(await cli.run(line)).toBe(2);
   expect(cli.said).toContain("--watch");
 });
 
-test("an empty mesh and an unknown service say what to do", async () => {
+test("`weir stat` prints a hint for an empty mesh, and exits with 3 for an unknown service", async () => {
   expect(await cli.run("stat")).toBe(0);
   expect(cli.said).toContain("weir register");
   expect(await cli.run("stat orders")).toBe(3);

@@ -26,7 +26,7 @@ import { busiestFirst } from "./traffic-rates.ts";
 /** Agents report once a second. */
 const REFRESH_MS = 1_000;
 
-/** From here on, failures are more than the odd bad request. */
+/** The failure rate at which a service is listed as troubled. Lower rates are occasional bad requests. */
 const SOME_FAIL = 0.01;
 
 interface StatOptions extends ConnectionOptions {
@@ -35,7 +35,7 @@ interface StatOptions extends ConnectionOptions {
 
 type Stat = { readonly services: readonly ServiceMeshRates[] } | ServiceMeshDetail;
 
-/** `weir stat [SERVICE]`: the traffic of the whole mesh, as the control plane knows it. */
+/** `weir stat [SERVICE]`: prints mesh-wide traffic statistics from the control plane. */
 export function defineStat(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .argument(

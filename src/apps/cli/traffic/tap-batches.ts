@@ -17,7 +17,7 @@ export interface TapPollOptions extends ConnectionOptions {
   readonly agentId?: string;
 }
 
-/** Each call gives the next batch. */
+/** Fetches the next tap batch. */
 export type NextBatch = () => Promise<Batch>;
 
 /** Adds the flags that choose the agents. */
@@ -33,9 +33,9 @@ export function withAgentChoice(command: Command): Command {
 }
 
 /**
- * Runs `use` with looks at the agents that the options choose. Where the control plane cannot show them, the agents of this
- * machine are asked directly.
- * @throws MeshError when nothing can be seen at the start
+ * Runs `use` with a function that polls the selected agents. Falls back to the local agents if the control plane cannot
+ * tap.
+ * @throws MeshError if the first poll fails
  */
 export async function withBatches<T>(
   context: CliContext,
@@ -73,7 +73,7 @@ function checked(batch: Batch, { agentId, namespace, service, counts }: TapQuery
   throw new MeshError("INSTANCE_NOT_FOUND", message);
 }
 
-/** @throws `failure`, that of the control plane, when no agent of this machine answers */
+/** Polls the agents on this machine. @throws `failure`, the control plane's error, if no local agent responds */
 async function localBatches(
   context: CliContext,
   options: TapPollOptions,
@@ -83,7 +83,7 @@ async function localBatches(
   const isOfPlane = failure instanceof MeshError && failure.code !== "INVALID_ARGUMENT";
   if (!isOfPlane || query.agentId !== "") throw failure;
   const addresses = await localAgents(await context.checkProbe());
-  // Every user of this machine can announce a port, and must not get the token by that.
+  // // Send the token only to the default port, because any local user can announce another port.
   const { tokenFile: _, ...anonymous } = options;
   const env = { ...context.env, WEIR_TOKEN: undefined, WEIR_TOKEN_FILE: undefined };
   const agents = addresses.map((address) =>
@@ -101,7 +101,7 @@ async function localBatches(
   if (first.agentIds.length === 0) throw failure;
   return beginningWith(first, async () => {
     const batch = await next();
-    // Failures come at once, and the caller expects that counting takes its time.
+    // // Failed polls return immediately, but the caller relies on each poll taking COUNT_MS.
     if (query.counts && batch.agentIds.length === 0) await pause(context.clock, COUNT_MS);
     return batch;
   });
@@ -114,7 +114,7 @@ async function batchOrGap(agent: AgentTapPoller): Promise<Batch> {
   } catch (error) {
     if (!(error instanceof MeshError)) throw error;
     const gap = missing("", agent.address, error.message);
-    // An agent that has never heard of the service has no requests to it.
+    // // Not a gap: an agent that does not know the service has sent no requests to it.
     return error.code === "SERVICE_NOT_FOUND" ? { ...gap, gaps: [] } : gap;
   }
 }

@@ -2,10 +2,13 @@ import { counted } from "../../../core/model/counted.ts";
 import { formatDuration } from "../../../core/model/duration-text.ts";
 import { TAP_ENDS_AFTER_MS, type TapBatch } from "../../../core/tap/tap.ts";
 
-/** More would not fit into a line. */
+/** The number of agent ids that fit on one line. */
 const MAX_NAMED = 5;
 
-/** What `weir tap` says besides the requests: whose requests it shows, and what it misses. Each change is said once. */
+/**
+ * Produces the status messages of `weir tap`: which agents are tapped, and which data is missing. Reports each change
+ * once.
+ */
 export class TapNotices {
   readonly #service: string;
   #last: { readonly batch: TapBatch; readonly atMs: number } | undefined;

@@ -26,7 +26,7 @@ const FAILED: TappedRequest = {
   isFailed: true,
 };
 
-/** Answers the polls in this order; Ctrl-C comes with the last one. @returns what was asked */
+/** Responds to agent polls in order, and sends Ctrl-C with the last response. @returns the requested paths */
 function answer(...pages: readonly TappedRequests[]): string[] {
   const asked: string[] = [];
   cli.agentAnswer = (path) => {
@@ -39,7 +39,7 @@ function answer(...pages: readonly TappedRequests[]): string[] {
 
 const NOTHING: TappedRequests = { sequence: 7, leftOut: 0, requests: [] };
 
-test("prints each request as it passes, until Ctrl-C", async () => {
+test("`weir tap` prints each request until Ctrl-C", async () => {
   const page = { sequence: 12, leftOut: 3, requests: [WELL, FAILED] };
   const asked = answer(NOTHING, page, { ...NOTHING, sequence: 12 });
   expect(await cli.runToEnd("tap shop/orders --agent 127.0.0.1:15000")).toBe(130);
@@ -56,7 +56,7 @@ test("prints each request as it passes, until Ctrl-C", async () => {
   expect(cli.said).toContain("3 more requests came too fast");
 });
 
-test("programs get an object a line, and may ask for failed requests only", async () => {
+test("`weir tap --failed -o json` requests only failures, and prints one object per line", async () => {
   const asked = answer(NOTHING, { sequence: 8, leftOut: 0, requests: [FAILED] });
   await cli.runToEnd("tap orders --failed -o json --agent 10.0.0.1:15000");
   expect(asked[1]).toBe("/tap?service=default%2Forders&failed=&after=7");
@@ -71,13 +71,13 @@ test("programs get an object a line, and may ask for failed requests only", asyn
   ).toEqual([{ apiVersion: "weir/v1", time, ...about }]);
 });
 
-test("an agent that does not know the service ends it with 3", async () => {
+test("`weir tap` exits with 3 if the agent does not know the service", async () => {
   cli.agentAnswer = () => ({ status: 404, body: "this agent knows no service default/x" });
   expect(await cli.runToEnd("tap x --agent 127.0.0.1:15000")).toBe(3);
   expect(cli.said).toContain("knows no service");
 });
 
-/** The same for a control plane. */
+/** Responds to control plane polls in order, and sends Ctrl-C with the last response. @returns the queries */
 function answerPolls(
   api: FakeControlPlaneApi,
   ...batches: (Partial<TapBatch> | MeshError)[]
@@ -97,7 +97,7 @@ function answerPolls(
 const SEEN = { requests: [{ ...WELL, agent: "a" }] };
 const LINE = "2023-11-14T22:13:20.123Z out GET /a o-1 200 1.2ms via";
 
-test("through the control plane, each line names its agent, and each change is said once", async () => {
+test("`weir tap` through the control plane names the agent on each line, and reports each agent change once", async () => {
   const gaps = [{ agentId: "b", replicaId: "r", message: "agent b\u001b[2J does not answer" }];
   const all = { agentIds: ["b", "a"] };
   const asked = answerPolls(cli.api, all, { ...SEEN, gaps }, { gaps }, all, {});
@@ -113,7 +113,7 @@ test("through the control plane, each line names its agent, and each change is s
   ]);
 });
 
-test("it outlasts a restart of the control plane, but not the loss of its right", async () => {
+test("`weir tap` survives a control plane restart, but exits when its permission is revoked", async () => {
   const away = new MeshError("UNREACHABLE", "it is away");
   const denied = new MeshError("PERMISSION_DENIED", "you lack the right tap");
   answerPolls(cli.api, {}, away, away, SEEN, denied, {});
@@ -122,13 +122,13 @@ test("it outlasts a restart of the control plane, but not the loss of its right"
   expect(cli.said.match(/nothing can be seen, trying again: it is away/g)).toHaveLength(1);
 });
 
-test("a command that was suspended says that it missed requests", async () => {
+test("`weir tap` warns of missed requests after it was suspended", async () => {
   answerPolls(cli.api, {}, {});
   await cli.runToEnd("tap orders", () => cli.clock.advance(60_000));
   expect(cli.said).toMatch(/requests of the last \S+.* may be missing/);
 });
 
-test("a replica of an earlier release is passed over", async () => {
+test("`weir tap` skips a replica that does not support tapping", async () => {
   const upgraded = new FakeControlPlaneApi();
   cli.others.set("new:7400", upgraded);
   answerPolls(upgraded, {}, SEEN);
@@ -136,7 +136,7 @@ test("a replica of an earlier release is passed over", async () => {
   expect(cli.out).toBe(`${LINE} a\n`);
 });
 
-test("where the control plane cannot tap, the agents of this machine are asked, without the token", async () => {
+test("if the control plane cannot tap, `weir tap` polls local agents without sending the token", async () => {
   cli.probe.agents = ["127.0.0.1:40000"];
   cli.env["WEIR_TOKEN"] = "secret";
   answer(NOTHING, { ...NOTHING, requests: [WELL] });
@@ -152,12 +152,12 @@ test.each([
   ["tap orders", 1, "is of an earlier release, and cannot tap"],
   ["tap shop/", 2, "name a service"],
   ["tap orders --agent a:1 --agent-id a", 2, "cannot be used with"],
-])("`%s` ends with %i", async (line, exit, text) => {
+])("`%s` exits with %i", async (line, exit, text) => {
   expect(await cli.runToEnd(line)).toBe(exit);
   expect(cli.said).toContain(text);
 });
 
-test("an id that no agent has ends it with 3", async () => {
+test("`weir tap` exits with 3 for an unknown --agent-id", async () => {
   answerPolls(cli.api, { agentIds: [] }, {});
   expect(await cli.runToEnd("tap orders --agent-id x")).toBe(3);
   expect(cli.said).toContain("no agent with the id x calls or serves default/orders");
@@ -167,7 +167,7 @@ test.each([
   [{ outcome: "success" }, "1.2ms\n"],
   [{ outcome: "server_error", grpcCode: "INTERNAL" }, "1.2ms (INTERNAL, server error)\n"],
   [{ outcome: "refused", refusedBy: "limit:carts" }, "1.2ms (refused by limit:carts)\n"],
-])("a line shows %o", async (details, end) => {
+])("a `weir tap` line shows the outcome %o", async (details, end) => {
   answer(NOTHING, { ...NOTHING, requests: [{ ...WELL, ...details }] });
   await cli.runToEnd("tap orders --agent 127.0.0.1:15000");
   expect(cli.out.slice(-end.length)).toBe(end);

@@ -10,7 +10,7 @@ beforeEach(() => {
   cli = new FakeCli();
 });
 
-/** Ten requests each second to `o-1`, and five to `o-2`. */
+/** Counters for ten requests per second to `o-1`, and five to `o-2`. */
 function countersAt(second: number): TrafficCounters {
   const counts = (each: number) => ({
     inFlight: 1,
@@ -47,7 +47,7 @@ const TABLE = [
   "  o-2               5    100 %  1ms  1ms  1ms          1     100  -",
 ];
 
-test("without a terminal one table is printed, of the next second", async () => {
+test("without a terminal, `weir top` measures for one second and prints one table", async () => {
   const asked = answerEachSecond();
   expect(await cli.runToEnd("top orders --agent 127.0.0.1:15000")).toBe(0);
   expect(cli.out.trimEnd().split("\n")).toEqual(TABLE);
@@ -55,7 +55,7 @@ test("without a terminal one table is printed, of the next second", async () => 
   expect(cli.connected).toEqual(["127.0.0.1:15000", "127.0.0.1:15000"]);
 });
 
-test.each(["top --once", "top -o json"])("`%s` ends in a terminal, too", async (line) => {
+test.each(["top --once", "top -o json"])("`%s` prints once and exits, even in a terminal", async (line) => {
   cli.terminalSize = { rows: 24, columns: 80 };
   answerEachSecond();
   expect(await cli.runToEnd(`${line} --agent 127.0.0.1:15000`)).toBe(0);
@@ -63,7 +63,7 @@ test.each(["top --once", "top -o json"])("`%s` ends in a terminal, too", async (
   expect(cli.out).not.toContain("\u001b");
 });
 
-test("in a terminal the table is replaced each second, fits, and stays after Ctrl-C", async () => {
+test("in a terminal, `weir top` redraws a truncated table every second, and leaves it on screen after Ctrl-C", async () => {
   cli.terminalSize = { rows: 4, columns: 40 };
   answerEachSecond();
   let seconds = 0;
@@ -76,7 +76,7 @@ test("in a terminal the table is replaced each second, fits, and stays after Ctr
   expect(first.split("\n")).toEqual([...TABLE.slice(0, 3).map((line) => line.slice(0, 40)), ""]);
 });
 
-test("an agent without services says so", async () => {
+test("`weir top` reports that an agent knows no services", async () => {
   const services: [] = [];
   let atMs = 0;
   cli.agentAnswer = () => {
@@ -87,12 +87,12 @@ test("an agent without services says so", async () => {
   expect(cli.said).toContain("knows no service yet");
 });
 
-test("an agent that does not know the service ends it with 3", async () => {
+test("`weir top` exits with 3 if the agent does not know the service", async () => {
   cli.agentAnswer = () => ({ status: 404, body: "this agent knows no service default/x" });
   expect(await cli.run("top x --agent 127.0.0.1:15000")).toBe(3);
 });
 
-test("through the control plane it shows the sums, and what is missing from them", async () => {
+test("`weir top` through the control plane shows totals, and names the agents that did not respond", async () => {
   const gaps = [{ agentId: "c", replicaId: "r", message: "agent c does not answer" }];
   const services = [aTappedService({ "o-1": 10, "o-2": 5 })];
   const asked: object[] = [];
@@ -114,7 +114,7 @@ test("through the control plane it shows the sums, and what is missing from them
   expect(cli.said).toBe("agent c does not answer\n");
 });
 
-test("with a control plane of an earlier release, it shows the agent at the default port", async () => {
+test("if the control plane cannot tap, `weir top` uses the agent at the default port", async () => {
   cli.probe.ports.set("127.0.0.1:15000", "http1");
   answerEachSecond();
   expect(await cli.runToEnd("top orders")).toBe(0);

@@ -19,14 +19,14 @@ import {
 import { trafficRates } from "./traffic-rates.ts";
 import { trafficTable } from "./traffic-table.ts";
 
-/** Seconds that the live figures go back: one has too few requests for a p99. */
+/** The window of the live statistics, in seconds. One second has too few requests for a p99. */
 const WINDOW = 10;
 
 interface TopOptions extends TapPollOptions {
   readonly once?: boolean;
 }
 
-/** `weir top [SERVICE]`: what the agents send to each endpoint, and how that goes. */
+/** `weir top [SERVICE]`: shows the request rate, success rate and latency of each endpoint. */
 export function defineTop(command: Command, context: CliContext, verdict: Verdict): void {
   withAgentChoice(command)
     .argument(
@@ -74,17 +74,17 @@ function notesOf({ gaps, leftOut }: Batch): string[] {
   return [...gaps.map(({ message }) => printable(message)), ...more];
 }
 
-/** Until Ctrl-C. Each poll takes a second. @returns the exit code */
+/** Redraws the table until Ctrl-C. Each poll takes a second. @returns the exit code */
 function showLive(context: CliContext, next: NextBatch): Promise<number> {
   const view = new LiveText(context.terminal);
   let seconds: (readonly ServiceCounters[])[] = [];
   return untilStopped(context, 0, async () => {
     const batch = await next();
-    // A second in which nothing could be seen is not one without requests.
+    // // Reset the window if no agent responded, so that missing data does not count as zero traffic.
     seconds = batch.agentIds.length === 0 ? [] : [...seconds, batch.services].slice(-WINDOW);
     const services = trafficRates(overSeconds(seconds), batch.latencyBoundsMs);
     const body = services.length === 0 ? whyEmpty(batch) : trafficTable(services, false);
-    // Above the table, whose end may not fit.
+    // // Notes come first, because the end of the output may be truncated.
     view.show([...notesOf(batch), body].join("\n"));
   });
 }

@@ -18,7 +18,7 @@ function poll(atMs: number, ...endpoints: readonly EndpointCounters[]): TrafficC
   return { atMs, latencyBoundsMs: [1, 2, 4], services: [service] };
 }
 
-test("rates, successes and latencies are those of the time between", () => {
+test("traffic rates, success rates and latencies cover only the interval between two polls", () => {
   const before = endpoint("a", {
     begun: 100,
     succeeded: 90,
@@ -41,14 +41,14 @@ test("rates, successes and latencies are those of the time between", () => {
   });
 });
 
-test("the busiest endpoint comes first, and one without requests has no latency", () => {
+test("trafficRates lists the busiest endpoint first, and gives an idle endpoint no latency", () => {
   const endpoints = [endpoint("a"), endpoint("b", { begun: 7 })];
   const [service] = trafficBetween(poll(0), poll(1_000, ...endpoints));
   expect(service?.endpoints.map(({ id }) => id)).toEqual(["b", "a"]);
   expect(service?.endpoints[1]).toMatchObject({ successRate: null, p99Ms: null });
 });
 
-test("a new process of an endpoint counts from 0", () => {
+test("the counters of a restarted endpoint start from 0", () => {
   const before = endpoint("a", { begun: 500 });
   const after = endpoint("a", { begun: 3, registrationId: "2" });
   const [service] = trafficBetween(poll(0, before), poll(1_000, after));

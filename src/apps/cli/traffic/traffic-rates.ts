@@ -1,11 +1,11 @@
 import type { AttemptCounters, ServiceCounters } from "../../../core/tap/traffic-counters.ts";
 import { LATENCY_BOUNDS_MS, quantileOf } from "../../../core/telemetry/latency-histogram.ts";
 
-/** How requests went during some seconds. Latencies are within 10 %. */
+/** Request statistics over a window of seconds. Latencies are accurate to within 10 %. */
 export interface TrafficRates {
-  /** Attempts: a request that is retried counts again. */
+  /** Counts attempts, so a retried request counts more than once. */
   readonly requestsPerSecond: number;
-  /** 0 to 1; `null`, like latencies, when none ended. */
+  /** From 0 to 1. This field and the latencies are `null` if no attempt completed. */
   readonly successRate: number | null;
   readonly p50Ms: number | null;
   readonly p95Ms: number | null;
@@ -13,24 +13,24 @@ export interface TrafficRates {
   readonly inFlight: number;
 }
 
-/** What an agent sent to one endpoint. */
+/** Statistics of the requests that an agent sent to one endpoint. */
 export interface EndpointRates extends TrafficRates {
   readonly id: string;
   readonly weight: number;
-  /** Why it gets no requests at the moment; `""` while it is not ejected. */
+  /** The reason why the endpoint is ejected, or `""` if it is not ejected. */
   readonly ejected: string;
 }
 
-/** The sum of all its endpoints, also of those that have left. */
+/** Totals over all endpoints of a service, including removed endpoints. */
 export interface ServiceRates extends TrafficRates {
   /** `namespace/service`. */
   readonly service: string;
-  /** Since the agent's start. */
+  /** The number of ejections since the agent started. */
   readonly ejections: number;
   readonly endpoints: readonly EndpointRates[];
 }
 
-/** Services and their endpoints, those with the most requests first. @param counted as `countedBetween` gives them */
+/** Computes the rates of services and their endpoints, busiest first. @param counted the result of `countedBetween` */
 export function trafficRates(
   counted: readonly ServiceCounters[],
   bounds: readonly number[] = LATENCY_BOUNDS_MS,
@@ -61,7 +61,7 @@ function ratesOf(counted: AttemptCounters, bounds: readonly number[]): TrafficRa
   const ended = succeeded + counted.failed;
   const latencyMs = (q: number): number | null => {
     const ms = quantileOf(counts, lower, q, bounds);
-    // What is slower than the last bound is shown as that.
+    // // Latencies above the last bucket bound are capped at that bound.
     return ms === undefined ? null : Math.min(ms, bounds.at(-1) ?? ms);
   };
   return {

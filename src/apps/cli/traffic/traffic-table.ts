@@ -8,7 +8,7 @@ interface Row extends TrafficRates {
   readonly ejected: string;
 }
 
-/** The figures of a service, an instance or a caller. */
+/** The statistics columns for a service, an instance or a caller. */
 export const RATES: readonly Column<TrafficRates>[] = [
   { title: "REQ/S", text: ({ requestsPerSecond: rate }) => rateText(rate), isNumeric: true },
   { title: "SUCCESS", text: ({ successRate }) => successText(successRate), isNumeric: true },
@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: "EJECTED", text: ({ ejected }) => ejected },
 ];
 
-/** Each service with its endpoints below it. */
+/** Formats a table of services, each followed by its endpoints. */
 export function trafficTable(services: readonly ServiceRates[], hasColours: boolean): string {
   const rows = services.flatMap((service): Row[] => [
     { ...service, name: service.service, weight: "", ejected: countText(service.ejections) },
@@ -42,17 +42,17 @@ function countText(ejections: number): string {
   return ejections === 0 ? "" : `${ejections} since the agent's start`;
 }
 
-/** One digit after the point below 10. */
+/** Formats a rate with one decimal below 10, and as an integer otherwise. */
 export function rateText(rate: number): string {
   return String(rate < 9.95 ? Number(rate.toFixed(1)) : Math.round(rate));
 }
 
-/** Never rounded up to 100 %: a failure must show. */
+/** Formats a success rate, rounded down so that a failure never shows as 100 %. */
 function successText(rate: number | null): string {
   return rate === null ? "" : `${Math.floor(rate * 1_000 + 1e-6) / 10} %`;
 }
 
-/** `""` when there is none. */
+/** Formats a latency; returns `""` for `null`. */
 export function latencyText(ms: number | null): string {
   if (ms === null) return "";
   return ms < 9.95 ? `${Number(ms.toFixed(1))}ms` : formatDuration(ms);

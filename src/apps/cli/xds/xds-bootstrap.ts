@@ -2,20 +2,20 @@ import { splitHostPort } from "../../../core/model/host-port.ts";
 import { IDENTITY_SOURCE, WORKLOAD_FILES } from "../../../core/xds/workload.ts";
 import type { ControlPlaneAccessSettings } from "../../../ports/control-plane-access.ts";
 
-/** What a client needs to reach control planes by xDS. */
+/** The settings with which an xDS client connects to the control plane. */
 export interface XdsBootstrap {
   /** `host:port` of each replica; clients use the first one that answers. */
   readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;
-  /** Names the client in lists, drains and refusals. */
+  /** The client's id in listings, drain reports and errors. */
   readonly id: string;
 }
 
-/** Stands for the CAs of the operating system. */
+/** The `--ca` value that selects the operating system's CAs. */
 export const SYSTEM_CA = "system";
 
 /**
- * The file that gRPC's libraries read by `GRPC_XDS_BOOTSTRAP`.
+ * Builds the bootstrap file that gRPC libraries read from `GRPC_XDS_BOOTSTRAP`.
  * Source: gRPC's doc/grpc_xds_bootstrap_format.md; gRFC A65 for TLS.
  */
 export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {

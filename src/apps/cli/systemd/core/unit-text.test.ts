@@ -12,6 +12,6 @@ test.each([
   expect(parseEnvironmentFile(text)).toEqual({ A: value });
 });
 
-test("systemctl quotes a whole assignment", () => {
+test("parseEnvironmentProperty handles systemctl's quotes around a whole assignment", () => {
   expect(parseEnvironmentProperty('A=1 "B=two words"')).toEqual({ A: "1", B: "two words" });
 });

@@ -1,4 +1,4 @@
-/** Parsers for the settings of a unit. Source: "Environment" in systemd.exec(5). */
+/** Parsers for systemd unit settings. Source: "Environment" in systemd.exec(5). */
 
 /** The state directory of `weir-server.service`. */
 export const SERVER_UNIT_STATE = "/var/lib/weir-server";

@@ -1,4 +1,4 @@
-/** What a unit passes to its program. */
+/** The environment and command line that a systemd unit passes to its program. */
 export interface UnitSettings {
   readonly env: Readonly<Record<string, string>>;
   /** The words of `ExecStart`. */
@@ -7,7 +7,10 @@ export interface UnitSettings {
 
 /** The service manager of this machine. */
 export interface Systemd {
-  /** Sends assignments such as `READY=1`; see sd_notify(3). It is `undefined` unless a unit expects them from this process. */
+  /**
+   * Sends assignments such as `READY=1`; see sd_notify(3). `undefined` unless systemd expects notifications from this
+   * process.
+   */
   readonly notify: ((assignments: readonly string[]) => Promise<void>) | undefined;
   /**
    * @returns `undefined` without systemd, and for a unit that is neither enabled, started nor configured
