@@ -183,7 +183,7 @@ class BalancedService implements ChannelService, CalledService {
     this.#tell();
   }
 
-  /** Reuses the object of every endpoint that has not moved, because the channel's connection is tied to it. */
+  /** Rebuilds the endpoint map. Reuses objects whose address is unchanged, because connections are tied to them. */
   #refresh(): void {
     const former = this.#byLoad;
     this.#byLoad = new Map();

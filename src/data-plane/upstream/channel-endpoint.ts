@@ -46,7 +46,7 @@ export class BalancedEndpoint implements ChannelEndpoint {
   get isLeaving(): boolean {
     if (this.hasLeft) return true;
     if (this.load.endpoint.state !== "draining") return false;
-    // Draining endpoints are candidates only when there are no others, so the first candidate tells for all.
+    // Draining endpoints are candidates only if no others exist, so checking the first candidate is enough.
     return this.#upstream.candidates[0]?.endpoint.state !== "draining";
   }
 

@@ -4,7 +4,7 @@ import type { Port } from "../../core/model/instance.ts";
 import { choosePort, type Destination, portNameFor } from "../../core/routing/port-choice.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** One instance, whatever its weight or priority, unless it is unhealthy or a drain relies on it getting no new work. */
+/** Returns an instance regardless of weight and priority, unless it is unhealthy, or draining and not a candidate. */
 export function usableInstance(service: UpstreamService, id: string): EndpointLoad | undefined {
   const load = service.loadOf(id);
   if (load === undefined || !service.allows(load.endpoint)) return undefined;
@@ -14,7 +14,7 @@ export function usableInstance(service: UpstreamService, id: string): EndpointLo
     : load;
 }
 
-/** Whether an instance with the selected port can take a new connection. */
+/** Whether an instance with the selected port can accept a new connection. */
 export function canReach(service: UpstreamService, { instance, targetPort }: Destination): boolean {
   const loads = instance === undefined ? service.candidates : [usableInstance(service, instance)];
   return loads.some((load) =>
@@ -22,7 +22,7 @@ export function canReach(service: UpstreamService, { instance, targetPort }: Des
   );
 }
 
-/** The port that a connection reaches before its protocol is known. Unusable instances also tell. `undefined` without instances. */
+/** Returns the port for a connection of unknown protocol, even from an unusable instance; `undefined` without instances. */
 export function portReached(
   service: UpstreamService,
   destination: Destination = {},

@@ -10,7 +10,7 @@ import type { ProbeResult } from "../../ports/prober.ts";
 import { Ejections, HEALTH_PROOF_MS } from "./ejections.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
-/** A service with endpoints `a`, `b`.. of which the test says whether they accept connections. */
+/** Creates a service with one endpoint per letter of `ids`. The test controls which endpoints accept connections. */
 function serviceOf(ids: string, policy: PolicyName = "random") {
   const service = new UpstreamService(serviceKey("default", "orders"), {
     policy,
@@ -22,7 +22,7 @@ function serviceOf(ids: string, policy: PolicyName = "random") {
   });
   service.update([...ids].map((id, port) => endpointAtPort(id, port + 1)));
   const clock = new FakeClock();
-  /** Ports that answer, and how long that takes. */
+  /** The ports that accept probes, with their connect time in milliseconds. */
   const alive = new Map<number, number>();
   const probed: number[] = [];
   const retired: string[] = [];
@@ -50,7 +50,7 @@ function serviceOf(ids: string, policy: PolicyName = "random") {
     const picks = Array.from({ length: 200 }, (_, key) => service.pick(0, random, key * 7_919, []));
     return [...new Set(picks.map((load) => load?.endpoint.id))].sort().join("");
   };
-  /** Lets the time pass, and the probes that begin in it end. */
+  /** Advances the clock and waits for the resulting probes to finish. */
   const pass = async (ms: number) => {
     clock.advance(ms);
     await new Promise(setImmediate);
@@ -76,7 +76,7 @@ test.each(POLICY_NAMES)("%s avoids an endpoint after one failed connect", (polic
   expect(service.stats.ejections).toBe(1);
 });
 
-test("an endpoint returns when a connect in the background succeeds, after waits that double", async () => {
+test("an ejected endpoint is probed with exponential backoff, and restored when a probe connects", async () => {
   const { ejections, suspect, pickedIds, pass, alive, probed, retired } = serviceOf("ab");
   ejections.connectFailed(suspect("b"), "refused");
   await pass(999);
@@ -95,7 +95,7 @@ test("an endpoint returns when a connect in the background succeeds, after waits
   expect(retired).toEqual(["default/orders/b/b-run-1"]);
 });
 
-test("when all endpoints are ejected, all are tried, and the first answer ends every ejection", async () => {
+test("if all endpoints are ejected, all get requests, and the first response triggers the recovery of the others", async () => {
   const { ejections, suspect, pickedIds, pass, alive, clock } = serviceOf("abc");
   for (const id of "abc") ejections.connectFailed(suspect(id), "unreachable");
   expect(pickedIds()).toBe("abc");
@@ -107,7 +107,7 @@ test("when all endpoints are ejected, all are tried, and the first answer ends e
   for (const id of "abc") expect(suspect(id).load.ejection).toBeUndefined();
 });
 
-test("the answer to a request from before the ejection does not end it", () => {
+test("a response to a request that began before the ejection does not restore the endpoint", () => {
   const { ejections, suspect, pickedIds, clock } = serviceOf("ab");
   clock.advance(100);
   ejections.connectFailed(suspect("b"), "refused");
@@ -115,7 +115,7 @@ test("the answer to a request from before the ejection does not end it", () => {
   expect(pickedIds()).toBe("a");
 });
 
-test("a suspicion is checked by a connect, at most once in 5 s", async () => {
+test("a suspected endpoint is probed at most once in 5 s", async () => {
   const { ejections, suspect, pickedIds, pass, alive, probed } = serviceOf("ab");
   alive.set(1, 0);
   for (const id of "aabb") ejections.suspected(suspect(id));
@@ -125,7 +125,7 @@ test("a suspicion is checked by a connect, at most once in 5 s", async () => {
   expect(pickedIds()).toBe("a");
 });
 
-test("an endpoint gets a quarter of the time to connect, unless it is far away or the last one", async () => {
+test("an endpoint gets a quarter of the connect timeout, unless it is distant or the only one left", async () => {
   const { ejections, suspect, service, pass, alive } = serviceOf("ab");
   const { load } = suspect("b");
   expect(service.limitsFor(load).handshakeTimeoutMs).toBe(250);
@@ -138,7 +138,7 @@ test("an endpoint gets a quarter of the time to connect, unless it is far away o
   expect(service.limitsFor(suspect("a").load).handshakeTimeoutMs).toBe(250);
 });
 
-test("an endpoint that was unhealthy and is healthy again is tried at once", () => {
+test("an ejected endpoint that turns unhealthy and then healthy is restored immediately", () => {
   const { ejections, suspect, service, pickedIds } = serviceOf("ab");
   ejections.connectFailed(suspect("b"), "refused");
   const [a, b] = [endpointAtPort("a", 1), endpointAtPort("b", 2)];
@@ -149,7 +149,7 @@ test("an endpoint that was unhealthy and is healthy again is tried at once", () 
   expect(pickedIds()).toBe("ab");
 });
 
-test("the only endpoint is never ejected, and nothing goes on after the stop", async () => {
+test("a service's only endpoint is never ejected, and no probes run after stop()", async () => {
   const alone = serviceOf("a");
   alone.ejections.connectFailed(alone.suspect("a"), "refused");
   expect(alone.suspect("a").load.ejection).toBeUndefined();
@@ -174,7 +174,7 @@ test("an unanswered probe does not eject an endpoint that responds to requests m
 test.each([
   [undefined, 1],
   ["slow", 0],
-] as const)("six failures with the excuse %s cause %d ejections", (excuse, ejections) => {
+] as const)("six failures with the verdict %s cause %d ejections", (excuse, ejections) => {
   const { service, load } = serviceOf("ab").suspect("a");
   for (let i = 0; i < 6; i++) {
     service.begin(load, 0);
@@ -183,7 +183,7 @@ test.each([
   expect([service.stats.ejections, load.failuresInARow]).toEqual([ejections, 6]);
 });
 
-test("a health check replaces a trial that never comes, once per outage", async () => {
+test("without a trial request, a passing health check restores an endpoint, once per outage", async () => {
   const { service, ejections, suspect, alive, pass, clock } = serviceOf("ab");
   const metadata = new Map([[SOURCE_LABEL, "loopback"]]);
   service.update([{ ...endpointAtPort("a", 1), metadata }, endpointAtPort("b", 2)]);

@@ -8,23 +8,23 @@ import type { ProbeResult, Prober, TcpProbeTarget, TunnelProber } from "../../po
 import { poolKey } from "./attempt-target.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Each request to a slow service raises the suspicion that its machine is gone. */
+/** Rate-limits the probes of a suspected endpoint, because every request to a slow service raises a suspicion. */
 const SUSPICION_INTERVAL_MS = 5_000;
 
-/** A health check notices a dead application within this time, even with three checks that are 15 s apart. */
+/** A health check detects a dead application within this time, even with three checks that are 15 s apart. */
 export const HEALTH_PROOF_MS = 60_000;
 
 export interface EjectionsDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly prober: Prober<TcpProbeTarget>;
-  /** Asks the agent beside a TCP endpoint to connect to its application. The library has no TCP ports, and leaves it out. */
+  /** Asks a TCP endpoint's agent to connect to its application. The library omits it, having no TCP ports. */
   readonly tunnelProber?: TunnelProber | undefined;
   /** Replaces the connections to one process of an endpoint; `key` comes from `poolKey`. */
   readonly retirePool: (key: string) => void;
 }
 
-/** An endpoint, and the kind of traffic that failed there: it decides which of its ports is probed. */
+/** An endpoint that may be down, and the traffic type that failed, which selects the port to probe. */
 export interface Suspect {
   readonly service: UpstreamService;
   readonly load: EndpointLoad;
@@ -32,20 +32,20 @@ export interface Suspect {
 }
 
 interface History {
-  /** In a row. */
+  /** The number of consecutive failures. */
   failures: number;
-  /** When it last became reachable; -Infinity for never. */
+  /** When the endpoint last became reachable; -Infinity if never. */
   returnedAtMs: number;
-  /** When a suspicion was last checked. */
+  /** When the endpoint was last probed because of a suspicion. */
   checkedAtMs: number;
-  /** When its health check last took the place of a trial request. */
+  /** When the endpoint's health check last substituted for a trial request. */
   trustedAtMs: number;
 }
 
 /**
- * Keeps requests away from endpoints that this agent cannot connect to, whatever the control plane says of them. One
- * failed connect is enough, because the agent itself then connects in the background until one succeeds: no request
- * has to try. Source of the idea: Envoy, outlier detection; HAProxy, `observe layer4`.
+ * Ejects endpoints that this agent cannot connect to, regardless of their state in the control plane. One failed
+ * connect is enough, because the agent then probes in the background, without risking requests. Source of the idea:
+ * Envoy, outlier detection; HAProxy, `observe layer4`.
  */
 export class Ejections {
   readonly #deps: EjectionsDependencies;
@@ -60,14 +60,14 @@ export class Ejections {
     this.#deps = deps;
   }
 
-  /** An attempt got no connection in the time that is allowed for it. */
+  /** Ejects an endpoint to which an attempt failed to connect, unless it is the only endpoint. */
   connectFailed(suspect: Suspect, why: string): void {
     const { service, load } = suspect;
     if (this.#isStopped || load.isUnreachable || !service.hasOthers(load)) return;
     this.#eject(suspect, why);
   }
 
-  /** Something happened that a dead machine may have caused, or a slow service, or an impatient client. */
+  /** Probes an endpoint after an ambiguous failure: a dead machine, a slow service or an impatient client. */
   suspected(suspect: Suspect): void {
     const { service, load } = suspect;
     if (this.#isStopped || this.#pending.has(load) || !service.hasOthers(load)) return;
@@ -78,14 +78,14 @@ export class Ejections {
     this.#probe(suspect);
   }
 
-  /** An ejected endpoint answered a request. @param beganAtMs one that began before the ejection proves nothing. */
+  /** Restores an unreachable endpoint that responded. @param beganAtMs requests from before the ejection are ignored. */
   answered(suspect: Suspect, beganAtMs: number): void {
     const { ejection } = suspect.load;
     if (ejection !== undefined && suspect.load.isUnreachable && beganAtMs > ejection.sinceMs)
       this.#return(suspect);
   }
 
-  /** Ends all timers and probes, and begins no others. */
+  /** Cancels all timers and probes, and prevents new ones. */
   stop(): void {
     this.#isStopped = true;
     for (const timers of [this.#pending, this.#awaitedTrials]) {
@@ -122,7 +122,7 @@ export class Ejections {
       return;
     }
     const { address, port } = target;
-    // A unix socket accepts or refuses at once, so a request may try it.
+    // A Unix socket accepts or refuses immediately, so a real request can serve as the probe.
     if (address.kind === "unix") {
       this.#return(suspect);
       return;
@@ -132,7 +132,7 @@ export class Ejections {
     const { connectTimeoutMs } = service.settings;
     const beganAtMs = clock.nowMs();
     const probe = { kind: "tcp", host: address.value, port } as const;
-    // Clients of a standby may open no further connection, so a failback cannot wait for a trial.
+    // Probe through a tunnel: a standby's clients may never reconnect, so failback cannot wait for a trial request.
     const isTunnel = load.isUnreachable && traffic === "tcp" && target.tls?.kind === "mesh";
     const tunnel = isTunnel ? tunnelProber?.(target, connectTimeoutMs, abort.signal) : undefined;
     const reachesApplication = tunnel !== undefined || !isBehindAgent(load.endpoint);
@@ -156,7 +156,7 @@ export class Ejections {
       if (tookMs > service.quickConnectMs) load.isFar = true;
       if (!load.isUnreachable) return;
       const { id, registrationId } = load.endpoint;
-      // The machine may have started anew, and would answer nothing on connections from before.
+      // The machine may have rebooted, in which case the old connections would never get a response.
       this.#deps.retirePool(poolKey(service.key, id, registrationId));
       this.#return(suspect, reachesApplication);
     } else if (isUnsent || isOnlyBusy) {
@@ -177,15 +177,16 @@ export class Ejections {
     if (isProven) service.restore(load);
     else this.#offerTrial(suspect);
     if (!wereAllEjected) return;
-    // The fault was probably this agent's network: the first endpoint to return should not get all requests.
+    // This agent's network was probably at fault. Probe the other endpoints, so that one does not get all requests.
     for (const other of service.loads) {
       if (other.isUnreachable) this.#probe({ service, load: other, traffic });
     }
   }
 
   /**
-   * Clients that hold only long connections to a backup never send a trial request. The health check of the endpoint's agent then
-   * counts as the application's answer. It counts once per outage, so that a missing check cannot cause repeated failbacks.
+   * Offers an endpoint a trial request. Clients with long-lived connections to a backup never send one, so after a
+   * timeout a passing health check counts instead. This happens once per outage, so that a missing health check cannot
+   * cause repeated failbacks.
    */
   #offerTrial({ service, load }: Suspect): void {
     const { clock } = this.#deps;

@@ -6,15 +6,15 @@ import { pickUntried } from "../../core/balancing/untried.ts";
 import { mix32 } from "../../core/model/hash.ts";
 import type { Random } from "../../core/model/random.ts";
 
-/** How often the policy may pick a tried endpoint before an untried one is searched. Enough unless most were tried. */
+/** How often the policy is asked for an untried endpoint before a direct search. Enough unless most were tried. */
 const MAX_REDRAWS = 4;
 
-/** The balancing among all endpoints of a service, or among those that a route selects. The load of each is the service's. */
+/** Balances across a service's endpoints, or the subset that a route selects. Load state is shared per service. */
 export class EndpointChoice {
   readonly policies: PolicyByLevel;
   /** Endpoints that new requests may go to. */
   candidates: readonly EndpointLoad[] = [];
-  /** Of the service's endpoints, when they were last selected. */
+  /** The version of the service's endpoint list at the last selection. */
   version = -1;
   #loads: readonly EndpointLoad[] = [];
   #usable: readonly EndpointLoad[] | undefined;
@@ -26,7 +26,7 @@ export class EndpointChoice {
     this.#picker = policies;
   }
 
-  /** @param limit of the endpoints that this agent uses */
+  /** @param limit restricts the number of endpoints that this agent uses */
   select(loads: readonly EndpointLoad[], limit: Subset | undefined): void {
     const all = selectLevels(loads);
     const levels = limit === undefined ? all : withSubsets(all, limit);
@@ -38,13 +38,13 @@ export class EndpointChoice {
     this.#picker = this.policies.update(levels);
   }
 
-  /** The endpoints that are more than a last resort, whether or not they get requests now. The candidates come first. */
+  /** The endpoints that are not a last resort, including those that get no requests at present. Candidates come first. */
   get usable(): readonly EndpointLoad[] {
     this.#usable ??= [...new Set([...this.candidates, ...this.#loads])].filter(isUsable);
     return this.#usable;
   }
 
-  /** Whether it has an endpoint besides `tried` that is more than a last resort. */
+  /** Whether a usable endpoint exists that is not in `tried`. */
   canServe(tried: readonly EndpointLoad[]): boolean {
     if (tried.length === 0) return this.#isHealthy;
     return this.usable.some((load) => !tried.includes(load));

@@ -7,14 +7,14 @@ import type { PolicyName } from "../../core/balancing/policy.ts";
 import { serviceKey } from "../../core/model/names.ts";
 import { UpstreamService } from "./upstream-service.ts";
 
-/** What a request takes at each endpoint while it is alone. */
+/** The latency of each endpoint when it has no other requests. */
 const IDLE_MS = [10, 10, 40, 20, 10];
 const WEIGHTS = [100, 100, 100, 200, 300];
 
 const MEAN_INTERVAL_MS = 5;
 const REQUESTS = 400;
 
-/** Sends requests to endpoints that report, and calls `beforePick` before each. */
+/** Simulates requests to endpoints that send load reports, and calls `beforePick` before each request. */
 function sendRequests(
   policy: PolicyName,
   beforePick: (service: UpstreamService, nowMs: number) => void,
@@ -41,7 +41,7 @@ function sendRequests(
     const ended = inFlight.filter(({ endMs }) => endMs <= nowMs).sort((a, b) => a.endMs - b.endMs);
     inFlight = inFlight.filter(({ endMs }) => endMs > nowMs);
     for (const { load, sinceMs, endMs } of ended) {
-      // Other clients have up to 5 requests there.
+      // Other clients have up to 5 requests in flight at the endpoint.
       const report = {
         inFlight: load.inFlight - 1 + Math.floor(random() * 6),
         idleMs: 10,
@@ -72,14 +72,14 @@ test.each([
   "peak_ewma",
   "adaptive",
   "source_hash",
-] as const)("%s picks what `explain` says, as often as it says", (policy) => {
+] as const)("%s picks endpoints with the probabilities that `explain` predicts", (policy) => {
   const told: Map<string, number>[] = [];
   const picked = sendRequests(policy, ({ loads }, nowMs) => {
     const situation = { policy, loads, objection: () => undefined, nowMs };
     const { endpoints } = explain(situation, undefined);
     told.push(new Map(endpoints.map(({ load, probability }) => [load.endpoint.id, probability])));
   });
-  // Of true probabilities, that of what happens is on average the sum of their squares.
+  // For correct predictions, the picked endpoint's probability averages the sum of all squared probabilities.
   const happened = told.map((chances, i) => chances.get(picked[i] ?? "") ?? 0);
   const expected = told.map((chances) => sumOf([...chances.values()].map((chance) => chance ** 2)));
   expect(Math.abs(sumOf(happened) - sumOf(expected)) / REQUESTS).toBeLessThan(0.05);

@@ -57,7 +57,7 @@ test.each([
   { on: ["unhealthy"], reason: "expired", cut: ["master"] },
   { on: ["unhealthy"], reason: "deregistered", cut: ["master"] },
 ] as const)(
-  "with $on, a master that is $reason has its connections cut: $cut",
+  "with closeConnectionsOn $on, when the master is $reason, connections are closed to $cut",
   ({ on, reason, cut }) => {
     const db = database(on, [MASTER, BACKUP]);
     db.has([BACKUP], MASTER, reason);
@@ -85,7 +85,7 @@ test.each([
     cut: [],
   },
 ] as const)(
-  "case %#: with $on, the connections to $cut are cut, once",
+  "case %#: with closeConnectionsOn $on, the connections to $cut are closed exactly once",
   ({ on, before, after, cut }) => {
     const db = database(on, [...before]);
     db.has([...after]);
@@ -94,14 +94,14 @@ test.each([
   },
 );
 
-test("a backup keeps its connections while it helps too few masters", () => {
+test("a backup keeps its connections while too few masters are healthy", () => {
   const second = endpoint("second", { port: 3 });
   const db = database(BOTH, [SICK, changed(second, { state: "unhealthy" }), BACKUP]);
   db.has([SICK, second, BACKUP]);
   expect(db.cut).toEqual([]);
 });
 
-test("connections return when this agent can reach the master again", () => {
+test("the backup's connections are closed when this agent can reach the master again", () => {
   const { service, load, cut } = database(BOTH, [MASTER, BACKUP]);
   service.eject(load, { why: "refused", sinceMs: 0 });
   for (const backup of service.candidates) service.begin(backup, 0);
@@ -110,7 +110,7 @@ test("connections return when this agent can reach the master again", () => {
   expect(cut).toEqual(["backup"]);
 });
 
-test("connections outlive a new registration of the same server, and end with its eviction", () => {
+test("connections survive a re-registration of the same instance, and close when it is evicted", () => {
   const db = database(BOTH, [MASTER, BACKUP]);
   const again = changed(MASTER, { registrationId: "again" });
   db.has([again, BACKUP]);
@@ -121,7 +121,7 @@ test("connections outlive a new registration of the same server, and end with it
   expect(plain.cut).toEqual(["master"]);
 });
 
-test("calls get time to end, and a failback marks only unpinned attempts as cut", () => {
+test("a failback gives calls a grace period, and marks only unpinned attempts as cut", () => {
   const { clock, has, load } = database(BOTH, [BACKUP]);
   const broken: string[] = [];
   const short = () => void broken.push("short");
@@ -141,7 +141,7 @@ test.each([
   { outcome: "success", cut: ["backup"] },
   { outcome: "failure", cut: [] },
 ] as const)(
-  "a failback waits for the master's application: $outcome cuts $cut",
+  "a failback waits for a trial request to the master: $outcome closes the connections to $cut",
   ({ outcome, cut }) => {
     const { service, load, clock, ...db } = database(BOTH, [MASTER, BACKUP]);
     service.eject(load, { why: "refused", sinceMs: 0 });

@@ -5,12 +5,12 @@ import type { Log } from "../../ports/log.ts";
 import { poolKey } from "./attempt-target.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Only its duration tells a stream from a request. Requests mostly end within this time; what runs longer is broken off. */
+/** The grace period for in-flight requests. Anything that runs longer is treated as a stream and aborted. */
 export const REQUEST_GRACE_MS = 5_000;
 
 /**
- * Breaks off the TCP connections and WebSockets to one process of an endpoint at once, and the requests that still run after
- * `graceMs`. Later requests use new connections. @param key from `poolKey`
+ * Closes the TCP connections and WebSockets to one process of an endpoint immediately, and aborts remaining requests
+ * after `graceMs`. Later requests use new connections. @param key from `poolKey`
  */
 export type CutPool = (key: string, why: string, graceMs: number, sparesPinned?: boolean) => void;
 
@@ -20,10 +20,10 @@ export interface LongConnectionsDependencies {
   readonly cutPool: CutPool;
 }
 
-/** Ends the connections and streams that would keep their clients at an instance that should no longer serve them. */
+/** Closes long-lived connections and streams to instances that should not serve their clients any more. */
 export class LongConnections {
   readonly #deps: LongConnectionsDependencies;
-  /** Endpoints that were cut, for as long as the reason lasts: sessions may still lead new requests there. */
+  /** The reason why each endpoint was cut. Kept while it applies, because sessions may still send new requests. */
   readonly #unwanted = new WeakMap<EndpointLoad, string>();
   readonly #cancels = new Set<() => void>();
 
@@ -31,7 +31,7 @@ export class LongConnections {
     this.#deps = deps;
   }
 
-  /** Call it after the service's endpoints were updated. Earlier processes of these instances are cut as well. */
+  /** Cuts the connections to evicted instances and their earlier processes. Call after updating the endpoints. */
   evicted(service: UpstreamService, ids: readonly string[]): void {
     if (ids.length === 0) return;
     for (const load of service.retired) {
@@ -41,7 +41,7 @@ export class LongConnections {
     }
   }
 
-  /** Call it whenever the service's candidates were chosen anew. */
+  /** Cuts the connections that the settings or strict mode forbid. Call whenever the candidates are reselected. */
   review(service: UpstreamService): void {
     const { closeConnectionsOn = [] } = service.settings;
     if (closeConnectionsOn.length === 0 && !service.transport.isStrict) return;
@@ -62,7 +62,7 @@ export class LongConnections {
   #cut(service: UpstreamService, load: EndpointLoad, why: string): void {
     const former = this.#unwanted.get(load);
     this.#unwanted.set(load, why);
-    // A failback has left the connections of upstreams that select this instance.
+    // Cut only once, except after a failback, which spares the connections that are pinned to this instance.
     if (former !== undefined && (former !== FAILBACK || why === FAILBACK)) return;
     if (load.inFlight === 0) return;
     const { clock, log, cutPool } = this.#deps;

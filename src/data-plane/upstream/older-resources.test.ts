@@ -18,7 +18,7 @@ function record(revision: number, { store = 1, isDeleted = false } = {}): Servic
 
 const { resourcesPosition: _, ...WITHOUT_POSITION } = record(6);
 
-/** It has revision 5. */
+/** Creates an agent's service table that holds resource revision 5. */
 function anAgent() {
   const { table, clock } = watching();
   table.apply(record(5), EPOCH);
@@ -40,13 +40,13 @@ test.each([
   ["takes that of an earlier release, which sends no position", WITHOUT_POSITION, OTHER, 6],
   ["takes that of a new store", record(1, { store: 2 }), OTHER, 1],
   ["goes back with its own replica", record(4), EPOCH, 4],
-])("an agent with a resource %s", (_, update, epoch, expected) => {
+])("for resource revisions, an agent %s", (_, update, epoch, expected) => {
   const { table, revision } = anAgent();
   table.apply(update, epoch);
   expect(revision()).toBe(expected);
 });
 
-test("an agent follows a replica that does not catch up, after a while", () => {
+test("an agent accepts an older resource revision if the replica does not catch up within the hold time", () => {
   const { table, clock, revision } = anAgent();
   table.apply(record(3), OTHER);
   clock.advance(HOLD_MS - 1);
@@ -58,7 +58,7 @@ test("an agent follows a replica that does not catch up, after a while", () => {
   expect(revision()).toBe(4);
 });
 
-test("an agent that restarts does not go back either", () => {
+test("a restarted agent also ignores an older resource revision", () => {
   const { table } = watching();
   table.restore(anAgent().table.saved().map(encodeService).map(decodeService));
   table.apply(record(4), OTHER);

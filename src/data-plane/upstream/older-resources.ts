@@ -2,25 +2,25 @@ import type { ResourcesPosition } from "../../core/resources/resource.ts";
 import type { RecordContent, ServiceRecord } from "./service-record.ts";
 
 /**
- * A replica catches up with JetStream within seconds after a partition. One that has not done so by then may be right:
- * the store was restored from a backup.
+ * How long older resources are held back. A replica catches up with JetStream within seconds after a partition. If it
+ * is still behind after this time, the store may have been restored from a backup.
  */
 export const HOLD_MS = 120_000;
 
-/** A record whose resources are not in force yet. */
+/** A service record whose resources are held back because they are older than the current ones. */
 export interface HeldRecord {
   readonly content: RecordContent;
   readonly epoch: number;
   readonly untilMs: number;
 }
 
-/** Keeps an agent that moves to a replica which lags from undoing a change, such as a new Access. */
+/** Prevents an agent that switches to a lagging replica from reverting a change, such as a new Access. */
 export class OlderResources<Entry extends ServiceRecord> {
   readonly #held = new Map<Entry, HeldRecord>();
-  /** The run of the replica whose resources are in force. If it goes back itself, an operator has told it to. */
+  /** The epoch of the replica that sent the active resources. A rollback within that epoch is an operator's decision. */
   readonly #sources = new WeakMap<Entry, number>();
 
-  /** @returns whether the entry takes the record's resources, and their position */
+  /** @returns whether the record's resources should be applied. If so, stores their position in the entry. */
   admit(entry: Entry, content: RecordContent, epoch: number, nowMs: number): boolean {
     const untilMs = this.#held.get(entry)?.untilMs ?? nowMs + HOLD_MS;
     const isBack = isOlder(content, entry.resourcesPosition);
@@ -34,13 +34,13 @@ export class OlderResources<Entry extends ServiceRecord> {
     return true;
   }
 
-  /** The records that `admit` would now let in. */
+  /** Returns the held records whose hold time has expired. */
   due(nowMs: number): [Entry, HeldRecord][] {
     return [...this.#held].filter(([, { untilMs }]) => untilMs <= nowMs);
   }
 }
 
-/** Without a position, the replica has never had a resource of the service; or it has some, and is of an earlier release. */
+/** A record without a position counts as older if it has no resources. With resources, it is from an earlier release. */
 function isOlder(content: RecordContent, own?: ResourcesPosition): boolean {
   const { resourcesPosition: offered, resources = [] } = content;
   if (own === undefined) return false;

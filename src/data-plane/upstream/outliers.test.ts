@@ -17,7 +17,10 @@ const SETTINGS = {
   maxConnectionsPerEndpoint: 1,
 } as const;
 
-/** A service in use. @param failing endpoints whose requests fail. @param backups how many of the last endpoints have priority 1 */
+/**
+ * Creates a service. @param failing endpoints whose requests fail. @param backups how many of the last endpoints have
+ * priority 1
+ */
 function serviceWith(
   count: number,
   failing: readonly string[],
@@ -35,7 +38,7 @@ function serviceWith(
     service.begin(load, nowMs);
     return load;
   };
-  /** Sends requests within a millisecond. @returns the number of those that failed */
+  /** Sends requests within one millisecond. @returns the number of failed requests */
   const send = (
     requests: number,
     fromMs: number,
@@ -58,18 +61,18 @@ function serviceWith(
 
 const firstIds = (count: number): string[] => Array.from({ length: count }, (_, i) => `e${i}`);
 
-test("an endpoint that fails every request gets none for a while, and then one at a time", () => {
+test("an endpoint that fails every request is ejected, and then gets one trial request at a time", () => {
   const { service, send } = serviceWith(4, ["e0"]);
   expect(send(200, 0)).toBe(OUTLIER_FAILURES);
   expect(service.stats.ejections).toBe(1);
   expect(send(200, 3_998)).toBe(0);
   expect(send(200, 4_001)).toBe(1);
-  // Twice as long.
+  // The second ejection lasts twice as long.
   expect(send(200, 11_999)).toBe(0);
   expect(send(200, 12_002)).toBe(1);
 });
 
-test("an endpoint that has recovered gets its share again", () => {
+test("a recovered outlier gets its full share of requests again", () => {
   const failing = ["e0"];
   const { service, send } = serviceWith(4, failing);
   send(100, 0);
@@ -103,7 +106,7 @@ test.each(LAYOUTS)("$policy: an idle backup replaces $count failing primaries", 
   expect(used()).toEqual([`e${layout.count}`]);
 });
 
-test("a primary that hangs gets one trial request, and returns when that is answered", () => {
+test("a hanging primary gets one trial request, and is restored when that request succeeds", () => {
   const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
   send(10, 0);
   const trial = begin(4_001);
@@ -119,7 +122,7 @@ test("a backup that has waited for a trial since an outage still replaces a fail
   expect(used()).toEqual(["e1"]);
 });
 
-test("a trial that has become a stream ends the ejection", () => {
+test("a trial request that turns into a stream ends the ejection", () => {
   const { service, send, begin, used } = serviceWith(2, ["e0"], "adaptive", 1);
   send(10, 0);
   begin(4_001).answeredAtMs = 4_002;
@@ -127,7 +130,7 @@ test("a trial that has become a stream ends the ejection", () => {
   expect(used()).toEqual(["e0"]);
 });
 
-test("trials take one request in a hundred, but each endpoint gets one within 30 s", () => {
+test("at most one request in a hundred is a trial, but each ejected endpoint gets a trial within 30 s", () => {
   const { send } = serviceWith(10, firstIds(5));
   send(200, 0);
   expect(send(2 * REQUESTS_PER_TRIAL, 5_000)).toBe(2);
@@ -148,7 +151,7 @@ test("while a primary and its backup both fail, the first one to recover gets th
   }
 });
 
-test("a fallback service counts as an alternative, until it fails too", () => {
+test("a fallback service allows all endpoints to be ejected, until the fallback fails too", () => {
   const failing: string[] = [];
   const fallback = serviceWith(1, failing);
   const { service, send } = serviceWith(3, firstIds(3));
@@ -161,12 +164,12 @@ test("a fallback service counts as an alternative, until it fails too", () => {
   expect(service.usable).toHaveLength(3);
 });
 
-test.each([1, 2, 3])("overloaded endpoints are ejected in no cascade (seed %d)", (seed) => {
+test.each([1, 2, 3])("overload does not cause a cascade of ejections (seed %d)", (seed) => {
   const { service, begin } = serviceWith(10, []);
   const random = seededRandom(seed);
   let fewest = 10;
   for (let nowMs = 0; nowMs < 50_000; nowMs++) {
-    // Together they can serve 70 % of the requests, and each ejection lowers that share.
+    // Together the endpoints can serve 70 % of the requests, and each ejection lowers that share.
     const isServed = random() < 0.07 * service.candidates.length;
     service.end(begin(nowMs), isServed ? "success" : "failure", nowMs, nowMs);
     fewest = Math.min(fewest, service.candidates.length);
@@ -174,20 +177,20 @@ test.each([1, 2, 3])("overloaded endpoints are ejected in no cascade (seed %d)",
   expect(fewest).toBeGreaterThanOrEqual(8);
 });
 
-test.each(["cancelled", "client_error"] as const)("%s requests eject nothing", (outcome) => {
+test.each(["cancelled", "client_error"] as const)("requests with the outcome %s cause no ejection", (outcome) => {
   const { service, send } = serviceWith(4, ["e0"]);
   send(100, 0, outcome);
   expect(service.candidates).toHaveLength(4);
 });
 
-test("a new process of an outlier gets requests at once", () => {
+test("an ejected endpoint that restarts as a new process gets requests immediately", () => {
   const { service, send } = serviceWith(2, ["e0"]);
   send(100, 0);
   service.update([endpointNamed("e0", { registrationId: "new" }), endpointNamed("e1")]);
   expect(service.candidates).toHaveLength(2);
 });
 
-test("an outlier returns at once when the endpoint that took its load begins to fail", () => {
+test("an outlier is restored immediately when the endpoint that took over its load starts to fail", () => {
   const failing = ["e0"];
   const { service, send } = serviceWith(2, failing);
   send(20, 0);
@@ -212,7 +215,7 @@ test.each([
   { before: 50, clients: 50, failures: OUTLIER_FAILURES },
   { before: 1, clients: 1, failures: OUTLIER_FAILURES },
 ])(
-  "source_hash ejects after $failures failures of $clients of $before clients",
+  "source_hash ejects after $failures failures that affect $clients out of $before clients",
   ({ before, clients, failures }) => {
     const failing: string[] = [];
     const { service, send } = serviceWith(3, failing, "source_hash");

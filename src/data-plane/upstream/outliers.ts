@@ -12,16 +12,16 @@ import {
   LONGEST_EJECTION_MS,
 } from "../../core/resilience/ejection-time.ts";
 
-/** The threshold under a hashing policy if one of several clients caused all failures. It exceeds how often a user reloads a broken page. */
+/** The ejection threshold under a hashing policy if only one client sees failures. Above a user's typical reloads. */
 export const ONE_CLIENT_FAILURES = 25;
 
 /** Ejecting a larger share of the endpoints needs stronger evidence. Source: Envoy, `max_ejection_percent`. */
 const USUAL_SHARE = 0.1;
 
-/** The first ejection lasts 4 s, because a program that fails requests usually needs longer than one that is starting. */
+/** The initial backoff step: the first ejection lasts 4 s, as failing programs recover more slowly than starting ones. */
 const FIRST_STEP = 2;
 
-/** Trials may fail, so they take only one request in this many, unless an endpoint has had none for the longest ejection time. */
+/** One request in this many may be a trial. An endpoint that has waited the longest ejection time is exempt. */
 export const REQUESTS_PER_TRIAL = 100;
 
 /** Agents need no jitter, because each has seen different requests fail. */
@@ -34,7 +34,7 @@ interface Service {
   readonly usable: readonly EndpointLoad[];
   readonly endpointCount: number;
   readonly isHashing: boolean;
-  /** Returns the usable endpoints of another service, to which a Route sends the requests that this one cannot take. */
+  /** Returns the usable endpoints of the service to which a Route sends requests when this service is unavailable. */
   fallback: (() => readonly EndpointLoad[]) | undefined;
   loadOf(id: string): EndpointLoad | undefined;
   eject(load: EndpointLoad, ejection: Ejection): void;
@@ -43,33 +43,33 @@ interface Service {
 }
 
 interface History {
-  /** Ejections without a recovery between them. */
+  /** The number of consecutive ejections. */
   ejections: number;
   why: string;
-  /** When its next trial is due, or when its last ejection ended. */
+  /** When the endpoint's next trial is due, or when its last ejection ended. */
   returnsAtMs: number;
-  /** When its latest trial request began. It is Infinity before the first trial of an ejection. */
+  /** When the endpoint's latest trial request began. Infinity before the first trial of an ejection. */
   trialAtMs: number;
-  /** Under a hashing policy: the key of its last request. */
+  /** The hash key of the endpoint's last request, under a hashing policy. */
   key: number | undefined;
   hasSeveralClients: boolean;
-  /** Whether its row of failures has several keys. */
+  /** Whether the current run of failures involves more than one hash key. */
   failsSeveralClients: boolean;
 }
 
 /**
- * Ejects endpoints that accept requests and fail them, while an alternative does not. After its ejection time, an endpoint gets one
- * trial request, and returns only when its application has answered.
+ * Ejects endpoints that accept requests but fail them, provided that an alternative works. After the ejection time, an
+ * endpoint gets one trial request, and is restored only when its application responds.
  */
 export class Outliers {
   readonly #service: Service;
-  /** Includes the endpoints that wait for a trial request. */
+  /** The ejected endpoints, including those that await a trial request. */
   readonly #ejected = new Set<EndpointLoad>();
   readonly #histories = new WeakMap<EndpointLoad, History>();
-  /** The alternatives at the first of the current ejections. Later ones would hide a gradual cascade. */
+  /** The alternatives when the first current ejection began. A later baseline would hide a gradual cascade. */
   #former: Alternatives | undefined;
   #nextTrialAtMs = Number.POSITIVE_INFINITY;
-  /** The requests that must pass before the next trial. */
+  /** The number of requests that must pass before the next trial. */
   #requestsToTrial = 0;
   #reviewedAtMs = NEVER;
 
@@ -77,7 +77,7 @@ export class Outliers {
     this.#service = service;
   }
 
-  /** A hashing policy picked an endpoint for a client. */
+  /** Records the client key for which a hashing policy picked an endpoint. */
   pickedFor(load: EndpointLoad, key: number): void {
     const history = this.#historyOf(load);
     const isOther = key !== (history.key ?? key);
@@ -87,7 +87,7 @@ export class Outliers {
     history.key = key;
   }
 
-  /** An attempt failed, and `load` counts it already. */
+  /** Ejects the endpoint if its failures are unusual. `load` must already include the failed attempt. */
   failed(load: EndpointLoad, nowMs: number): void {
     if (load.ejection !== undefined || load.isOnTrial || this.#endedIfHarmful(nowMs)) return;
     const { isHashing, candidates, endpointCount } = this.#service;
@@ -103,9 +103,9 @@ export class Outliers {
     this.#eject(load, nowMs);
   }
 
-  /** The application of an endpoint has answered a request that began at `beganAtMs`. */
+  /** Records that an endpoint's application responded to a request that began at `beganAtMs`. */
   answered(load: EndpointLoad, beganAtMs: number, nowMs: number): void {
-    // The next failure finds the fallback again, if the Route still has one.
+    // The next failure sets the fallback again, if the Route still has one.
     if (this.#ejected.size === 0) this.#service.fallback = undefined;
     if (!load.isUnproven || load.isUnreachable) return;
     if (!this.#ejected.has(load)) {
@@ -114,7 +114,7 @@ export class Outliers {
     } else if (beganAtMs >= this.#historyOf(load).trialAtMs) this.recover(load, nowMs);
   }
 
-  /** Lets an endpoint compete for one request. The policy picks that request, so that a trial breaks no affinity. */
+  /** Makes an endpoint eligible for one trial request. The policy picks the request, which preserves affinity. */
   offerTrial(load: EndpointLoad): void {
     this.#ejected.add(load);
     this.#historyOf(load).returnsAtMs = Number.POSITIVE_INFINITY;
@@ -123,7 +123,7 @@ export class Outliers {
     this.#service.restore(load);
   }
 
-  /** Keeps further requests away, because the endpoint may hang. The failure of the trial then changes nothing. */
+  /** Ejects the endpoint again for the duration of its trial, because it may hang. A failed trial needs no handling. */
   trialBegan(load: EndpointLoad, nowMs: number): void {
     const history = this.#historyOf(load);
     history.ejections += 1;
@@ -137,14 +137,14 @@ export class Outliers {
   recover(load: EndpointLoad, nowMs: number): void {
     const wasCandidate = load.ejection === undefined;
     load.isUnproven = false;
-    // Endpoints often recover together.
+    // Allow the next trial immediately, because endpoints often recover together.
     this.#requestsToTrial = 0;
     this.#nextTrialAtMs = nowMs;
     this.#return(load, nowMs);
     if (wasCandidate) this.#service.selectAgain();
   }
 
-  /** Forgets endpoints that have left, and those that are back for another reason. */
+  /** Drops the ejection state of endpoints that were removed, or restored by other means. */
   forgetLeft(): void {
     for (const load of this.#ejected) {
       const isOut = load.isOnTrial || load.ejection?.untilMs !== undefined;
@@ -152,11 +152,11 @@ export class Outliers {
     }
   }
 
-  /** Call it before each choice of an endpoint or a backend. */
+  /** Offers trials that are due. Call before each choice of an endpoint or a backend. */
   review(nowMs: number): void {
-    // This service sees no failures of its fallback.
+    // The fallback's failures are not reported to this service, so check its health here.
     if (this.#service.fallback !== undefined) this.#endedIfHarmful(nowMs);
-    // The choices for one request have the same time.
+    // Count each request once: all choices for one request share a timestamp.
     if (this.#requestsToTrial > 0 && nowMs !== this.#reviewedAtMs) {
       this.#reviewedAtMs = nowMs;
       if (--this.#requestsToTrial === 0) this.#nextTrialAtMs = nowMs;
@@ -171,7 +171,7 @@ export class Outliers {
 
   #reviewOne(load: EndpointLoad, { sinceMs }: Ejection, nowMs: number): void {
     const { returnsAtMs, trialAtMs } = this.#historyOf(load);
-    // A trial that has become a stream may not end for hours.
+    // A trial request that turned into a stream may not end for hours.
     const isStreaming = load.answeredAtMs >= trialAtMs && load.failedAtMs < trialAtMs;
     const mustWait = this.#requestsToTrial > 0 && !isStreaming;
     const dueAtMs = mustWait && returnsAtMs <= nowMs ? sinceMs + LONGEST_EJECTION_MS : returnsAtMs;
@@ -211,7 +211,7 @@ export class Outliers {
     return { why: history.why, sinceMs: nowMs, untilMs: history.returnsAtMs };
   }
 
-  /** An ejection that ends early does not lengthen the next one. */
+  /** Restores an endpoint, and undoes one backoff step so that the next ejection is not longer. */
   #return(load: EndpointLoad, nowMs: number): void {
     const history = this.#historyOf(load);
     history.ejections = Math.max(0, history.ejections - 1);
@@ -243,7 +243,7 @@ export class Outliers {
   }
 }
 
-/** Copies neither list, because each request compares only the first few endpoints. */
+/** Concatenates two lists lazily, because each request compares only the first few endpoints. */
 function* joined<Item>(first: readonly Item[], second: readonly Item[]): Iterable<Item> {
   yield* first;
   yield* second;

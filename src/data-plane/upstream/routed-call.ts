@@ -12,11 +12,11 @@ import type { BalancedEndpoint } from "./channel-endpoint.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 import { whyNoEndpoint } from "./why-empty.ts";
 
-/** A channel's service, as its calls use it. */
+/** The part of a channel's service that a routed call needs. */
 export interface CalledService {
   readonly clock: Clock;
   readonly random: Random;
-  /** For hashing policies. */
+  /** Returns the request's key for hashing policies. */
   hashOf(service: UpstreamService, request: CallRequest): number;
   endpointOf(load: EndpointLoad): BalancedEndpoint | undefined;
 }
@@ -47,7 +47,7 @@ export class RoutedCall implements CallRoute {
 
   get isWaiting(): boolean {
     if (this.#isUndecided && this.#routing.service !== undefined) {
-      // The service that was not known may have rules of its own.
+      // Route again, because the newly known service may have its own rules.
       this.#routing = this.#decide();
       this.#isUndecided = this.#routing.service === undefined;
     }

@@ -1,17 +1,17 @@
 import { type ServiceKey, splitServiceKey } from "../../core/model/names.ts";
 import type { ServiceEntry, ServiceTable } from "./service-table.ts";
 
-/** A service's rules may name another one, whose rules may name a third. */
+/** A service's rules may refer to a second service, whose rules may refer to a third. */
 const MAX_HOPS = 2;
 
-/** Follows a service, and the services that its rules lead to. */
+/** Watches a service and the services that its rules refer to. */
 export class RoutedEntries {
   readonly #table: ServiceTable;
   readonly #entry: ServiceEntry;
   readonly #listener: () => void;
   readonly #followed = new Map<ServiceEntry, () => void>();
 
-  /** @param listener called after a change of the endpoints or rules of any of them */
+  /** @param listener called when the endpoints or rules of any watched service change */
   constructor(table: ServiceTable, entry: ServiceEntry, listener: () => void) {
     this.#table = table;
     this.#entry = entry;

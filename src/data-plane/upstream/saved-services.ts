@@ -3,7 +3,7 @@ import { splitServiceKey } from "../../core/model/names.ts";
 import type { SavedService } from "../../ports/last-known-good.ts";
 import type { ServiceRecord } from "./service-record.ts";
 
-/** A service as the next run gets it; `undefined` when that would learn nothing from it. */
+/** Returns a service's state to save for the next run, or `undefined` if there is nothing worth saving. */
 export function savedService(
   entry: ServiceRecord & { set: EndpointSet },
 ): SavedService | undefined {

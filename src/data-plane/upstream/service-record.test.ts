@@ -8,7 +8,7 @@ import {
 } from "../../../test/support/client/endpoint-updates.ts";
 import { upstreamOf, watching } from "../../../test/support/client/watching.ts";
 
-test("an agent that cannot read a Route says so, and keeps the former one, also on disk", () => {
+test("an agent reports an unreadable Route, and keeps the previous Route in memory and on disk", () => {
   const { table } = watching();
   const apply = (spec: object, revision: number) => {
     const resources = [{ kind: "Route", spec: JSON.stringify(spec), revision }];
@@ -27,7 +27,7 @@ test("an agent that cannot read a Route says so, and keeps the former one, also 
   expect(table.saved()[0]?.resources).toMatchObject([{ revision: 1 }]);
 });
 
-test("a draining endpoint gets no request as the last one of a subset", () => {
+test("a draining endpoint gets no requests even if it is the last one in its subset", () => {
   const { table } = watching();
   table.apply(snapshot([{ ...A_DRAINING, metadata: new Map([["version", "v2"]]) }, B]), EPOCH);
   const subset = { labels: { version: "v2" }, without: [] };

@@ -10,18 +10,18 @@ import type { Log } from "../../ports/log.ts";
 import { readLimits } from "../limits/service-limits.ts";
 import type { ServiceSettings, UpstreamService } from "./upstream-service.ts";
 
-/** What the control plane says of a service besides its endpoints. */
+/** The control plane's data about a service, apart from its endpoints. */
 export interface ServiceRecord {
   readonly key: ServiceKey;
   readonly upstream: UpstreamService;
-  /** Defaults that its instances registered; `undefined` when unknown. */
+  /** The defaults that the service's instances registered; `undefined` if unknown. */
   defaults: ServiceDefaults | undefined;
-  /** What operators configured for the service, as far as it is in force. */
+  /** The operator-defined resources that are in effect for the service. */
   resources: readonly DeliveredResource[] | undefined;
   resourcesPosition?: ResourcesPosition | undefined;
-  /** The policy that the service asks for, if this agent does not know it; `""` otherwise. */
+  /** The service's balancing policy if this agent does not support it; otherwise `""`. */
   unknownPolicy: string;
-  /** Of the replica that sent it; `undefined` for a saved one. */
+  /** The epoch of the replica that sent the record; `undefined` if the record was loaded from disk. */
   recordEpoch?: number;
 }
 
@@ -30,8 +30,8 @@ export type RecordContent = Partial<
 >;
 
 /**
- * A replica sends a record before the endpoints, but none for a service of which it never had one. So settled endpoints
- * without it say that what this agent holds was deleted before that replica started.
+ * Whether this agent's record was deleted before the replica started. A replica sends a service's record before its
+ * endpoints, so settled endpoints without a preceding record mean that the replica never had one.
  */
 export function isRecordGone(
   record: ServiceRecord,
@@ -39,12 +39,12 @@ export function isRecordGone(
   epoch: number,
 ): boolean {
   const isHeld = (record.defaults ?? record.resources) !== undefined;
-  // A replica makes the record with the first registration.
+  // A replica creates the record at the service's first registration.
   const exists = update.kind !== "absent" || update.exists;
   return isHeld && update.settled && exists && record.recordEpoch !== epoch;
 }
 
-/** Balances as the service's defaults say. @returns why this agent cannot; `""` when it can. */
+/** Applies the service's default balancing policy. @returns why the policy is unsupported, or `""` on success. */
 export function followDefaults(record: ServiceRecord, own: ServiceSettings, log: Log): string {
   const wanted = record.defaults?.policy ?? "";
   const balancing = wanted === "" ? own : readBalancing(wanted);
@@ -65,7 +65,7 @@ export function followDefaults(record: ServiceRecord, own: ServiceSettings, log:
   return reason;
 }
 
-/** Routes and limits as the resources say. @returns why this agent cannot, and keeps what it has; `""` when it can. */
+/** Applies the service's routes and limits. @returns why the previous ones were kept, or `""` on success. */
 export function followResources(
   record: ServiceRecord,
   resources: readonly DeliveredResource[] | undefined,
@@ -108,14 +108,14 @@ function followRoutes(
     record.upstream.stats.routes.keepOnly(rules);
     return "";
   }
-  // They are saved, so that the last good rules also outlast a restart.
+  // Keep the last valid routing resources in the record, so that they are saved and survive a restart.
   record.resources = [...(resources ?? []).filter((one) => !wanted.includes(one)), ...former];
   const fields = { service: record.key, reason: rules };
   log.warn(fields, "this agent cannot apply the service's routes, and keeps the former ones");
   return rules;
 }
 
-/** Tells the control plane which part of a record is not in force. */
+/** Builds the result that reports a rejected policy or route to the control plane. */
 export function refusedRecord(id: "policy" | "routes", reason: string): ApplyResult {
   return {
     outcome: "kept",

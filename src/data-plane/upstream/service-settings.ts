@@ -8,36 +8,36 @@ import type { RouteMatch } from "../../core/routing/match.ts";
 /** How requests to one service are handled. */
 export interface ServiceSettings extends Balancing {
   readonly connectTimeoutMs: number;
-  /** The connect timeout also limits the wait for a free connection. Default: a request waits until its own timeout. */
+  /** Whether the connect timeout also limits the wait for a pooled connection. Default: only the request timeout does. */
   readonly limitsPoolWait?: boolean;
   readonly requestTimeoutMs: number;
-  /** Calls to an undeclared name then have no such timeout. */
+  /** Whether calls to an undeclared name are exempt from the request timeout. */
   readonly sparesUndeclared?: boolean;
   readonly idleTimeoutMs: number;
-  /** Attempts beyond the first; 0 switches retries off. */
+  /** The maximum number of retries; 0 disables retries. */
   readonly retryAttempts: number;
   /** Default: 20 % of requests, and 10 per second. */
   readonly retryBudget?: RetryBudgetOptions;
   readonly maxConnectionsPerEndpoint: number;
   /** See `AttemptLimits`. */
   readonly poolSharers?: number;
-  /** Where this agent is. Default: unknown. */
+  /** This agent's region and zone. Default: unknown. */
   readonly locality?: Locality;
-  /** Default: all endpoints. */
+  /** Limits the endpoints that this agent uses. Default: all endpoints. */
   readonly subset?: Subset;
   /** Name of the port to use. Default: the one that fits the protocol of the request best. */
   readonly port?: string;
-  /** Default: connections stay open, unless their instance is evicted. */
+  /** The events that close open connections. Default: only the instance's eviction does. */
   readonly closeConnectionsOn?: readonly CloseOccasion[];
 }
 
 /**
- * The share of the connect timeout that an endpoint gets while another one can be tried: 250 ms by default. Within a
- * data centre connecting takes a millisecond, and across an ocean less than this.
+ * The share of the connect timeout that applies while another endpoint can be tried: 250 ms by default. Connecting
+ * takes a millisecond within a data centre, and less than 250 ms across an ocean.
  */
 const QUICK_CONNECT_SHARE = 0.25;
 
-/** The settings with a shorter time to connect. */
+/** Returns the settings with a shorter handshake timeout. */
 export function quickLimitsOf(settings: ServiceSettings) {
   return {
     ...settings,
@@ -50,7 +50,7 @@ export function requestTimeoutOf(settings: ServiceSettings, route: RouteMatch | 
   return isSpared ? Number.POSITIVE_INFINITY : settings.requestTimeoutMs;
 }
 
-/** Whether a balancer that was built for one of the settings also fits the other. */
+/** Whether two settings objects can use the same balancer. */
 export function isBalancedAlike(one: ServiceSettings, other: ServiceSettings): boolean {
   const keyOf = ({ policy, maxLoad, locality, subset }: ServiceSettings): string =>
     JSON.stringify([policy, maxLoad, locality, subset]);

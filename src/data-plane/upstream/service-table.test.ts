@@ -61,7 +61,7 @@ function record(policy: string): ServiceUpdate {
   };
 }
 
-test("the first request subscribes, and all wait for the same answer", async () => {
+test("concurrent lookups of an unknown service share one subscription and one result", async () => {
   const { table, asked } = tableWith();
   const waits = [
     table.waitFor("default", "orders", 1_000),
@@ -76,7 +76,7 @@ test("the first request subscribes, and all wait for the same answer", async () 
   expect(table.lookup("default", "orders")).toBe(first);
 });
 
-test("a record that was deleted before the replica started ends with its settled endpoints", () => {
+test("a service record is dropped when a new replica sends settled endpoints without a record", () => {
   const { table } = tableWith();
   const { defaults } = record("round_robin");
   const resources = [{ kind: "Access", revision: 1, spec: '{"allow":[]}' }];
@@ -91,7 +91,7 @@ test("a record that was deleted before the replica started ends with its settled
   expect(table.entry(KEY)).toMatchObject({ defaults: undefined, resources: undefined });
 });
 
-test("`absent` answers a subscription, `pending` does not", async () => {
+test("an `absent` update resolves a subscription, but a `pending` update does not", async () => {
   const { table, clock } = tableWith();
   const waiting = table.waitFor("default", "orders", 1_000);
   table.apply({ ...BASE, kind: "pending", version: 0, settled: false }, EPOCH);
@@ -113,7 +113,7 @@ test.each([
   expect(table.size).toBe(0);
 });
 
-test("a full table refuses services, until one that does not exist makes room", async () => {
+test("a full table rejects new services until a nonexistent service can be evicted", async () => {
   const { table, log, forgotten } = tableWith();
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   expect(await table.waitFor("default", "late", 1_000)).toBeUndefined();
@@ -126,7 +126,7 @@ test("a full table refuses services, until one that does not exist makes room", 
   expect(table.size).toBe(MAX_SERVICES);
 });
 
-test("of names that do not exist, the one that was requested least recently is forgotten first", () => {
+test("the table evicts the least recently requested nonexistent service first", () => {
   const { table, forgotten } = tableWith();
   for (let i = 0; i < MAX_SERVICES; i++) table.subscribe("default", `s${i}`);
   for (const service of ["s1", "s2", "s3", "s4"]) {
@@ -138,7 +138,7 @@ test("of names that do not exist, the one that was requested least recently is f
   expect(forgotten).toEqual(["s3", "s4", "s1"]);
 });
 
-test("with `*`, names that the server never lists make room for services that come [full]", async () => {
+test("with `*`, names that the server never lists are evicted to make room for real services [full]", async () => {
   const { table, clock } = tableWith({ wantsAll: true });
   const answers = Array.from({ length: MAX_SERVICES }, (_, i) =>
     table.waitFor("default", `guess-${i}`, 1_000),
@@ -158,7 +158,7 @@ test.each([
   { asks: "random?colour=red", isPolicyFixed: false, used: "least_request", warnings: 1 },
   { asks: "peak_ewma", isPolicyFixed: true, used: "least_request", warnings: 0 },
 ])(
-  "a service that asks for '$asks' (fixed here: $isPolicyFixed) gets $used",
+  "a service with the default policy '$asks' (overridden locally: $isPolicyFixed) uses $used",
   ({ asks, isPolicyFixed, used, warnings }) => {
     const { table, log } = tableWith({ isPolicyFixed });
     table.subscribe("default", "orders");
@@ -171,7 +171,7 @@ test.each([
   },
 );
 
-test("parameters of a policy take effect, and end with it", () => {
+test("policy parameters are applied, and cleared when the policy changes", () => {
   const { table } = tableWith();
   table.subscribe("default", "orders");
   table.apply(record("random?session=cookie:cart"), EPOCH);
@@ -181,7 +181,7 @@ test("parameters of a policy take effect, and end with it", () => {
   expect(upstream?.settings.session).toBeUndefined();
 });
 
-test("saved services are served, resumed from, and replaced by the first answer", () => {
+test("saved services are used at startup, provide a resume token, and are replaced by the first update", () => {
   const first = tableWith();
   first.table.subscribe("default", "orders");
   first.table.apply(record("peak_ewma"), EPOCH);
@@ -214,7 +214,7 @@ test("an unsettled server removes no saved endpoints", () => {
   expect(table.lookup("default", "orders")?.candidates).toHaveLength(0);
 });
 
-test("services without an answer or without endpoints are not saved", () => {
+test("services that have no update yet or no endpoints are not saved", () => {
   const { table } = tableWith();
   table.subscribe("default", "waiting");
   table.subscribe("default", "orders");
@@ -231,14 +231,13 @@ test("an update without changes leaves the balancing state alone", () => {
   expect(table.lookup("default", "orders")?.candidates).toBe(before);
 });
 
-/** Subscribes to a service. */
 function subscribed(table: ServiceTable, service: string): ServiceEntry {
   const entry = table.subscribe("default", service);
   if (entry === undefined) throw new Error(`no room for ${service}`);
   return entry;
 }
 
-test("a listener is called after the first answer and each change, until it stops", () => {
+test("a service listener is called on the first update and on each change, until it unsubscribes", () => {
   const { table } = tableWith();
   const { upstream } = subscribed(table, "orders");
   const heard: number[] = [];
@@ -281,7 +280,7 @@ test("a service that the server has forgotten is dropped, unless it is configure
   expect([forgotten, table.size]).toEqual([["preview"], 3]);
 });
 
-test("a name that never existed is dropped ten minutes after its last request", () => {
+test("a service name that never existed is dropped ten minutes after its last request", () => {
   const { clock, table, forgotten } = tableWith();
   for (const service of ["once", "again"]) {
     table.subscribe("default", service);

@@ -28,48 +28,48 @@ import { UnusedServices } from "./unused-services.ts";
 import { type ServiceSettings, UpstreamService } from "./upstream-service.ts";
 import { whyForbidden } from "./why-empty.ts";
 
-/** The server's limit for a stream. */
+/** The server's limit of subscriptions per stream. */
 export const MAX_SERVICES = MAX_SUBSCRIPTIONS;
 
-/** Limits the requests that wait for a service's first answer. Each of them also holds a client's connection. */
+/** The most requests that may wait for a service's first update. Each also holds a client connection. */
 const MAX_WAITERS_A_SERVICE = 1_000;
 
 /** A service in the table. */
 export interface ServiceEntry extends ServiceRecord {
   readonly set: EndpointSet;
-  /** Source of its endpoints: `saved` on disk, or `live` from a server. `waiting` before the first answer. */
+  /** The source of the endpoints: `saved` on disk, or `live` from a server. `waiting` until either provides them. */
   origin: "waiting" | "saved" | "live";
-  /** `false` when the server has never seen an instance of it, or has forgotten it. */
+  /** `false` if the server has never seen an instance of the service, or has forgotten the service. */
   exists: boolean;
-  /** Monotonic time of the last update, or of saving it; `undefined` when neither is known. */
+  /** The monotonic time of the last update, or of the save to disk; `undefined` if unknown. */
   updatedAtMs: number | undefined;
-  /** The log has named an endpoint at a unix socket that may not be used. */
+  /** Whether a warning about an endpoint on a forbidden Unix socket has been logged. */
   isForbiddenReported: boolean;
 }
 
 export interface ServiceTableOptions {
   readonly clock: Clock;
   readonly log: Log;
-  /** All services are watched: `subscribe: ["*"]`. */
+  /** Whether all services are watched: `subscribe: ["*"]`. */
   readonly wantsAll: boolean;
   readonly settingsOf: (key: ServiceKey) => ServiceSettings;
-  /** The unix sockets that endpoints may be at. Default: none. */
+  /** The Unix sockets that endpoints may use. Default: none. */
   readonly sockets?: AllowedSockets;
-  /** The mode of the mesh. Default: this program has no identity. */
+  /** Returns the mesh's security mode. Default: this program has no identity. */
   readonly modeOf?: () => SecurityMode | undefined;
-  /** Keeps sessions at draining endpoints. Default: they leave at once. */
+  /** Keeps sessions on draining endpoints. Default: sessions move immediately. */
   readonly sessionDrains?: SessionDrains | undefined;
   /** Default: connections stay open whatever happens to their endpoints. */
   readonly longConnections?: LongConnections;
   /** Whether the configuration sets this service's policy, which overrides the service's own default. */
   readonly isPolicyFixed: (key: ServiceKey) => boolean;
-  /** Whether the configuration subscribes to this service, which then stays in the table. Default: to none. */
+  /** Whether the configuration subscribes to this service, which is then never evicted. Default: false. */
   readonly isConfigured?: (key: ServiceKey) => boolean;
-  /** Called for each service that is watched from now on. */
+  /** Called when the table starts watching a service. */
   readonly onSubscribe: (namespace: string, service: string) => void;
-  /** Called for each service that is not watched any more. */
+  /** Called when the table stops watching a service. */
   readonly onForget: (namespace: string, service: string) => void;
-  /** Called when the last request to an endpoint that drains or has left ends. */
+  /** Called when the last request to a draining or removed endpoint ends. */
   readonly onIdle: (key: ServiceKey, endpoint: Endpoint) => void;
   /** Called after each change that should be saved to disk. */
   readonly onChange: () => void;
@@ -120,7 +120,7 @@ export class ServiceTable implements WatchedServices, Requests {
   }
 
   /**
-   * Subscribes on demand and waits for the first answer.
+   * Subscribes on demand and waits for the service's first update.
    * @returns `undefined` on timeout, for an invalid name, and when the table is full.
    */
   waitFor(
@@ -163,8 +163,8 @@ export class ServiceTable implements WatchedServices, Requests {
   }
 
   /**
-   * Calls `listener` after a service's first answer and after every later change of its endpoints or resources, before the
-   * update is acknowledged. @returns a function that stops it.
+   * Calls `listener` on a service's first update and on every later change of its endpoints or resources, before the
+   * update is acknowledged. @returns a function that removes the listener.
    */
   follow({ key }: ServiceEntry, listener: () => void): () => void {
     const followers = this.#followers.get(key) ?? new Set();
@@ -175,13 +175,13 @@ export class ServiceTable implements WatchedServices, Requests {
     };
   }
 
-  /** Calls `listener` after the endpoints, resources or settings of any service have changed. @returns a function that stops it. */
+  /** Calls `listener` when any service's endpoints, resources or settings change. @returns an unsubscribe function. */
   observe(listener: () => void): () => void {
     this.#observers.add(listener);
     return () => void this.#observers.delete(listener);
   }
 
-  /** Call it when `settingsOf` gives other results. */
+  /** Reapplies the settings to all services. Call when the results of `settingsOf` change. */
   settingsChanged(): void {
     const { settingsOf, isPolicyFixed } = this.#options;
     for (const entry of this.#entries.values()) {
@@ -202,12 +202,12 @@ export class ServiceTable implements WatchedServices, Requests {
     }
   }
 
-  /** Call it when `modeOf` may give another result. */
+  /** Reapplies the security mode to all services. Call when the result of `modeOf` may have changed. */
   modeChanged(): void {
     for (const entry of this.#entries.values()) if (this.#secure(entry)) this.#changed(entry.key);
   }
 
-  /** @returns whether the service's endpoints are now connected to differently */
+  /** Updates a service's TLS configuration. @returns whether the configuration changed */
   #secure({ upstream, resources }: ServiceEntry): boolean {
     if (!upstream.transport.update(this.#options.modeOf?.(), resources)) return false;
     upstream.selectAgain();
@@ -215,8 +215,8 @@ export class ServiceTable implements WatchedServices, Requests {
   }
 
   /**
-   * Restores services that an earlier run saved, except those that are known already.
-   * @param savedAtMs by this run's monotonic clock, where it may be negative
+   * Restores the services that an earlier run saved, except those that are already known.
+   * @param savedAtMs on this run's monotonic clock; may be negative
    */
   restore(services: readonly SavedService[], savedAtMs?: number): void {
     for (const { namespace, service, defaults, endpoints, resume, ...record } of services) {
@@ -279,7 +279,7 @@ export class ServiceTable implements WatchedServices, Requests {
     return result;
   }
 
-  /** To be called now and then: applies older resources whose replica has not caught up in time. */
+  /** Applies held-back older resources whose replica has not caught up in time. Call periodically. */
   applyHeld(): void {
     for (const [entry, { content, epoch }] of this.#older.due(this.#options.clock.nowMs()))
       this.#applyRecord(entry, content, epoch);
@@ -325,12 +325,12 @@ export class ServiceTable implements WatchedServices, Requests {
     return entry;
   }
 
-  /** Forgets the services that have ended, and names that are not asked for any more. Call it about once a second. */
+  /** Drops deleted services, and unknown names without recent requests. Call about once a second. */
   forgetUnused(): void {
     for (const key of this.#unused.due(this.#options.clock.nowMs())) this.#forget(key);
   }
 
-  /** Its next request subscribes again. @returns false for a service that something still needs */
+  /** Drops a service; its next request subscribes again. @returns false if the service is still in use */
   #forget(key: ServiceKey): boolean {
     const isNeeded =
       this.#followers.has(key) ||
@@ -367,21 +367,21 @@ export class ServiceTable implements WatchedServices, Requests {
     this.#unused.requested(key, this.#options.clock.nowMs());
   }
 
-  /** To be called after an answer, before `exists` and `origin` follow it. */
+  /** Tracks whether a service is unused. Call after an update, before `exists` and `origin` are changed. */
   #noteUse({ key, set, origin, exists: existed }: ServiceEntry, exists: boolean): void {
     const gone = existed && origin !== "waiting" ? "ended" : "unknown";
     if (set.endpoints().length > 0) this.#unused.delete(key);
     else this.#unused.set(key, exists ? "empty" : gone, this.#options.clock.nowMs());
   }
 
-  /** @returns why this agent cannot balance as they say; `""` when it can. */
+  /** @returns why this agent cannot apply the default policy, or `""` on success. */
   #setDefaults(entry: ServiceEntry, defaults: ServiceDefaults | undefined): string {
     entry.defaults = defaults;
     const { isPolicyFixed, settingsOf, log } = this.#options;
     return isPolicyFixed(entry.key) ? "" : followDefaults(entry, settingsOf(entry.key), log);
   }
 
-  /** @returns why this agent cannot route as they say; `""` when it can. */
+  /** @returns why this agent cannot apply the resources, or `""` on success. */
   #setResources(entry: ServiceEntry, resources: ServiceRecord["resources"]): string {
     const former = entry.upstream.rules;
     const refusal = followResources(entry, resources, this.#options.log);
@@ -393,7 +393,7 @@ export class ServiceTable implements WatchedServices, Requests {
     return refusal;
   }
 
-  /** Once for each service: registrations can cause any number of these. */
+  /** Warns about a forbidden socket once per service, because registrations could otherwise flood the log. */
   #reportForbidden(entry: ServiceEntry): void {
     const { forbidden } = entry.upstream;
     if (forbidden === undefined || entry.isForbiddenReported) return;

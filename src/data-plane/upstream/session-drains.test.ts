@@ -44,7 +44,7 @@ function request(load: EndpointLoad): void {
   service.end(load, "success", clock.nowMs(), clock.nowMs());
 }
 
-test("a draining endpoint keeps its sessions for the time, and counts as in use", () => {
+test("a draining endpoint keeps its sessions and counts as in use until the session drain time ends", () => {
   const load = setState("draining");
   expect(service.takesSessions(load)).toBe(true);
   expect(service.inFlightOf("a", load.endpoint.registrationId)).toBe(1);
@@ -56,7 +56,7 @@ test("a draining endpoint keeps its sessions for the time, and counts as in use"
   expect(idle).toEqual(["a"]);
 });
 
-test("its last request may end after the time", () => {
+test("a draining endpoint is idle only when its last request ends, even after the session drain time", () => {
   const load = setState("draining");
   service.begin(load, 0);
   clock.advance(60_000);
@@ -65,7 +65,7 @@ test("its last request may end after the time", () => {
   expect(idle).toEqual(["a"]);
 });
 
-test("a second drain gets the whole time again", () => {
+test("a second drain restarts the session drain time", () => {
   setState("draining");
   clock.advance(50_000);
   setState("healthy");
@@ -77,7 +77,7 @@ test("a second drain gets the whole time again", () => {
   expect(idle).toEqual(["a"]);
 });
 
-test("without such a time, sessions leave at once", () => {
+test("without a session drain time, sessions leave a draining endpoint immediately", () => {
   service.setSettings({ ...SETTINGS, sessionDrainMs: 0 });
   const load = setState("draining");
   expect(service.takesSessions(load)).toBe(false);

@@ -2,7 +2,7 @@ import { ReplacedSessions } from "../../core/routing/replaced-sessions.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { UpstreamService } from "./upstream-service.ts";
 
-/** Keeps sessions at endpoints that drain, for as long as the service's policy says. Their drains wait for it. */
+/** Keeps sessions on draining endpoints for the policy's session drain time. The drain waits for that time. */
 export class SessionDrains {
   readonly #clock: Clock;
   readonly #cancels = new Set<() => void>();
@@ -11,7 +11,7 @@ export class SessionDrains {
     this.#clock = clock;
   }
 
-  /** Call it after each change of the service's endpoints, before the change is acknowledged. */
+  /** Starts session drain timers. Call after each endpoint change, before the change is acknowledged. */
   follow(service: UpstreamService): void {
     this.followRollout(service);
     const { sessionDrainMs = 0 } = service.settings;
@@ -31,7 +31,7 @@ export class SessionDrains {
     }
   }
 
-  /** Call it after each change of the service's rules or settings. */
+  /** Tracks the sessions of versions that a rollout replaces. Call when the service's rules or settings change. */
   followRollout(service: UpstreamService): void {
     const { sessionDrainMs = 0 } = service.settings;
     const rollout = service.rules?.rollout;

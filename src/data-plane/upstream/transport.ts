@@ -6,9 +6,9 @@ import { type BackendTlsSpec, type EndpointTls, speaksMeshTls } from "../../core
 import type { ServiceKey } from "../../core/model/names.ts";
 import type { DeliveredResource } from "../../core/resources/resource.ts";
 
-/** Decides how the endpoints of one service are connected to: by mutual TLS, by plain TLS, in plaintext, or not at all. */
+/** Decides how to connect to one service's endpoints: with mutual TLS, plain TLS, plaintext, or not at all. */
 export class Transport {
-  /** Rises with each change. */
+  /** Incremented on each change. */
   version = 0;
   readonly #http: EndpointTls;
   readonly #tcp: EndpointTls;
@@ -56,13 +56,13 @@ export class Transport {
     return port?.protocol === "tcp" ? this.#tcp : this.#http;
   }
 
-  /** Whether it would take plaintext, which strict forbids. What goes to a unix socket crosses no network. */
+  /** Whether strict mode forbids the endpoint for lack of TLS. Unix sockets are exempt: they cross no network. */
   refuses(endpoint: Endpoint): boolean {
     return this.#isStrict && endpoint.address.kind !== "unix" && this.tlsOf(endpoint) === undefined;
   }
 }
 
-/** A spec that cannot be read still means TLS, with the defaults. */
+/** Parses a backend TLS spec. An unreadable spec still enables TLS, with the defaults. */
 function backend(json: string): EndpointTls {
   try {
     const { serverName, ca }: BackendTlsSpec = JSON.parse(json);

@@ -1,15 +1,15 @@
 import type { ServiceKey } from "../../core/model/names.ts";
 
-/** A name that does not exist stays subscribed for this long after its last request, so that retries are answered at once. */
+/** How long a nonexistent name stays subscribed after its last request, so that retries fail immediately. */
 const UNKNOWN_KEPT_MS = 600_000;
 
-/** The services without endpoints in an agent's table, in the order in which it forgets them. */
+/** The services without endpoints in an agent's table, in eviction order. */
 export class UnusedServices {
-  /** The control plane has forgotten them. */
+  /** Services that the control plane has forgotten. */
   readonly #ended = new Set<ServiceKey>();
   /** Names that clients guess or misspell, with the time of the last request: the oldest first. */
   readonly #unknown = new Map<ServiceKey, number>();
-  /** Their last instance has left. */
+  /** Services whose last instance was removed. */
   readonly #empty = new Set<ServiceKey>();
 
   set(key: ServiceKey, state: "ended" | "unknown" | "empty", nowMs: number): void {
@@ -28,7 +28,7 @@ export class UnusedServices {
     this.#empty.delete(key);
   }
 
-  /** Those whose time is over. */
+  /** Yields the services that are due for eviction. */
   *due(nowMs: number): Iterable<ServiceKey> {
     yield* this.#ended;
     for (const [key, requestedAtMs] of this.#unknown) {
@@ -37,7 +37,7 @@ export class UnusedServices {
     }
   }
 
-  /** For a table that is full. */
+  /** Yields all unused services in eviction order, to make room in a full table. */
   *all(): Iterable<ServiceKey> {
     yield* this.#ended;
     yield* this.#unknown.keys();

@@ -24,7 +24,7 @@ function serviceWith(endpoints: readonly Endpoint[], policy: PolicyName = "round
   return service;
 }
 
-/** Picks an endpoint and begins an attempt. The service must have a usable one. */
+/** Picks an endpoint and begins an attempt. Throws if the service has no usable endpoint. */
 function beginOne(service: UpstreamService, nowMs = 0): EndpointLoad {
   const load = service.pick(nowMs, seededRandom(1), 7, []);
   if (load === undefined) throw new Error(service.whyEmpty());
@@ -35,8 +35,8 @@ function beginOne(service: UpstreamService, nowMs = 0): EndpointLoad {
 const a = endpointNamed("a");
 const b = endpointNamed("b");
 
-describe("load across updates", () => {
-  test("follows any change of members and order, and is kept for those that stay", () => {
+describe("endpoint load state across updates", () => {
+  test("load state follows changes of membership and order, and is kept for remaining endpoints", () => {
     const lists = fc.array(fc.shuffledSubarray([..."abcdef"].map((id) => endpointNamed(id))));
     fc.assert(
       fc.property(lists, (updates) => {
@@ -53,7 +53,7 @@ describe("load across updates", () => {
     );
   });
 
-  test("is kept for the same process when its data changes", () => {
+  test("load state is kept when the data of the same process changes", () => {
     const service = serviceWith([a]);
     const load = beginOne(service);
     service.update([{ ...a, weight: 7 }, b]);
@@ -62,7 +62,7 @@ describe("load across updates", () => {
     expect(load.inFlight).toBe(1);
   });
 
-  test("starts empty for a new process, while the former one is counted until it is idle", () => {
+  test("a new process starts with empty load state, and the old process is tracked until it is idle", () => {
     const service = serviceWith([a]);
     const former = beginOne(service);
     service.update([endpointNamed("a", { registrationId: "a-run-2" })]);
@@ -74,7 +74,7 @@ describe("load across updates", () => {
     expect([...service.retired]).toEqual([]);
   });
 
-  test("is restored for a process that left and returned while it was busy", () => {
+  test("load state is restored for a process that was removed and re-added while busy", () => {
     const service = serviceWith([a, b]);
     const load = beginOne(service);
     const { endpoint } = load;
@@ -86,7 +86,7 @@ describe("load across updates", () => {
     expect(service.inFlightOf(endpoint.id, endpoint.registrationId)).toBe(1);
   });
 
-  test("is dropped with an idle endpoint that leaves", () => {
+  test("load state is dropped when an idle endpoint is removed", () => {
     const service = serviceWith([a, b]);
     service.update([b]);
     expect([...service.retired]).toEqual([]);
@@ -139,7 +139,7 @@ describe("load across updates", () => {
 test.each<{ policy: PolicyName; used: number }>([
   { policy: "adaptive", used: 12 },
   { policy: "source_hash", used: 30 },
-])("$policy uses $used of 30 endpoints when 12 are allowed", ({ policy, used }) => {
+])("$policy uses $used of 30 endpoints when the subset size is 12", ({ policy, used }) => {
   const subset = { size: 12, seed: 5 };
   const settings = { ...SETTINGS, policy, subset };
   const service = new UpstreamService(serviceKey("default", "orders"), settings);
@@ -147,14 +147,14 @@ test.each<{ policy: PolicyName; used: number }>([
   expect(service.candidates).toHaveLength(used);
 });
 
-describe("idle", () => {
+describe("idle notifications", () => {
   function idleReports(service: UpstreamService): string[] {
     const reports: string[] = [];
     service.onIdle(({ id, registrationId }) => reports.push(`${id} ${registrationId}`));
     return reports;
   }
 
-  test("is reported when the last request to a draining endpoint ends", () => {
+  test("a draining endpoint is reported idle when its last request ends", () => {
     const service = serviceWith([a]);
     const reports = idleReports(service);
     const first = beginOne(service);
@@ -166,7 +166,7 @@ describe("idle", () => {
     expect(reports).toEqual(["a a-run-1"]);
   });
 
-  test("is reported when the last request to an endpoint that left ends", () => {
+  test("a removed endpoint is reported idle when its last request ends", () => {
     const service = serviceWith([a]);
     const reports = idleReports(service);
     const load = beginOne(service);
@@ -175,7 +175,7 @@ describe("idle", () => {
     expect(reports).toEqual(["a a-run-1"]);
   });
 
-  test("is not reported for an endpoint that still serves", () => {
+  test("a serving endpoint is not reported idle", () => {
     const service = serviceWith([a]);
     const reports = idleReports(service);
     service.end(beginOne(service), "success", 0, 1);
@@ -183,7 +183,7 @@ describe("idle", () => {
   });
 });
 
-describe("retries", () => {
+describe("endpoint selection for retries", () => {
   test.each(POLICY_NAMES)(
     "%s never repeats an endpoint while there is an untried one",
     (policy) => {
