@@ -42,7 +42,7 @@ function filter(others: "ignores" | "closes"): Record<Caller, FieldSupport> {
   };
 }
 
-/** In the order in which they are applied. A browser sends its preflight without credentials, so `cors` comes before those. */
+/** The filters in execution order. `cors` precedes authentication, because preflight requests carry no credentials. */
 const FILTERS: Readonly<Record<FilterField, Record<Caller, FieldSupport>>> = {
   requestId: filter("ignores"),
   networks: filter("closes"),
@@ -57,7 +57,7 @@ export const FILTER_FIELDS = Object.keys(FILTERS) as readonly FilterField[];
 
 const GUARD_FIELDS = FILTER_FIELDS.filter((field) => FILTERS[field].envoy === "closes");
 
-/** The filters of a rule without which its requests must not be served. */
+/** Returns the rule's filters that are mandatory: a caller that cannot apply them must fail the request. */
 export function guardsOf(spec: RuleSpec): FilterField[] {
   return GUARD_FIELDS.filter((field) => spec[field] !== undefined);
 }
@@ -69,7 +69,7 @@ const XDS_WHEN_EMPTY = {
   but: "requests fail only if all backends are empty, or if the empty backend is another service",
 };
 
-/** What each caller does with each field of a rule. A new field does not compile without its row, nor a new caller without its column. */
+/** How each kind of client supports each rule field. The type forces an entry for every new field or client. */
 export const ROUTE_FIELDS: Readonly<
   Record<Exclude<keyof RuleSpec, "name">, Readonly<Record<Caller, FieldSupport>>>
 > = {
@@ -113,7 +113,7 @@ export const ROUTE_FIELDS: Readonly<
   ...FILTERS,
 };
 
-/** The fields of a rule that a caller ignores as a whole. */
+/** Returns the rule's fields that this kind of client ignores completely. */
 export function ignoredFields(caller: Caller, spec: RuleSpec): string[] {
   const fields = Object.keys(ROUTE_FIELDS) as (keyof typeof ROUTE_FIELDS)[];
   return fields.filter(

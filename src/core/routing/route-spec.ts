@@ -1,21 +1,21 @@
 import type { AccessFilters, CommonFilters, FilterSpecs } from "./filter-spec.ts";
 
-/** The documents that say how a service's requests are routed, as they are stored. docs/tasks/routes.md describes the fields. */
+/** The stored form of the documents that route a service's requests. docs/tasks/routes.md describes the fields. */
 
 export const ROUTE_KIND = "Route";
-/** In a service's record, a Route with filters has this kind, and `Route` is its form for earlier releases. */
+/** The kind under which a Route with filters is delivered. `Route` then holds a downgrade for older releases. */
 export const FILTERED_ROUTE_KIND = "FilteredRoute";
-/** Likewise for a Route that needs the capability `route-guards`. The other two kinds are then its forms for earlier releases. */
+/** The kind under which a Route that needs `route-guards` is delivered. The other two kinds then hold downgrades. */
 export const GUARDED_ROUTE_KIND = "GuardedRoute";
 export const ROLLOUT_KIND = "Rollout";
 
-/** Stands for the requests that no rule matches. */
+/** The name of the implicit rule for requests that match no other rule. */
 export const DEFAULT_RULE = "default";
 
-/** An instance has these if its metadata has all of them. A label that it lacks counts as `""`. */
+/** A label selector: an instance matches if its metadata has all these values. A missing label counts as `""`. */
 export type Labels = Readonly<Record<string, string>>;
 
-/** Exactly one field is set. */
+/** A condition on a string. Exactly one field is set. */
 export interface TextSpec {
   readonly exact?: string | undefined;
   readonly prefix?: string | undefined;
@@ -23,7 +23,7 @@ export interface TextSpec {
   readonly present?: boolean | undefined;
 }
 
-/** All of its conditions must hold. */
+/** A request matches if all of these conditions hold. */
 export interface MatchSpec {
   readonly host?: string | undefined;
   readonly path?: TextSpec | undefined;
@@ -35,12 +35,12 @@ export interface MatchSpec {
 }
 
 export interface BackendSpec {
-  /** `orders` or `shop/orders`. Default: the service of the document. */
+  /** `orders` or `shop/orders`. Default: the Route's own service. */
   readonly service?: string | undefined;
   readonly subset?: Labels | undefined;
   /** The name of the instances' port. Default: as in the caller's settings. */
   readonly port?: string | undefined;
-  /** In place of instances: its share gets a response with this status. */
+  /** If set, this backend's share of requests gets a response with this status instead of reaching an instance. */
   readonly status?: number | undefined;
   /** Default: 1. */
   readonly weight?: number | undefined;
@@ -74,9 +74,9 @@ export interface RedirectSpec extends RewriteSpec {
 }
 
 export interface RetrySpec {
-  /** Beyond the first. */
+  /** The maximum number of retries after the first attempt. */
   readonly attempts: number;
-  /** Statuses of responses that are retried too. */
+  /** Additional response statuses that trigger a retry. */
   readonly on?: readonly number[] | undefined;
 }
 
@@ -91,7 +91,7 @@ export interface MirrorSpec extends Omit<BackendSpec, "weight" | "status"> {
 
 export interface RuleSpec extends SplitSpec, FilterSpecs {
   readonly name?: string | undefined;
-  /** Any of them selects the rule. Default: every request. */
+  /** The rule applies if any of these matches. Default: every request. */
   readonly matches?: readonly MatchSpec[] | undefined;
   readonly timeout?: string | undefined;
   readonly attemptTimeout?: string | undefined;
@@ -125,50 +125,50 @@ export interface ErrorPageSpec {
   readonly contentType?: string | undefined;
 }
 
-/** Its own `backends` are subsets of the service, and take every request for which no rule names others. */
+/** A service's Route document. Its top-level `backends` are subsets of the service, and are the default for all rules. */
 export interface RouteSpec extends SplitSpec, CommonFilters {
-  /** For all rules, before their own changes. */
+  /** Header changes for all rules, applied before each rule's own changes. */
   readonly requestHeaders?: HeaderSpec | undefined;
-  /** Likewise, and for the caller's own errors. */
+  /** Header changes for the responses of all rules, and for errors that the caller generates itself. */
   readonly responseHeaders?: HeaderSpec | undefined;
-  /** Services get no repeated slashes in a path that is normalised. */
+  /** Whether path normalisation also merges repeated slashes in the path that the service receives. */
   readonly mergeSlashes?: boolean | undefined;
   readonly rules?: readonly RuleSpec[] | undefined;
   /** A request must pass every guard that matches it. */
   readonly guards?: readonly GuardSpec[] | undefined;
-  /** The first page that fits applies. */
+  /** The first matching page is used. */
   readonly errorPages?: readonly ErrorPageSpec[] | undefined;
-  /** The program that writes the document, and replaces or deletes it. */
+  /** The program that owns this document, and may replace or delete it. */
   readonly managedBy?: string | undefined;
 }
 
 /** The part of a rollout that routes requests. */
 export interface RolloutTraffic {
-  /** The new version. */
+  /** The labels of the new version. */
   readonly to: Labels;
-  /** Its share. Left out when the rollout is over. */
+  /** The new version's share of the traffic. Absent when the rollout has ended. */
   readonly percent?: number | undefined;
   /** Versions that were replaced or rolled back. */
   readonly retired?: readonly Labels[] | undefined;
-  /** With `changedAtMs` (milliseconds since 1970), it tells a process that starts later how long sessions may still stay. */
+  /** The rollout's state. With `changedAtMs` (Unix ms), it lets a newly started process compute the session drain time. */
   readonly state?: string | undefined;
   readonly changedAtMs?: number | undefined;
   readonly sticky?: string | undefined;
 }
 
-/** What turns a document's text into values; core has no parsers of its own for these. */
+/** Injected parsers for values in a document, because core has none of its own. */
 export interface SpecReaders {
-  /** For an expression that must match a whole text. */
+  /** Compiles a regular expression that must match the whole string. */
   readonly regExp: (source: string) => RegExp;
   readonly durationMs: (text: string) => number;
 }
 
-/** `rule-1` for the first rule, unless it has a name. */
+/** Returns the rule's name, or a default such as `rule-1` for the first rule. */
 export function ruleName({ name }: RuleSpec, index: number): string {
   return name ?? `rule-${index + 1}`;
 }
 
-/** `guard-1` for the first guard, unless it has a name. */
+/** Returns the guard's name, or a default such as `guard-1` for the first guard. */
 export function guardName({ name }: GuardSpec, index: number): string {
   return name ?? `guard-${index + 1}`;
 }

@@ -7,7 +7,7 @@ import { compileRules } from "./service-rules.ts";
 const READERS = { regExp: (source: string) => new RegExp(`^(?:${source})$`), durationMs: Number };
 const GET = { method: "GET", host: "", header: () => "" };
 
-/** The path that the rule makes of a request at a gateway. */
+/** Returns the path that a gateway forwards after it has applied the rule. */
 function sent(path: TextSpec, target: string, more: RuleSpec = {}): string {
   const route = { rules: [{ matches: [{ path }], ...more }] };
   const rules = compileRules("default/edge" as never, route, undefined, READERS);
@@ -25,7 +25,7 @@ test.each([
   [{ exact: "/a/b" }, "/a//b", "/a/b"],
   [{ regex: "/a/.*" }, "/a/b//c", "/a/b//c"],
   [{ regex: "/a/[a-z]+" }, "/a//b", "/a/b"],
-])("slashes stay beyond what the rule %o has matched: %s", (path, target, expected) => {
+])("repeated slashes are merged only in the part that the rule %o matched: %s", (path, target, expected) => {
   expect(sent(path, target)).toBe(expected);
 });
 
@@ -35,7 +35,7 @@ test.each([
   [{ prefix: "/a//b" }, "/a/b", "/a/b"],
   [{ regex: "/%c3%bc%2e.*" }, "/%c3%bc.x", "/%C3%BC.x"],
   [{ regex: "/a%2e" }, "/ab", "no match"],
-])("the rule %o is normalised as the request is", (path, target, expected) => {
+])("the path of the rule %o is normalised like the request's path", (path, target, expected) => {
   expect(sent(path, target)).toBe(expected);
 });
 
@@ -44,7 +44,7 @@ test.each([
   ["/(a)/(b)?(c)", "/$3$2/$1/$4", "/a/c", "/c/a/$4"],
   ["/api/(.*)", "/$1", "/api//other.example/x", "/other.example/x"],
   ["/img(.*)", "/files/$1/a", "/img..", "ambiguous"],
-])("%s is rewritten to %s with its groups", (regex, path, target, expected) => {
+])("the regex %s fills its capture groups into the rewrite %s", (regex, path, target, expected) => {
   expect(sent({ regex }, target, { rewrite: { path } })).toBe(expected);
 });
 
@@ -53,6 +53,6 @@ test.each([
   ["\\p{L}+", "\\p{L}"],
   ["\\A/a", "\\A"],
   ["/\\d+\\\\p{2}[a:]", undefined],
-])("the syntax of other engines is named in %s", (regex, named) => {
+])("syntax of other regex engines is detected in %s", (regex, named) => {
   expect(foreignSyntax([{ headers: { a: { regex } } }])[0]?.split(" ")[0]).toBe(named);
 });

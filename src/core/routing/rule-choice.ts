@@ -9,16 +9,16 @@ import type { Guard, Rule, ServiceRules } from "./service-rules.ts";
 export interface RoutedTarget {
   readonly path: string;
   readonly strippedPrefix: string;
-  /** It comes from a gateway's client, so rules see it normalised. */
+  /** Whether the request comes from a gateway's client. If so, rules match the normalised path. */
   readonly isPublic?: boolean | undefined;
 }
 
-/** The match that takes a request, and the path that its rule makes. */
+/** The match that applies to a request, and the path after the rule's rewrite. */
 export interface RuleChoice {
   readonly match: Match<Rule> | undefined;
-  /** With its query. */
+  /** The rewritten path, including the query. */
   readonly path: string;
-  /** The service might resolve the path to another one than the rule means. */
+  /** Whether the service might resolve the path differently from the rule. */
   readonly isAmbiguous: boolean;
   /** The guards that apply to the request, in the order of the Route. */
   readonly guards?: readonly Guard[];
@@ -26,15 +26,15 @@ export interface RuleChoice {
 
 const ANY_PATH = { pathKind: "prefix", path: "", pattern: undefined } as const;
 
-/** What a choice needs to know of the caller. */
+/** The information about the caller that is needed to choose a rule. */
 export interface ChoiceFacts<Request> {
   /** The calling service as `NAMESPACE/SERVICE`; `""` when it is not known. */
   readonly caller: () => string;
-  /** Default: it does not, and guarded rules fail. */
+  /** Whether the caller can apply filters to this request. Default: false, so guarded rules fail. */
   readonly appliesFilters?: ((request: Request) => boolean) | undefined;
 }
 
-/** The rules of a document with guards see paths normalised at every caller, or `/open/../admin` would pass. */
+/** Chooses the rule for a request. With guards, every caller normalises the path, or `/open/../admin` would bypass them. */
 export function chooseRule<Request extends RouteRequest>(
   rules: ServiceRules,
   request: Request,
@@ -66,20 +66,20 @@ export function chooseRule<Request extends RouteRequest>(
   };
 }
 
-/** Whether a lenient server would take the request for one of this guarded match: `/ADMIN`, `/admin;a`. */
+/** Whether the request bypasses a guarded match that a lenient server would apply, as `/ADMIN` or `/admin;a` do. */
 function isEvaded(guard: Match<Rule> | undefined, match: Match<Rule> | undefined): boolean {
   if (guard === undefined) return false;
   if (match === undefined) return true;
   return guard.target !== match.target && inPrecedence([match, guard])[0] === guard;
 }
 
-/** The method that a browser asks about in a preflight request of CORS; `""` for other requests. */
+/** Returns the method that a CORS preflight request asks about; `""` for other requests. */
 export function preflightMethod(request: RouteRequest): string {
   if (request.method !== "OPTIONS" || request.header("origin") === "") return "";
   return request.header("access-control-request-method");
 }
 
-/** A preflight belongs to the rule of the request that it announces, if that rule answers it. */
+/** Finds a request's match. A CORS preflight uses the rule of the request that it announces, if that rule has CORS. */
 function find<Request extends RouteRequest>(
   { hasFilters, spec }: ServiceRules,
   index: ServiceRules["index"],

@@ -3,9 +3,9 @@ import type { Match } from "./request-match.ts";
 import { withoutQuery } from "./request-target.ts";
 import type { MatchSpec, RuleSpec } from "./route-spec.ts";
 
-/** How rules read and write paths. */
+/** Helpers with which rules match and rewrite paths. */
 
-/** For requests whose path is normalised before it is compared. @returns the same object if it is written so already */
+/** Normalises a match's path for comparison with normalised requests. @returns the same object if nothing changes */
 export function normalMatch(match: MatchSpec): MatchSpec {
   const [kind, text] = Object.entries(match.path ?? {})[0] ?? [];
   if (kind === undefined || typeof text !== "string") return match;
@@ -17,8 +17,8 @@ export function normalMatch(match: MatchSpec): MatchSpec {
 }
 
 /**
- * The path for a service: what the rule has matched is merged, so that the service agrees with the rule about that part.
- * The rest keeps its slashes, which may belong to a key or a signed URL.
+ * Builds the path to forward. Slashes are merged in the matched part, so that the service reads that part as the rule
+ * did. The rest keeps its slashes, which may belong to a key or a signed URL.
  */
 export function withOwnSlashes(
   { pathKind, path, pattern }: Pick<Match<unknown>, "pathKind" | "path" | "pattern">,
@@ -32,14 +32,14 @@ export function withOwnSlashes(
   return path + kept.slice(at);
 }
 
-/** Parsers of URLs take what follows two slashes at the start for a host. */
+/** Collapses leading slashes, because URL parsers read the text after `//` as a host. */
 export function withOneRoot(path: string): string {
   return path.startsWith("//") ? path.replace(/^\/+/, "/") : path;
 }
 
 const GROUP = /\$([1-9])/g;
 
-/** The numbers of the groups that the path of a rule's rewrite or redirect names. */
+/** Returns the capture group numbers that a rule's rewrite or redirect path refers to. */
 export function namedGroups({ rewrite, redirect }: RuleSpec): number[] {
   const { path = "" } = redirect ?? rewrite ?? {};
   return Array.from(path.matchAll(GROUP), ([, number]) => Number(number));
@@ -49,7 +49,10 @@ export function groupCount(pattern: RegExp | undefined): number {
   return pattern === undefined ? 0 : (new RegExp(`|${pattern.source}`).exec("")?.length ?? 1) - 1;
 }
 
-/** Replaces `$1` to `$9`; one for which there is no group stays text. @param target a path with its query */
+/**
+ * Replaces `$1` to `$9` with capture groups. References to missing groups stay literal. @param target includes the
+ * query
+ */
 export function withGroups(template: string, pattern: RegExp, target: string): string {
   const groups = pattern.exec(withoutQuery(target)) ?? [];
   const filled = template.replace(GROUP, (text, number) =>
@@ -58,13 +61,13 @@ export function withGroups(template: string, pattern: RegExp, target: string): s
   return withOneRoot(filled);
 }
 
-/** A group can make one of harmless text: `/img..` by `/img(.*)` and `/files/$1`. */
+/** Detects `.` and `..` segments, which a rewrite can create: `/img(.*)` to `/files/$1` turns `/img..` into `/files/..`. */
 export function hasDotSegment(target: string): boolean {
   const path = withoutQuery(target);
   return normalPath(path) === undefined || /\/(?:\.|%2e){1,2}(?:\/|$)/i.test(path);
 }
 
-/** A normalised path as lenient servers route it: in any case, without parameters, and with any kind of slash. */
+/** Reads a normalised path as lenient servers do: ignoring case and `;` parameters, and accepting any kind of slash. */
 function loosePath(path: string): string {
   if (!/[A-Z%;\\]|.\/$/.test(path)) return path;
   return folded(path.replace(/%2f|%5c|\\/gi, "/").replace(PARAMETERS, ""));
@@ -76,7 +79,7 @@ function folded(path: string): string {
 
 const PARAMETERS = /;[^/]*/g;
 
-/** Servers that decode a path before they route it do not distinguish these from their escapes. */
+/** Characters that are equivalent to their percent escapes on servers that decode a path before routing. */
 const PUNCTUATION = /[!"$&'()*+,:<=>@[\]^`{|}]/g;
 
 /**
@@ -106,7 +109,7 @@ function escaped(character: string): string {
 const PATTERN_TOKEN =
   /\(\?<[^>]*>|\\(?:x[\dA-Fa-f]{2}|u[\dA-Fa-f]{4}|c[A-Za-z]|.)|\[(?:\\.|[^\]\\])*\]|[A-Z]/gs;
 
-/** Extends a regular expression to the lower-case form of all that it matches. The linear engine has no flag for this. */
+/** Extends a regular expression to match lower-case text too. The linear-time engine has no case-insensitive flag. */
 export function withLowerCase(source: string): string {
   return source.replace(PATTERN_TOKEN, (token) => {
     if (token.startsWith("(")) return token;

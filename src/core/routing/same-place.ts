@@ -7,7 +7,7 @@ interface Place {
   readonly tls?: EndpointTls | undefined;
 }
 
-/** Whether both have the same address, port and TLS, so that connections can be shared. An endpoint may change each. */
+/** Whether two endpoints have the same address, port and TLS settings, so that they can share connections. */
 export function isSamePlace(a: Place, b: Place): boolean {
   if (a === b) return true;
   if (a.tls !== b.tls) return false;
@@ -16,7 +16,7 @@ export function isSamePlace(a: Place, b: Place): boolean {
   );
 }
 
-/** The pool key for the connections of upstreams that select this very instance, which a failback must leave alone. */
+/** Returns the pool key for upstreams that are pinned to this instance. A failback must not close their connections. */
 export function pinnedKey(key: string): string {
   return `${key}\npinned`;
 }

@@ -31,14 +31,14 @@ import { visitorFieldOf } from "./visitor-key.ts";
 export interface FilterUse<Field extends FilterField = FilterField> {
   readonly field: Field;
   readonly spec: NonNullable<FilterSpecs[Field]>;
-  /** Of the document. */
+  /** The service that owns the Route. */
   readonly service: ServiceKey;
   /** The name of the rule or guard. */
   readonly rule: string;
   readonly owner: "rule" | "guard";
 }
 
-/** How a rule's requests are sent. What is `undefined` is left to the caller's own settings. */
+/** How a rule's requests are sent. An `undefined` field falls back to the caller's own settings. */
 export interface Handling {
   readonly timeoutMs: number | undefined;
   readonly attemptTimeoutMs: number | undefined;
@@ -46,7 +46,7 @@ export interface Handling {
   readonly changes: MessageChanges | undefined;
   readonly mirror: { readonly backend: Backend; readonly share: number } | undefined;
   readonly fault: Fault | undefined;
-  /** In their order; `undefined` for none. */
+  /** The filters in execution order; `undefined` if there are none. */
   readonly filters: readonly FilterUse[] | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface Rule {
   readonly spec: RuleSpec;
   readonly split: Split;
   readonly handling: Handling;
-  /** Only a caller that applies filters may serve it. */
+  /** Whether the rule has mandatory filters, so that only a caller that applies filters may serve it. */
   readonly isGuarded: boolean;
 }
 
@@ -68,7 +68,7 @@ export interface Guard {
   protect(handling: Handling): Handling;
 }
 
-/** The documents of one service, prepared for requests. */
+/** A service's Route and Rollout, compiled for routing requests. */
 export interface ServiceRules {
   readonly service: ServiceKey;
   readonly spec: RouteSpec;
@@ -76,32 +76,32 @@ export interface ServiceRules {
   /** In the order of the document. */
   readonly rules: readonly Rule[];
   readonly index: MatchIndex<Rule>;
-  /** For paths that are normalised. */
+  /** The index for requests whose path is normalised. */
   readonly normalIndex: MatchIndex<Rule>;
-  /** The matches of the guarded rules, for paths as `loosePaths` reads them; `undefined` without any. */
+  /** The index of the guarded rules, for the paths that `loosePaths` returns; `undefined` if no rule is guarded. */
   readonly guardIndex: MatchIndex<Rule> | undefined;
   readonly guards: readonly Guard[];
   /** Whether the Route has guards or guarded rules. */
   readonly isGuarded: boolean;
   readonly errorPages: ErrorPages | undefined;
   readonly hasFilters: boolean;
-  /** For the responses that the caller gives itself. */
+  /** The headers for responses that the caller generates itself. */
   readonly ownHeaders: HeaderList | undefined;
-  /** For requests that no rule matches, and for connections. */
+  /** The rule for TCP connections, and for requests that match no other rule. */
   readonly fallback: Rule;
-  /** The last resort of a request whose backends are all empty. */
+  /** The whole service as a backend: the last resort when all of a request's backends are empty. */
   readonly whole: Backend;
-  /** The other services that get requests or copies. */
+  /** The other services that receive routed or mirrored requests. */
   readonly others: readonly ServiceKey[];
-  /** Those, and the services that filters ask. */
+  /** The services in `others`, plus the external authorization services. */
   readonly needed: readonly ServiceKey[];
-  /** The rollout alone, within a subset that is chosen elsewhere; `undefined` for a service without a rollout. */
+  /** Returns rules that apply only the rollout, within a subset that another Route chose; `undefined` without a rollout. */
   within(subset: LabelSubset | undefined): ServiceRules | undefined;
 }
 
 /**
- * @param route valid, as is `rollout`
- * @param bounds the labels of all instances that may get requests, even as the last resort
+ * @param route must already be validated, as must `rollout`
+ * @param bounds the labels that an instance must have to receive requests, even as the last resort
  */
 export function compileRules(
   service: ServiceKey,
@@ -119,7 +119,7 @@ export function compileRules(
     const key = JSON.stringify([given, sticky, whenEmpty]);
     const known = splits.get(key);
     if (known !== undefined) return known;
-    // The document's own backends stay apart, so that each of them can fail its share.
+    // // Top-level backends keep separate origins, so that each can fail its own share of requests.
     const [first = whole, ...more] =
       spec.backends === undefined
         ? builder.build(route.backends ?? given)

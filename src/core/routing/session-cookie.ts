@@ -1,8 +1,8 @@
 import { type ServiceKey, splitServiceKey } from "../model/names.ts";
 
 /**
- * The name of the cookie that holds one service's session: `home.shop.orders` for `session: cookie:home`. A browser keeps
- * one cookie of a name for a host, and several services may be behind that host.
+ * Returns the name of a service's session cookie: `home.shop.orders` for `session: cookie:home`. The name includes the
+ * service, because several services may share a host, and browsers keep one cookie per name and host.
  */
 export function serviceCookie(name: string, key: ServiceKey): string {
   const { namespace, service } = splitServiceKey(key);

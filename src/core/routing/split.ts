@@ -12,52 +12,52 @@ export interface Backend {
   readonly subset: LabelSubset | undefined;
   /** The name of the instances' port; `undefined` leaves it to the caller. */
   readonly port?: string | undefined;
-  /** Its requests get this status from the caller. Its subset has no instance. */
+  /** If set, the caller responds with this status itself, and `subset` matches no instance. */
   readonly status?: number | undefined;
-  /** A sentence without its full stop, for a status that is not the rule's own. */
+  /** The explanation for a status that the rule did not configure, as a sentence without a full stop. */
   readonly why?: string;
-  /** For people and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
+  /** The name in output and metrics: `version=v2`, `not version=v2`, `shop/carts`, `all`. */
   readonly name: string;
-  /** Above 0. */
+  /** The relative weight, always above 0. */
   readonly weight: number;
-  /** Index of the document's backend. A rollout divides one of those in two. */
+  /** The index of the Route's backend from which this one derives. A rollout divides a Route's backend in two. */
   readonly origin: number;
-  /** Identifies it in sticky splits, whatever its weight and position. */
+  /** A hash that identifies the backend in sticky splits, independent of its weight and position. */
   readonly seed: number;
   /** The labels that the Route selects, if a rollout narrows them further. */
   readonly routeLabels?: Labels;
 }
 
-/** How requests are divided. */
+/** How requests are divided among backends. */
 export interface Split {
-  /** Of the first rule that has it. */
+  /** The name of the first rule that uses this split. */
   readonly name: string;
   readonly backends: readonly [Backend, ...Backend[]];
   readonly sticky: string | undefined;
   /** The cookie with the mesh's own key for new visitors, which takes precedence over `sticky`. */
   readonly visitorField: string | undefined;
-  /** A backend without healthy instances fails its share. */
+  /** Whether requests for a backend without healthy instances fail instead of going to other backends. */
   readonly failsWhenEmpty: boolean;
 }
 
-/** Of the versions that a backend leaves out. Its name is a label of metrics. */
+/** The maximum number of excluded versions in a backend's name, which is used as a metric label. */
 const MAX_NAMED = 3;
 
 const NO_INSTANCE: LabelSubset = { labels: {}, without: [{}] };
 
-/** `orders` or `shop/orders`, as a document of `own` means it. */
+/** Resolves `orders` or `shop/orders` to a service key. `own` provides the default namespace and service. */
 export function serviceNamed(text: string | undefined, own: ServiceKey): ServiceKey {
   if (text === undefined) return own;
   return text.includes("/") ? (text as ServiceKey) : serviceKey(own.split("/")[0] ?? "", text);
 }
 
-/** A backend whose requests get a status from the caller. */
+/** Creates a backend for which the caller itself responds with `status`. */
 export function statusBackend(service: ServiceKey, status: number): Backend {
   const name = `status ${status}`;
   return { service, subset: NO_INSTANCE, status, name, weight: 1, origin: 0, seed: hash32(name) };
 }
 
-/** Turns the backends of one service's documents into those that get requests. Equal subsets become one object. */
+/** Compiles the backend specs of a service's Route and Rollout. Equal subsets share one object. */
 export class BackendBuilder {
   readonly #own: ServiceKey;
   readonly #rollout: RolloutTraffic | undefined;
@@ -68,7 +68,7 @@ export class BackendBuilder {
     this.#rollout = rollout;
   }
 
-  /** @param whole what a backend stands for that is the service itself, without a subset */
+  /** @param whole the backends that replace a spec which names the service itself without a subset */
   build(specs: readonly BackendSpec[], whole: readonly BackendSpec[] = [{}]): Backend[] {
     const wholeWeight = whole.reduce((sum, { weight = 1 }) => sum + weight, 0);
     const partsOf = (spec: BackendSpec, origin: number): Backend[] => {
@@ -86,7 +86,7 @@ export class BackendBuilder {
       .filter(({ weight }) => weight > 0);
   }
 
-  /** A backend that no rollout divides. */
+  /** Builds a backend without applying the rollout. */
   plain({ service, subset = {}, port }: BackendSpec): Backend {
     return atPort(this.#backend(serviceNamed(service, this.#own), subset, 1, 0), port);
   }
@@ -96,7 +96,7 @@ export class BackendBuilder {
     return this.#rollout === undefined ? parts : parts.map((part) => ({ ...part, routeLabels }));
   }
 
-  /** A subset that names the label of the rollout has chosen its version itself. */
+  /** Divides a backend between the old and new versions, unless its subset already selects by the rollout's label. */
   #byVersion(labels: Labels, weight: number, origin: number): Backend[] {
     const { to = {}, percent, retired = [] } = this.#rollout ?? {};
     const without = retired.filter((other) => !sharesKey(other, labels));
@@ -141,11 +141,9 @@ function atPort(backend: Backend, port: string | undefined): Backend {
 }
 
 /**
- * Chooses by weight among the backends that `isEligible` accepts.
- *
- * With a key, the choice is weighted rendezvous hashing: a key leaves a backend only for one whose weight has grown in
- * relation to it. Source: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005.
- *
+ * Chooses by weight among the backends that `isEligible` accepts. With a key, this is weighted rendezvous hashing: a
+ * key moves only to a backend whose relative weight has grown.
+ * Source: Schindelhauer and Schomaker, "Weighted Distributed Hash Tables", 2005.
  * @param key hash of the request's sticky key; `undefined` for a random choice
  */
 export function chooseBackend(

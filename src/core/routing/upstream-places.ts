@@ -1,32 +1,32 @@
 import { joinHostPort } from "../model/host-port.ts";
 import { loopbackAddress, proxyOnlyAddress, type Upstream } from "./upstream.ts";
 
-/** Where listeners are while connections are captured; each has an address of its own. */
+/** The port of all upstream listeners while connections are captured. Each listener has its own IP address. */
 export const CAPTURE_PORT = 15_004;
 
-/** How a program's connections to an upstream reach its agent. */
+/** An upstream with the local address through which the application's connections reach the agent. */
 export interface PlacedUpstream extends Upstream {
-  /** What its names must resolve to. */
+  /** The IP address to which the upstream's names must resolve. */
   readonly address: string;
-  /** `undefined` when only clients of the proxy can reach it. */
+  /** The listener's address; `undefined` if the upstream is reachable only through the proxy. */
   readonly listen: string | undefined;
-  /** Why it has no listener. */
+  /** The reason why the upstream has no listener. */
   readonly problem: string | undefined;
 }
 
 export interface Placing {
-  /** Keeps the addresses of agents on one machine apart, since each calls with its own identity. */
+  /** Gives the agents on one machine different addresses, because each agent calls with its own identity. */
   readonly salt: string;
-  /** A program on all addresses would take the connections to these ports itself. */
+  /** The application's own ports. If it listens on all addresses, it would receive upstream connections to them. */
   readonly ownPorts: readonly number[];
   readonly isCaptured: boolean;
-  /** Addresses that the hosts file gives names already. */
+  /** The addresses that the hosts file already assigns, by name. */
   readonly hosts?: ReadonlyMap<string, string>;
-  /** Why an address cannot be bound. */
+  /** The bind errors, by listen address. */
   readonly refusals?: ReadonlyMap<string, string>;
 }
 
-/** A name has one address, so all its ports get a listener, or none does. */
+/** Assigns addresses to upstreams. A name has one address, so either all of its ports get a listener or none does. */
 export function placeUpstreams(upstreams: readonly Upstream[], placing: Placing): PlacedUpstream[] {
   const placed = upstreams.map((one) => place(one, placing));
   return placed.map((one) => {
@@ -52,7 +52,7 @@ function place(upstream: Upstream, placing: Placing): PlacedUpstream {
   if (name === undefined)
     return { ...upstream, address: host, listen: joinHostPort(host, port), problem: undefined };
   const given = hosts?.get(host);
-  // Systems give these two to the machine itself.
+  // // Operating systems assign these two addresses to the machine's own names.
   const isUsable = given?.startsWith("127.") && given !== "127.0.0.1" && given !== "127.0.1.1";
   const address = given && isUsable ? given : loopbackAddress(salt + name);
   if (isCaptured) {
@@ -65,12 +65,15 @@ function place(upstream: Upstream, placing: Placing): PlacedUpstream {
   return { ...upstream, address, listen, problem };
 }
 
-/** Injection knows the ports of all programs in a pod, and says so by this address. */
+/**
+ * Returns the proxy-only address if the hosts file assigns it. Sidecar injection marks a port conflict in a pod that
+ * way.
+ */
 function givenProxyOnly({ host, names }: Upstream, hosts: Placing["hosts"]): string | undefined {
   return names.map(proxyOnlyAddress).find((address) => address === hosts?.get(host));
 }
 
-/** The entries of a hosts file for them: the names of each address. */
+/** Returns the hosts file entries for the upstreams: the names of each address. */
 export function hostsOf(placed: readonly PlacedUpstream[]): Map<string, string[]> {
   const hosts = new Map<string, string[]>();
   for (const { address, names } of placed)

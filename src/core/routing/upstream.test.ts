@@ -21,7 +21,7 @@ test.each([
   ["orders.weir:80", "shop/orders", "orders.weir", 1],
   ["data/postgres=main_db.internal:5432", "data/postgres", "main_db.internal", 1],
   ["postgres=localhost:5432", "shop/postgres", "127.0.0.1", 0],
-])("%s is the service %s at %s", (text, service, host, nameCount) => {
+])("the upstream %s is parsed as the service %s at %s", (text, service, host, nameCount) => {
   const [one] = read(text).upstreams;
   expect([`${one?.namespace}/${one?.service}`, one?.host, one?.names.length]).toEqual([
     service,
@@ -40,7 +40,7 @@ test.each([
   [["orders:80", "orders.shop:80"], "earlier upstream"],
   [["orders:80", "cart=orders:81"], "earlier upstream"],
   [["a=127.0.0.1:80", "b=127.0.0.1:80"], "earlier upstream"],
-])("%j is refused", (texts, why) => {
+])("the upstreams %j are rejected", (texts, why) => {
   expect([...read(...texts).problems.values()]).toEqual([expect.stringContaining(why)]);
 });
 
@@ -74,7 +74,7 @@ test.each([
   expect(matchVia(table, via, host, "/")?.service).toBe(service);
 });
 
-test("an address depends on its agent and its name, and on no other upstream", () => {
+test("an upstream's address depends only on its agent and its name", () => {
   const [alone] = placed(["orders:8080"]);
   expect(alone?.listen).toBe("127.174.13.232:8080");
   expect(placed(["cart:80", "orders:8080"])[1]).toEqual(alone);
@@ -88,13 +88,13 @@ test.each([
     why: "injection has said so",
     more: { hosts: new Map([["orders", proxyOnlyAddress("orders")]]) },
   },
-])("no port of a name leads to this machine when $why", ({ more }) => {
+])("no port of an upstream name gets a listener when $why", ({ more }) => {
   const all = placed(["orders:8080", "orders:9090", "db:5432"], more);
   expect(all.map(({ listen }) => listen !== undefined)).toEqual([false, false, true]);
   expect([...hostsOf(all).keys()].map((address) => address.slice(0, 4))).toEqual(["239.", "127."]);
 });
 
-test("with capture, each port of a name has a listener of its own, whatever the program has", () => {
+test("with capture, each port of an upstream gets its own listener, even if the application uses that port", () => {
   const [one, other] = placed(["orders:8080", "orders:80"], { ownPorts: [8080], isCaptured: true });
   expect(one?.address).toBe(other?.address);
   expect(one?.listen).toMatch(/^127\..*:15004$/);

@@ -9,16 +9,16 @@ export interface NamedService {
   readonly service: string;
 }
 
-/** An address that a program calls, and the service of the mesh that it stands for. */
+/** An address that the application calls, and the mesh service to which it maps. */
 export interface Upstream extends NamedService {
   /** A name in lower case, or the IP address of a local port. */
   readonly host: string;
   readonly port: number;
-  /** All names by which the program may call it, the full one first; none for a local port. */
+  /** All host names of the upstream, the fully qualified name first; empty for a local port. */
   readonly names: readonly string[];
   /** The name of the instances' port. Default: the port with the called number, or else the one that fits the protocol. */
   readonly targetPort?: string;
-  /** The id of the only instance that the address stands for. */
+  /** The id of the single instance to which the address is pinned. */
   readonly instance?: string;
   /** The service is known to use TCP, even before an instance has registered. */
   readonly isTcp?: true;
@@ -33,13 +33,19 @@ const IP_ADDRESS = /^[\d.]+$|:/;
 
 const FORMS = "write NAME:PORT like orders:8080, or SERVICE=HOST:PORT like orders=127.0.0.1:9000";
 
-/** `orders`, `orders.shop`, `orders.shop.svc` or `orders.shop.svc.cluster.local`. @param own namespace of a bare name */
+/**
+ * Parses `orders`, `orders.shop`, `orders.shop.svc` or `orders.shop.svc.cluster.local`. @param own the default
+ * namespace
+ */
 export function serviceOfName(name: string, own: string): NamedService | undefined {
   const [, service = "", namespace = own] = CLUSTER_NAME.exec(name) ?? [];
   return isName(service) && isName(namespace) ? { namespace, service } : undefined;
 }
 
-/** Reads `NAME:PORT` or `SERVICE[:PORT_NAME][@INSTANCE]=HOST:PORT`, each with an optional `/tcp`. @returns the upstream, or what is wrong */
+/**
+ * Parses `NAME:PORT` or `SERVICE[:PORT_NAME][@INSTANCE]=HOST:PORT`, each with an optional `/tcp`.
+ * @returns the upstream, or an error message
+ */
 function readUpstream(text: string, own: string): Upstream | string {
   const bare = text.replace(/\/tcp$/, "");
   const [, service, targetPort, instance, address] = SELECTION.exec(bare) ?? [];
@@ -93,26 +99,26 @@ export function destinationOf({ port, targetPort, instance }: Upstream): Destina
   return { calledPort: port, targetPort, instance };
 }
 
-/** Every `host:port` by which a client of a proxy may ask for it. */
+/** Returns every `host:port` under which a proxy client may request the upstream. */
 export function authoritiesOf({ host, port, names }: Upstream): string[] {
   const hosts = names.length === 0 ? [host] : [...names, ...names.map(proxyOnlyAddress)];
   return hosts.map((one) => joinHostPort(one, port));
 }
 
-/** An address in 127.128.0.0/9 that depends on the seed alone, so that it never comes to mean another service. */
+/** Derives an address in 127.128.0.0/9 from the seed alone, so that it is never reassigned to another service. */
 export function loopbackAddress(seed: string): string {
   return `127.${lowBytes(seed)}`;
 }
 
 /**
- * For a name that has no listener. Systems refuse TCP to a multicast address at once, so a client that ignores the proxy
- * fails instead of going around the mesh, and one that resolves the name first can still ask the proxy for it.
+ * Returns a multicast address for a name without a listener. TCP to that address fails at once, so a client that
+ * ignores the proxy cannot bypass the mesh, while a client that resolves the name first can still use the proxy.
  */
 export function proxyOnlyAddress(name: string): string {
   return `239.${lowBytes(name)}`;
 }
 
-/** Whether an address may be one of those two kinds. */
+/** Whether an IP address could be a result of `loopbackAddress` or `proxyOnlyAddress`. */
 export function isUpstreamAddress(ip: string): boolean {
   return /^(127|239)\.(12[89]|1[3-9]\d|2\d\d)\./.test(ip);
 }
@@ -122,7 +128,7 @@ function lowBytes(seed: string): string {
   return [128 + (hash & 127), (hash >>> 7) & 255, 1 + ((hash >>> 15) % 254)].join(".");
 }
 
-/** Reads a list, in which no address may stand for two services. @returns also what is wrong, by the entry's index */
+/** Parses a list of upstreams, and rejects conflicting addresses. @returns the upstreams, and errors by entry index */
 export function readUpstreams(texts: readonly string[], own: string) {
   const upstreams: Upstream[] = [];
   const problems = new Map<number, string>();

@@ -13,7 +13,7 @@ import { type Backend, chooseBackend, type Split } from "./split.ts";
 
 const COOKIE = "cookie:";
 
-/** Bounds the work for one request. The draws almost always find a backend that has at least 5 % of the weight. */
+/** Bounds the work per request. This many random keys almost always hit a backend with at least 5 % of the weight. */
 const MAX_DRAWS = 100;
 
 const NO_HEADERS: ReadonlySet<string> = new Set();
@@ -40,7 +40,7 @@ export function drawVisitorKey(
   }
 }
 
-/** The change that sends a visitor key to the client. @param field from `visitorFieldOf` */
+/** Returns the response header change that sets the visitor cookie. @param field from `visitorFieldOf` */
 export function visitorCookie(field: string, key: string): MessageChanges {
   const cookie = `${field.slice(COOKIE.length)}=${key}; Path=/; HttpOnly`;
   const response = changesOf(NO_HEADERS, [["set-cookie", cookie], PRIVATE_COOKIE]);

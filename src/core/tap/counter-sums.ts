@@ -7,7 +7,7 @@ import type {
   TrafficCounters,
 } from "./traffic-counters.ts";
 
-/** What an agent counted between two looks at one of its runs. `begun` is per second, so that agents can be added up. */
+/** Returns the difference between two readings of one agent run. `begun` becomes a rate, so agents can be summed. */
 export function countedBetween(before: TrafficCounters, after: TrafficCounters): ServiceCounters[] {
   const seconds = (after.atMs - before.atMs) / 1_000;
   const former = new Map(before.services.map((service) => [service.service, service]));
@@ -22,7 +22,7 @@ export function countedBetween(before: TrafficCounters, after: TrafficCounters):
   });
 }
 
-/** Each service and process once. Of weights and reasons of ejection, the first counts. */
+/** Merges the counters of equal services and processes. The first weight and ejection reason win. */
 export function summed(services: readonly ServiceCounters[]): ServiceCounters[] {
   const byName = Map.groupBy(services, ({ service }) => service);
   return Array.from(byName.values(), (parts) => {
@@ -41,7 +41,7 @@ function endpointSum(a: EndpointCounters, b: EndpointCounters): EndpointCounters
   return { ...a, ...added(a, b), ejected: a.ejected || b.ejected };
 }
 
-/** The services and processes of `base`, with what `others` counted for them. */
+/** Adds the counters in `others` to `base`, ignoring services and processes that `base` lacks. */
 export function addedTo(
   base: readonly ServiceCounters[],
   others: readonly ServiceCounters[],
@@ -55,7 +55,7 @@ export function addedTo(
   return summed([...base, ...more]);
 }
 
-/** Several results of `countedBetween`, the newest last, as one: the mean rate, and the state at the end. */
+/** Combines consecutive results of `countedBetween`, oldest first, into the mean rate and the final state. */
 export function overSeconds(seconds: readonly (readonly ServiceCounters[])[]): ServiceCounters[] {
   const earlier = seconds
     .slice(0, -1)
@@ -71,7 +71,7 @@ export function overSeconds(seconds: readonly (readonly ServiceCounters[])[]): S
   }));
 }
 
-/** At most `limit` services and endpoints together. */
+/** Keeps the busiest services and endpoints, at most `limit` rows in total. */
 export function busiestRows(
   services: readonly ServiceCounters[],
   limit: number,
@@ -105,7 +105,7 @@ function change(
   after: AttemptCounters,
   seconds: number,
 ): AttemptCounters {
-  // A service that the agent forgot and learned again counts from 0.
+  // // The counters restart at 0 if the agent dropped the service and later added it again.
   const before = earlier !== undefined && earlier.begun <= after.begun ? earlier : undefined;
   const since = (now: number, then = 0): number => Math.max(0, now - then);
   return {

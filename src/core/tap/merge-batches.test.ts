@@ -8,7 +8,7 @@ function batchOf(agentId: string, seen: Partial<TapBatch>): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [agentId], gaps: [], ...seen };
 }
 
-test("requests are ordered by time, and an agent that answered elsewhere is no gap", () => {
+test("merged requests are ordered by time, and an agent that answered through another replica is not a gap", () => {
   const batch = mergeBatches([
     batchOf("a", { requests: [aTappedRequest({ atMs: 1 }), aTappedRequest({ atMs: 3 })] }),
     batchOf("b", { requests: [aTappedRequest({ atMs: 2 })], leftOut: 4 }),
@@ -24,7 +24,7 @@ test.each([
   ["FFFFFFFFF.", "FFF.", 6],
   ["FFFFF.....", "FF..", 6],
   ["F.F", "F.F", 0],
-])("of the requests %s, four places keep %s", (all, kept, leftOut) => {
+])("a limit of four reduces the requests %s to %s", (all, kept, leftOut) => {
   const requests = [...all].map((kind) => aTappedRequest({ isFailed: kind === "F" }));
   const result = limited({ ...NOTHING_TAPPED, requests }, 4);
   expect(result.requests.map(({ isFailed }) => (isFailed ? "F" : ".")).join("")).toBe(kept);
@@ -41,7 +41,7 @@ test("the counts of agents add up by service and process", () => {
   ]);
 });
 
-test("the busiest rows are kept, and only busy ones count as left out", () => {
+test("the busiest rows are kept, and idle rows do not count as left out", () => {
   const services = [aTappedService({ idle: 0, slow: 1, busy: 9 })];
   const result = limited({ ...NOTHING_TAPPED, services }, 2);
   expect(result).toMatchObject({
@@ -50,7 +50,7 @@ test("the busiest rows are kept, and only busy ones count as left out", () => {
   });
 });
 
-test("several seconds give the mean rate, and the endpoints and state of the last", () => {
+test("combining several seconds gives the mean rate, and the last second's endpoints and state", () => {
   const seconds = [[aTappedService({ gone: 2, "o-1": 10 })], [aTappedService({ "o-1": 20 })]];
   expect(overSeconds(seconds)).toMatchObject([
     { begun: 16, succeeded: 32, inFlight: 1, endpoints: [{ id: "o-1", begun: 15 }] },

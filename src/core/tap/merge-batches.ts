@@ -2,7 +2,7 @@ import { busiestRows, summed } from "./counter-sums.ts";
 import { MAX_REQUESTS, MAX_ROWS, type TapBatch, type Tapped } from "./tap.ts";
 import type { TappedRequest } from "./tapped-requests.ts";
 
-/** The batches of several agents or replicas as one, within the limits of a batch. */
+/** Merges the batches of several agents or replicas, and truncates the result to the batch limits. */
 export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
   const agentIds = batches.flatMap((batch) => batch.agentIds);
   const answered = new Set(agentIds);
@@ -11,14 +11,14 @@ export function mergeBatches(batches: readonly TapBatch[]): TapBatch {
     services: summed(batches.flatMap((batch) => batch.services)),
     leftOut: batches.reduce((sum, batch) => sum + batch.leftOut, 0),
   };
-  // An agent that one replica has lost may have answered at another.
+  // // An agent that disconnected from one replica may have answered through another replica.
   const gaps = batches
     .flatMap((batch) => batch.gaps)
     .filter(({ agentId }) => !answered.has(agentId));
   return { ...limited(all, MAX_REQUESTS, MAX_ROWS), agentIds, gaps };
 }
 
-/** Leaves out what is beyond the limits, and counts it. */
+/** Truncates requests and rows to the limits, and counts the dropped entries in `leftOut`. */
 export function limited(tapped: Tapped, maxRequests: number, maxRows = maxRequests): Tapped {
   const requests = newest(tapped.requests, maxRequests);
   const { services, busyLeftOut } = busiestRows(tapped.services, maxRows);
@@ -26,7 +26,7 @@ export function limited(tapped: Tapped, maxRequests: number, maxRows = maxReques
   return { requests, services, leftOut };
 }
 
-/** Failed requests and the others each have half of the places, and get those that the other kind leaves. */
+/** Keeps the newest requests. Failed and other requests each get half of `limit`, plus any slots left unused. */
 function newest(requests: readonly TappedRequest[], limit: number): readonly TappedRequest[] {
   if (requests.length <= limit) return requests;
   const failed = requests.filter(({ isFailed }) => isFailed);

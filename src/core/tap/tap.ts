@@ -1,19 +1,19 @@
 import type { TappedRequest } from "./tapped-requests.ts";
 import type { ServiceCounters } from "./traffic-counters.ts";
 
-/** Clients look at least once a second; a tap without a poll for this long has lost its client. */
+/** A tap ends after this long without a poll. Clients poll at least once a second. */
 export const TAP_ENDS_AFTER_MS = 5_000;
 
 /** How long an agent counts attempts before it answers. */
 export const COUNT_MS = 1_000;
 
-/** In one batch: more than a person reads, and with `MAX_ROWS` within a message of the bus. */
+/** The maximum requests per batch: more than a person can read, and with `MAX_ROWS` still within one bus message. */
 export const MAX_REQUESTS = 200;
 
-/** Services and endpoints in one batch. */
+/** The maximum number of services and endpoints in one batch. */
 export const MAX_ROWS = 2_000;
 
-/** What a client wants to see; `proto/weir/v1/tap.proto` documents the fields. */
+/** A client's selection of traffic to tap. `proto/weir/v1/tap.proto` documents the fields. */
 export interface TapQuery {
   readonly tapId: string;
   readonly namespace: string;
@@ -23,34 +23,34 @@ export interface TapQuery {
   readonly counts: boolean;
 }
 
-/** What passed one agent or many: requests, or the attempts of one second. */
+/** The traffic that one or more agents captured: individual requests, or one second of attempt counters. */
 export interface Tapped {
   readonly requests: readonly TappedRequest[];
   readonly services: readonly ServiceCounters[];
-  /** Requests, or busy services and endpoints, that did not fit. */
+  /** The number of requests, or busy services and endpoints, that exceeded the limits. */
   readonly leftOut: number;
 }
 
 export const NOTHING_TAPPED: Tapped = { requests: [], services: [], leftOut: 0 };
 
-/** A replica's question to one agent. */
+/** A replica's tap request to one agent. */
 export interface TapQuestion {
   readonly number: number;
   readonly query: TapQuery;
-  /** The most requests or rows in the answer. */
+  /** The maximum number of requests or rows in the answer. */
   readonly limit: number;
 }
 
 export interface TapAnswer extends Tapped {
-  /** Of the question. */
+  /** The number of the `TapQuestion` that this answers. */
   readonly number: number;
-  /** Why the agent refuses; `""` when it does not. */
+  /** The reason why the agent rejected the request; `""` on success. */
   readonly problem: string;
 }
 
-/** Traffic that a poll could not see. */
+/** An agent or replica whose traffic is missing from a poll. */
 export interface TapGap {
-  /** `""` when it is about several agents. */
+  /** `""` if the gap affects several agents. */
   readonly agentId: string;
   readonly replicaId: string;
   readonly message: string;
@@ -58,12 +58,12 @@ export interface TapGap {
 
 /** The result of one poll of many agents. */
 export interface TapBatch extends Tapped {
-  /** Those that answered. */
+  /** The agents that answered. */
   readonly agentIds: readonly string[];
   readonly gaps: readonly TapGap[];
 }
 
-/** A batch that saw nothing, and says why. */
+/** Creates an empty batch with one gap that explains the missing traffic. */
 export function missing(replicaId: string, agentId: string, message: string): TapBatch {
   return { ...NOTHING_TAPPED, agentIds: [], gaps: [{ agentId, replicaId, message }] };
 }

@@ -1,14 +1,14 @@
-/** The optional texts of an access record that a tap shows too. Each has its field in `tap.proto`. */
+/** The optional access log fields that a tap also shows. Each has a field in `tap.proto`. */
 export const TAPPED_DETAILS = ["grpcCode", "outcome", "refusedBy"] as const;
 
 export type TappedDetails = {
   readonly [Name in (typeof TAPPED_DETAILS)[number]]?: string | undefined;
 };
 
-/** A client or an operator may have chosen them. */
+/** Limits the length of a detail, because clients or operators may control its text. */
 const MAX_DETAIL_LENGTH = 200;
 
-/** Those that are not empty. */
+/** Returns the non-empty details, truncated to `MAX_DETAIL_LENGTH`. */
 export function detailsOf(source: TappedDetails): TappedDetails {
   const details: Record<string, string> = {};
   for (const name of TAPPED_DETAILS) {
@@ -20,30 +20,30 @@ export function detailsOf(source: TappedDetails): TappedDetails {
 
 /** A request as an agent's `/tap` page shows it: without query, headers and bodies, which hold secrets. */
 export interface TappedRequest extends TappedDetails {
-  /** When it ended, in milliseconds since 1970. */
+  /** When the request ended, in milliseconds since 1970. */
   readonly atMs: number;
-  /** `in` for a request from another machine to an instance beside the agent, `out` for one that the agent balanced. */
+  /** `in`: a request from another machine to the agent's local instance. `out`: a request that the agent load-balanced. */
   readonly direction: "in" | "out";
   readonly method: string;
   readonly path: string;
   /** The last endpoint's id; `""` when none was picked. */
   readonly endpoint: string;
-  /** 0 when the client left before the response. */
+  /** The response status; 0 if the client disconnected before the response. */
   readonly status: number;
   readonly durationMs: number;
   readonly attempts: number;
-  /** As in the access log: separated by commas; `""` without any. */
+  /** The comma-separated flags of the access log; `""` if there are none. */
   readonly flags: string;
   readonly isFailed: boolean;
-  /** Which agent it passed, where there are several. */
+  /** The agent that handled the request, if several agents are tapped. */
   readonly agent?: string;
 }
 
-/** What passed since the last poll. */
+/** The requests that an agent handled since the last poll. */
 export interface TappedRequests {
-  /** Names this look for the next one. */
+  /** The cursor to pass to the next poll. */
   readonly sequence: number;
-  /** How many requests passed that are not in `requests`, because too many came. */
+  /** The number of requests that were dropped from `requests` because of the limit. */
   readonly leftOut: number;
   /** The oldest first. */
   readonly requests: readonly TappedRequest[];

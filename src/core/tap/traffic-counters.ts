@@ -1,29 +1,29 @@
 import type { ConnectionCounts } from "../telemetry/connection-counts.ts";
 
-/** What an agent's `/traffic` page counts. Every count only grows; a program compares two answers. Times are in milliseconds. */
+/** The cumulative counters on an agent's `/traffic` page. Clients compare two readings. Times are in milliseconds. */
 export interface TrafficCounters {
-  /** By a clock that begins anew with each run of the agent. */
+  /** The time of the reading, on a clock that restarts with the agent. */
   readonly atMs: number;
-  /** Upper bounds of the buckets in `latencyCounts`; one more takes what is slower. */
+  /** The upper bounds of the buckets in `latencyCounts`. One extra bucket holds all slower attempts. */
   readonly latencyBoundsMs: readonly number[];
   readonly services: readonly ServiceCounters[];
 }
 
-/** Attempts: a request that is retried counts again. */
+/** Counters of attempts. Each retry of a request counts as another attempt. */
 export interface AttemptCounters {
   readonly inFlight: number;
   readonly begun: number;
   readonly succeeded: number;
   readonly failed: number;
-  /** Attempts that ended by bucket, without cancelled ones. Buckets at the end that are empty may be left out. */
+  /** Completed attempts per latency bucket, excluding cancelled attempts. Trailing empty buckets may be omitted. */
   readonly latencyCounts: readonly number[];
-  /** Of those, the ones in the lower half of their bucket; left out by an earlier release. */
+  /** The part of `latencyCounts` in the lower half of each bucket. Older releases omit this field. */
   readonly latencyLowerCounts?: readonly number[] | undefined;
-  /** It is missing until the first TCP connection or upgraded connection. */
+  /** Absent until the first TCP connection or upgraded connection. */
   readonly connections?: ConnectionCounts | undefined;
 }
 
-/** The sum of all its endpoints, also of those that have left. */
+/** A service's counters: the sum over all its endpoints, including removed endpoints. */
 export interface ServiceCounters extends AttemptCounters {
   /** `namespace/service`. */
   readonly service: string;
@@ -33,9 +33,9 @@ export interface ServiceCounters extends AttemptCounters {
 
 export interface EndpointCounters extends AttemptCounters {
   readonly id: string;
-  /** Another process begins with 0. */
+  /** Identifies the instance's process. The counters restart at 0 for a new process. */
   readonly registrationId: string;
   readonly weight: number;
-  /** Why it gets no requests at the moment; `""` while it is not ejected. */
+  /** The reason why the endpoint is ejected; `""` if it is not. */
   readonly ejected: string;
 }

@@ -21,7 +21,7 @@ const caller = (more: object) => ({
   ...more,
 });
 
-test("counts add up, and a refusal is not taken for an allowed call", () => {
+test("a caller's counts add up, and a rejected request does not update the time of the last allowed call", () => {
   const statsStore = new CallerStatsStore();
   statsStore.record(report({ callers: [caller({ id: "web", allowed: 2, audited: 1 })] }), 1);
   statsStore.record(report({ callers: [caller({ id: "web", refused: 3 })] }), 2);
@@ -30,7 +30,7 @@ test("counts add up, and a refusal is not taken for an allowed call", () => {
   ]);
 });
 
-test("a flood of addresses displaces no identity", () => {
+test("a flood of anonymous callers evicts no identified caller", () => {
   const statsStore = new CallerStatsStore();
   const flood = Array.from({ length: 1_500 }, (_, i) => caller({ address: `a${i}`, refused: 1 }));
   statsStore.record(report({ callers: [caller({ id: "web" }), ...flood] }), 0);
@@ -38,7 +38,7 @@ test("a flood of addresses displaces no identity", () => {
   expect([callers.length, callers[0]?.id, callers[1]?.address]).toEqual([1_001, "web", "a500"]);
 });
 
-test("a weekly job is remembered; a closed port and an ended service are not", () => {
+test("a caller is remembered for over a week, but closed ports and deleted services are forgotten", () => {
   const statsStore = new CallerStatsStore();
   statsStore.record(report({ callers: [caller({ id: "job" })], openPorts: ["10.0.0.1:80"] }), 0);
   expect(statsStore.openPortsOf(KEY, 19_000)).toEqual(["10.0.0.1:80"]);

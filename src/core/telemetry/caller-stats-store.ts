@@ -2,23 +2,23 @@ import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { BoundedTable } from "./bounded-table.ts";
 import { type CallerTraffic, type InboundTraffic, MAX_CALLERS } from "./traffic-report.ts";
 
-/** Long enough to see a job that runs once a week. */
+/** How long an idle caller is remembered: long enough to include a weekly job. */
 const FORGET_AFTER_MS = 8 * 24 * 3_600_000;
 
-/** Agents repeat an open port every few seconds. */
+/** An open port expires after this long. Agents report their open ports every few seconds. */
 const FORGET_PORT_AFTER_MS = 20_000;
 
 /** One caller of a service, with its counts since this replica started. */
 export interface SeenCaller extends CallerTraffic {
   readonly seenAtMs: number;
-  /** When a request or an open connection of it was last allowed. */
+  /** When a request or an open connection of this caller was last allowed. */
   readonly allowedAtMs: number | undefined;
 }
 
 type Writable<Row> = { -readonly [Name in keyof Row]: Row[Name] };
 
 interface Entry {
-  /** Apart, so that a flood of addresses cannot displace identities. */
+  /** Identified callers have their own table, so that a flood of anonymous addresses cannot evict them. */
   readonly identified: BoundedTable<Writable<SeenCaller>>;
   readonly anonymous: BoundedTable<Writable<SeenCaller>>;
   readonly openPorts: BoundedTable<{ seenAtMs: number }>;

@@ -1,8 +1,8 @@
 /**
  * Why a TCP connection or an upgraded connection closed. The names are metric labels.
  * - `client`, `instance`: that side closed the connection first.
- * - `dropped`: the instance closed or reset the connection without sending more than a greeting, at once or after the client had sent data.
- * - `unanswered`: the client sent data and closed the connection, and the instance did not reply. One-way protocols end so.
+ * - `dropped`: the instance closed or reset it without sending more than a greeting, at once or after client data.
+ * - `unanswered`: the client sent data and closed it without getting a reply, as in one-way protocols.
  * - `reset`: the connection to the instance broke in another way.
  * - `idle`: the idle timeout passed.
  * - `mesh`: Weir closed the connection, for example after an eviction.

@@ -1,9 +1,9 @@
 import type { CloseReason } from "./connection-counts.ts";
 
-/** A server's own timeout for unused connections is longer than this. */
+/** A close within this time counts as immediate. Servers' idle timeouts are longer. */
 const IMMEDIATE_MS = 1_000;
 
-/** A server that sends more before the client's first bytes delivers data. The greetings of SMTP, MySQL and NATS are shorter. */
+/** Unprompted server data above this size is a reply, not a greeting. SMTP, MySQL and NATS greetings are shorter. */
 const MAX_GREETING_BYTES = 4_096;
 
 /** The first byte of a WebSocket Close frame. Source: RFC 6455, 5.5.1. */
@@ -27,7 +27,7 @@ export interface MeteredConnection {
   readonly receivedBytes: number;
   /** Whether the client has sent application data. */
   readonly isAsked: boolean;
-  /** Whether the instance has sent application data, or is known to owe none. A greeting does not answer a client that then asks. */
+  /** Whether the instance has replied, or no reply is expected. A greeting is not a reply to later client data. */
   readonly isAnswered: boolean;
   readonly closeEvent: CloseEvent | undefined;
 }
@@ -95,7 +95,7 @@ export class WebSocketMeter extends ConnectionMeter {
     else super.closing(this.#hasInstanceClosed ? "instance" : event);
   }
 
-  /** Any other Close frame may be the reply to a client's Close frame that shared a read with a message. */
+  /** Whether an instance's Close frame is a rejection. Other Close frames may answer an undetected client Close frame. */
   #isRejection(frame: Uint8Array): boolean {
     const code = ((frame[2] ?? 0) << 8) | (frame[3] ?? 0);
     return this.sentBytes === 0 || (code >= SERVER_ERRORS.first && code <= SERVER_ERRORS.last);

@@ -4,13 +4,13 @@ import { AttemptCounter } from "./attempt-counter.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS, percentilesOf } from "./latency-histogram.ts";
 import { ServedCounter } from "./served-counter.ts";
 
-test("counts a latency in the first bucket whose bound is not below it", () => {
+test("the histogram counts a latency in the first bucket whose upper bound is at least that latency", () => {
   fc.assert(
     fc.property(fc.double({ min: 0, max: 200_000, noNaN: true }), (latencyMs) => {
       const histogram = new AttemptCounter();
       histogram.end("success", latencyMs);
       const bucket = bucketsOf(histogram.latency).latency.indexOf(1);
-      // A logarithm may be wrong in its last bit exactly at a bound.
+      // // At an exact bucket bound, the logarithm may be off by a rounding error.
       const nearly = 1 + 1e-9;
       expect(
         (LATENCY_BOUNDS_MS[bucket] ?? Number.POSITIVE_INFINITY) * nearly,
@@ -20,7 +20,7 @@ test("counts a latency in the first bucket whose bound is not below it", () => {
   );
 });
 
-test("quantiles are within 10 % of the true ones, also after they were added up", () => {
+test("quantiles are accurate to 10 %, even after histograms are merged", () => {
   const latencies = fc.array(fc.double({ min: 0.25, max: 46_000, noNaN: true }), { minLength: 1 });
   fc.assert(
     fc.property(latencies, fc.constantFrom(50, 95, 99), (all, percent) => {
@@ -40,7 +40,7 @@ test("quantiles are within 10 % of the true ones, also after they were added up"
   );
 });
 
-test("there is no quantile without samples, and none beyond the last bound", () => {
+test("a quantile is undefined without samples, and infinite beyond the last bucket bound", () => {
   const histogram = new AttemptCounter();
   expect(percentilesOf(histogram).p50Ms).toBeUndefined();
   for (let i = 0; i < 99; i++) histogram.end("success", 0.9);

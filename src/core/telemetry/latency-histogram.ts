@@ -1,25 +1,24 @@
-/** Lower end of the histogram: a hop over loopback takes about that. */
+/** The histogram's smallest bound, about the latency of a loopback hop. */
 const SMALLEST_BOUND_MS = 0.25;
 
-/** Published in metrics and on the wire. Quantiles also use the halves of each bucket. */
+/** The bucket resolution in metrics and on the wire. Quantiles are computed from half buckets. */
 const BOUNDS_PER_DOUBLING = 2;
 
-/** Reaches 46 s, beyond every sensible request timeout. */
+/** This many bounds reach 46 s, beyond every sensible request timeout. */
 const BOUND_COUNT = 36;
 
-/** Upper bounds of the latency buckets in milliseconds; one more bucket takes what is slower. */
+/** The upper bounds of the latency buckets in milliseconds. One extra bucket holds all slower requests. */
 export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
   { length: BOUND_COUNT },
   (_, i) => SMALLEST_BOUND_MS * 2 ** (i / BOUNDS_PER_DOUBLING),
 );
 
-/** How many buckets there are. */
 export const LATENCY_BUCKETS = BOUND_COUNT + 1;
 
-/** From the middle of a half bucket to its ends: 9.1 %, the largest error of a quantile. */
+/** The ratio between the middle of a half bucket and its ends: 9.1 %, the largest error of a quantile. */
 const QUARTER_BUCKET = 2 ** (1 / (4 * BOUNDS_PER_DOUBLING));
 
-/** A histogram of latencies. Whole buckets appear only in published formats, through `bucketsOf`. */
+/** A latency histogram in half buckets. `toWholeBuckets` converts the counts for published formats. */
 export interface Latencies {
   /** Counts by half bucket. Empty buckets at the end may be missing. */
   readonly latency: readonly number[];
@@ -65,7 +64,7 @@ export interface Percentiles {
   readonly p99Ms: number | undefined;
 }
 
-/** A percentile beyond the last bound is infinite. */
+/** Computes p50, p95 and p99. A percentile beyond the last bucket bound is infinite. */
 export function percentilesOf(histogram: Latencies): Percentiles {
   const { latency, latencyLower } = bucketsOf(histogram.latency);
   return {
@@ -76,11 +75,11 @@ export function percentilesOf(histogram: Latencies): Percentiles {
 }
 
 /**
- * Quantile `q` (0..1) in milliseconds: the middle of the half bucket that holds it. The first bound below that one,
- * infinite beyond the last, `undefined` without samples.
- * @param counts by bucket; empty ones at the end may be missing
- * @param lowerCounts `undefined` from a program that does not count them: the result is the bucket's upper bound
- * @param bounds of the buckets, where another program chose them
+ * Returns quantile `q` (0..1) in milliseconds: the middle of the half bucket that contains it. The result is at least
+ * the first bound, infinite beyond the last bound, and `undefined` without samples.
+ * @param counts by bucket; trailing empty buckets may be missing
+ * @param lowerCounts the counts in each bucket's lower half; without them, the result is the bucket's upper bound
+ * @param bounds the bucket bounds, if another program chose them
  */
 export function quantileOf(
   counts: ArrayLike<number>,
@@ -103,7 +102,7 @@ export function quantileOf(
   return Number.POSITIVE_INFINITY;
 }
 
-/** The counts by half bucket, without empty ones at the end. A program that counts no halves has all in the upper ones. */
+/** Splits bucket counts into half buckets, without trailing zeros. Without `lowerCounts`, all go to the upper halves. */
 export function halfBucketsOf(
   counts: ArrayLike<number>,
   lowerCounts: ArrayLike<number> = [],
@@ -117,7 +116,7 @@ export function halfBucketsOf(
   return halves;
 }
 
-/** The reverse of `halfBucketsOf`. */
+/** Converts half-bucket counts to whole buckets. The inverse of `halfBucketsOf`. */
 export function bucketsOf(halves: readonly number[]): {
   latency: number[];
   latencyLower: number[];
@@ -132,7 +131,7 @@ export function halfBucketBoundMs(index: number): number {
   return SMALLEST_BOUND_MS * 2 ** (index / (2 * BOUNDS_PER_DOUBLING));
 }
 
-/** A request's latency goes into several histograms in a row, which then share one logarithm. */
+/** Caches the last bucket lookup, because each latency is recorded in several histograms in a row. */
 const latest = { latencyMs: SMALLEST_BOUND_MS, half: 0 };
 
 export function halfBucketOf(latencyMs: number): number {

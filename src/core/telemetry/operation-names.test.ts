@@ -5,7 +5,7 @@ import { resultOfStatus } from "../resilience/outcome.ts";
 import { MAX_OPERATIONS, OperationNames } from "./operation-names.ts";
 
 test.each([200, 404])(
-  "after a flood of paths with status %i, a real one gets its row",
+  "after a flood of unique paths with status %i, a repeated path is still admitted",
   (status) => {
     const names = new OperationNames();
     const flood = Array.from({ length: 5_000 }, (_, i) =>
@@ -17,7 +17,7 @@ test.each([200, 404])(
   },
 );
 
-test("idle names make room", () => {
+test("forgetting idle operation names makes room for new names", () => {
   const names = new OperationNames();
   for (let i = 0; i < MAX_OPERATIONS; i++) names.admit(`p${i}`, SUCCESS, 2);
   expect(names.admit("new", SUCCESS, 2)).toBe(OTHER);

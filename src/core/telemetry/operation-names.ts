@@ -2,25 +2,28 @@ import { hash32 } from "../model/hash.ts";
 import { OTHER } from "../model/operation.ts";
 import type { RequestResult } from "../model/request-outcome.ts";
 
-/** Of one service. */
+/** The maximum number of operation names per service. */
 export const MAX_OPERATIONS = 100;
 
-/** Later ones must come twice, so that paths which never repeat take half of the rows at most. */
+/** Beyond this count, a name must occur twice to be admitted, so that one-off paths fill at most half of the rows. */
 const ADMITTED_AT_ONCE = MAX_OPERATIONS / 2;
 
 const MAX_SEEN_ONCE = 1_000;
 
-/** What a scanner gets. */
+/** The statuses that a scanner's requests typically receive. */
 const UNKNOWN_TO_SERVICE: ReadonlySet<string> = new Set(["404", "405", "UNIMPLEMENTED"]);
 
-/** Limits the operations of one service. */
+/** Limits the number of distinct operation names of one service. */
 export class OperationNames {
-  /** With whether each was used since `forgetIdle`. */
+  /** The admitted names, and whether each was used since the last `forgetIdle`. */
   readonly #admitted = new Map<string, { isUsed: boolean }>();
-  /** Hashes, because a name may be a slice that keeps a whole request head in memory. */
+  /** The hashes of names seen once. A name itself may be a string slice that retains a whole request head. */
   readonly #seenOnce = new Set<number>();
 
-  /** @param count of requests. @returns the name, or `OTHER` */
+  /**
+   * @param count the number of requests
+   * @returns the name if it is admitted, otherwise `OTHER`
+   */
   admit(name: string, { cause }: RequestResult, count = 1): string {
     if (name === "" || name === OTHER) return name;
     const known = this.#admitted.get(name);
@@ -37,7 +40,7 @@ export class OperationNames {
     return name;
   }
 
-  /** Frees the names that were not used since the last call. @returns those */
+  /** Removes and returns the names that were not used since the last call. */
   forgetIdle(): string[] {
     const idle = [...this.#admitted].flatMap(([name, { isUsed }]) => (isUsed ? [] : name));
     for (const name of idle) this.#admitted.delete(name);

@@ -11,7 +11,7 @@ test("a late report does not change the number of open connections, and a silent
   expect(recent.stats(20_000)).toBeUndefined();
 });
 
-test("only dropped and reset connections are broken, and only while they keep breaking", () => {
+test("only dropped and reset connections count as broken, and only for 30 s after the last one", () => {
   const recent = new RecentConnections(0, true);
   const closed = { ...NO_CONNECTIONS.closed, dropped: 4, reset: 2, unanswered: 3, mesh: 1 };
   recent.add({ ...NO_CONNECTIONS, closed }, 0);

@@ -9,7 +9,7 @@ import { ReportedGauge } from "./reported-gauge.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
 
-/** This is shorter than the alarm's delay, so that one restart of an instance raises no alarm. */
+/** How long connections count as failing. Shorter than the alarm's delay, so that one restart raises no alarm. */
 const STILL_FAILS_MS = 30_000;
 
 /** The connections of the last 10 to 20 seconds. */
@@ -45,7 +45,7 @@ export class RecentConnections {
 
   /** @param isForAlarms whether to keep the counts for `broken` */
   constructor(nowMs: number, isForAlarms: boolean) {
-    // The first report covers the second before it.
+    // // The first report covers the preceding second.
     this.#sinceMs = nowMs - 1_000;
     this.#open = new ReportedGauge(nowMs);
     this.#minutes = isForAlarms ? new SlidingWindow({ ...ALARM_WINDOW, newSlice }) : undefined;
@@ -75,7 +75,7 @@ export class RecentConnections {
     };
   }
 
-  /** Returns `undefined` once connections have stopped breaking. */
+  /** Returns the counts of broken connections, or `undefined` if none broke recently. */
   broken(nowMs: number): BrokenConnections | undefined {
     if (nowMs - this.#brokeAtMs > STILL_FAILS_MS) return undefined;
     const sum = sumOf(this.#minutes?.slices(nowMs) ?? []);

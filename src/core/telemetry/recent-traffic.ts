@@ -18,22 +18,22 @@ import { SlidingWindow } from "./sliding-window.ts";
 import { ALARM_WINDOW, STATS_WINDOW } from "./stats-windows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
-/** What clients see of a service or an endpoint now. */
+/** The current traffic statistics of a service or an endpoint, as its clients measure them. */
 export interface TrafficStats extends Percentiles {
   readonly perSecond: number;
-  /** 0 to 1; 0 without requests. */
+  /** The share of failed attempts, from 0 to 1; 0 without traffic. */
   readonly failedShare: number;
-  /** The same for responses with a 4xx status, which are no failures of the service. */
+  /** The share of responses with a 4xx status, which do not count as failures. */
   readonly refusedShare: number;
   /** Requests in flight, as a mean. */
   readonly inFlight: number;
-  /** How many agents leave it out, as a mean. */
+  /** The mean number of agents that have ejected the endpoint. */
   readonly ejectedBy: number;
-  /** Attempts beyond the first of a request; 0 for an endpoint, which cannot tell them. */
+  /** The retry rate. Always 0 for an endpoint, because retries are only counted per service. */
   readonly retriesPerSecond: number;
 }
 
-/** What agents say once a second. */
+/** The values that agents report once a second. */
 interface Gauges {
   readonly inFlight: number;
   readonly ejectedBy: number;
@@ -63,7 +63,7 @@ const RESULTS = { ...ALARM_WINDOW, newSlice: (): ResultCount[] => [] };
 /** The current statistics of a service, an instance or a caller. */
 export interface Figures {
   readonly traffic: TrafficStats;
-  /** It is `undefined` until a request has ended. */
+  /** `undefined` until the first request has ended. */
   readonly requests: RequestStats | undefined;
   readonly connections: ConnectionStats | undefined;
 }

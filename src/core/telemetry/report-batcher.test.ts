@@ -23,7 +23,7 @@ test("only a replica with many agents asks for fewer reports", () => {
   expect([0, 400, 401, 1_000, 20_000].map(reportSecondsFor)).toEqual([1, 1, 2, 3, 3]);
 });
 
-test("merged reports produce the same statistics two seconds later", () => {
+test("batched reports produce the same statistics as reports sent every second", () => {
   const statsWith = (seconds: number): unknown[] => {
     const [batcher, store] = [aBatcher(seconds), new TrafficStore()];
     for (let nowMs = 4_000 - seconds * 1_000; nowMs <= 15_000; nowMs += 1_000) {
@@ -37,7 +37,7 @@ test("merged reports produce the same statistics two seconds later", () => {
   expect(statsWith(3)).toEqual(statsWith(1));
 });
 
-test("counts that do not divide evenly are not lost", () => {
+test("splitting a report into seconds loses no counts to rounding", () => {
   const tally = new TrafficTally();
   for (const part of partsBySecond({ ...(REPORT as OutboundTraffic), seconds: 3 })) tally.add(part);
   expect(tally.take()).toEqual([REPORT]);
@@ -54,7 +54,7 @@ test("the reports of several workers form one batch, and a shorter interval lose
   expect(sent).toEqual(["2000: 5", "5000: 6", "5500: 1"]);
 });
 
-test("traffic that a rollout may judge is sent at once", () => {
+test("a report with routed traffic, which rollouts evaluate, is not batched", () => {
   const routes = [{ rule: "default", backend: "v2", succeeded: 1, failed: 0, latencySumMs: 1 }];
   const routed = aReport({ routes });
   expect(aBatcher(3).pass([REPORT, routed], 0)).toEqual([routed]);

@@ -17,7 +17,7 @@ const ROUTED_FOR_MS = 60_000;
 /** Far more than the services with routing rules that one agent calls. */
 const MAX_ROUTED = 10_000;
 
-/** Limits a report interval that another process has sent. Earlier releases send 0. */
+/** Clamps a report interval that another process has sent. Older releases send 0. */
 export function validReportSeconds(seconds: number): number {
   return Math.min(Math.max(1, seconds), MAX_REPORT_SECONDS);
 }
