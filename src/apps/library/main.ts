@@ -81,17 +81,18 @@ export const Mesh = {
 };
 
 /**
- * Lets a server of this process report its load with its responses, to the agents and programs that ask for it: so requests go
- * to the instance that has the fewest from all clients. Express: `reportLoad(app.listen(80))`; Fastify: `reportLoad(app.server)`.
- * If this process registers the instance, the control plane gets its figures too.
+ * Makes an HTTP server report its load in its responses to agents and programs that request it, so that they can prefer
+ * the instance with the fewest requests from all clients. Express: `reportLoad(app.listen(80))`; Fastify:
+ * `reportLoad(app.server)`. If this process registers the instance, the control plane also receives the server's
+ * statistics.
  */
 export function reportLoad(server: Pick<Server, "prependListener">): void {
   reportLoadOf(server, systemClock, servedPorts.counterAt);
 }
 
 /**
- * The same for gRPC servers: `new Server({ interceptors: [reportLoadInterceptor()] })`. gRPC's own `weighted_round_robin` reads
- * these reports, too.
+ * Makes a gRPC server report its load: `new Server({ interceptors: [reportLoadInterceptor()] })`. gRPC's own
+ * `weighted_round_robin` policy also reads these reports.
  */
 export function reportLoadInterceptor(): ServerInterceptor {
   return reportLoadInterceptorOn(systemClock, servedPorts.counterAt);
@@ -152,7 +153,7 @@ function meshDependencies(
   };
 }
 
-/** For programs without `stateDir`: they start with nothing but the control plane's answer. */
+/** A no-op endpoint cache for programs without `stateDir`, which need the control plane in order to start. */
 const NOTHING_KEPT: LastKnownGood = {
   load: () => undefined,
   save: () => Promise.resolve(),
@@ -162,7 +163,7 @@ const hostName = hostPartOfId(hostname(), "host");
 
 let meshes = 0;
 
-/** Unique for each mesh of each process. */
+/** Returns an id that is unique across hosts, processes and the meshes of a process. */
 function newId(): string {
   meshes += 1;
   return meshes === 1 ? `${hostName}:${process.pid}` : `${hostName}:${process.pid}:${meshes}`;

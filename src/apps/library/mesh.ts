@@ -28,13 +28,13 @@ const IDLE_CHECK_MS = 10;
 export interface HttpClients<Fetch> {
   readonly dispatcher: Dispatcher;
   readonly fetch: Fetch;
-  /** Lets every further request fail. */
+  /** Rejects all further requests. */
   refuse(): void;
   /** Aborts requests in flight and closes all connections. */
   cut(): Promise<void>;
 }
 
-/** What a mesh needs from outside. */
+/** The I/O dependencies of a mesh. */
 export interface MeshDependencies<Fetch> extends ServingDependencies, DrainDependencies {
   readonly hostName: string;
   readonly servedPorts: ServedPorts;
@@ -43,7 +43,10 @@ export interface MeshDependencies<Fetch> extends ServingDependencies, DrainDepen
   /** Resolves at the first SIGTERM or SIGINT; a second one ends the process at once. */
   readonly stopSignal: () => Promise<unknown>;
   readonly openHttp: (handler: ExchangeHandler, identity: string) => HttpClients<Fetch>;
-  /** Resolves `weir:` targets of gRPC clients through this mesh. @returns a function that ends this. */
+  /**
+   * Resolves gRPC clients' `weir:` targets through this mesh.
+   * @returns a function that unregisters the mesh
+   */
   readonly openGrpc: (
     name: string,
     table: ServiceTable,
@@ -64,7 +67,7 @@ export interface MeshEvents {
 
 /** An open connection to the mesh. @see Mesh.connect */
 export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
-  /** Unique among agents and meshes; drains name it while they wait for it. */
+  /** Unique among agents and meshes. A drain reports this id while it waits for this mesh. */
   readonly id: string;
   /** Balances `http://SERVICE.weir` for undici's `request`, `stream`, `fetch`, `setGlobalDispatcher` and others. */
   readonly dispatcher: Dispatcher;
@@ -129,7 +132,7 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
     }
   }
 
-  /** Whether the mesh is connected to a control plane; requests also work without one. */
+  /** Whether the mesh is connected to a control plane. Requests also work while it is disconnected. */
   get isConnected(): boolean {
     return this.#plane.connection.isConnected;
   }
@@ -142,9 +145,9 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   /**
    * Registers an instance of this program, and renews its lease until the registration is closed.
    *
-   * @param options the fields of an entry of `instances` in an agent's settings. `id` is `HOST:PORT`
-   *   when left out. There is no probe by default: the instance counts as alive while its lease is renewed.
-   *   A mesh with an identity opens an inbound port before the program's own, for mutual TLS and access rules.
+   * @param options the fields of an entry of `instances` in an agent's settings. `id` defaults to `HOST:PORT`. There is
+   * no probe by default: the instance counts as alive while its lease is renewed. A mesh with an identity opens an
+   * inbound port in front of the program's port, for mutual TLS and access rules.
    * @throws MeshError INVALID_ARGUMENT that names each invalid field, ALREADY_REGISTERED, SUPERSEDED, TIMEOUT.
    */
   async register(
@@ -186,10 +189,10 @@ export class OpenMesh<Fetch> extends EventEmitter<MeshEvents> {
   }
 
   /**
-   * Closes the mesh on SIGTERM or Ctrl-C; a second signal ends the process at once.
+   * Closes the mesh on SIGTERM or Ctrl-C; a second signal ends the process immediately.
    *
-   * @param afterwards runs once the mesh is closed. Close the program's server there, not earlier: until then it still
-   *   gets requests.
+   * @param afterwards runs once the mesh is closed. Close the program's server in this callback, because it receives
+   * requests until then.
    */
   closeOnSignal(afterwards: () => unknown): void {
     const stopped = this.#deps.stopSignal().then(() => this.close());

@@ -35,11 +35,11 @@ const meshSchema = z.strictObject({
   ...identityShape,
   token: z.string().min(1).optional(),
   tokenFile: filePath.optional(),
-  // The secret of the agents, so that they and this program honour the same sessions.
+  // The session key that the agents use, so that they and this program accept the same sessions.
   sessionKeyFile: filePath.optional(),
   // Allows sending the token over a network in plaintext.
   insecure: flag.default(false),
-  // Off, because an instance that was killed may already have executed the call.
+  // Off by default, because an instance that was killed may already have executed the call.
   grpc: z.strictObject({ retryUnavailable: flag.default(false) }).prefault({}),
 });
 
@@ -69,7 +69,7 @@ export function meshConfigFrom(
   env: Readonly<Record<string, string | undefined>>,
 ): MeshConfig {
   const values = settings as Readonly<Record<string, unknown>>;
-  // Options of the program take precedence over variables.
+  // Explicit options take precedence over environment variables.
   const unset = Object.entries(VARIABLES).filter(([name]) => values[name] === undefined);
   const parsed = parseSettings(meshSchema, {
     flags: {},
@@ -90,8 +90,8 @@ const registrationSchema = inboundInstanceSchema
 export type InstanceOptions = z.input<typeof registrationSchema>;
 
 /**
- * Fills in the defaults of an instance. Without an `id` it is `HOST:PORT`: the same after a restart, so that the new
- * process replaces the old one at once.
+ * Fills in the defaults of an instance. `id` defaults to `HOST:PORT`, which is stable across restarts, so a new process
+ * replaces its predecessor immediately.
  * @throws MeshError INVALID_ARGUMENT that names every invalid field.
  */
 export function localInstanceFrom(
@@ -111,7 +111,7 @@ export function localInstanceFrom(
   });
   const port = settings.port ?? settings.ports?.[0]?.port ?? 0;
   const id = settings.id ?? `${surroundings.hostName}:${port}`;
-  // No probe by default: the program itself renews the lease, so it is alive while it does.
+  // No probe by default: the program renews its own lease, which shows that it is alive.
   const probe = settings.probe ?? NO_PROBE;
   const entry = { ...settings, id, probe };
   const { namespace, locality } = surroundings;

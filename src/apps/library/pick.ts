@@ -67,7 +67,7 @@ export class Pick {
     this.#service.stats.requests.add("", this.id, RESULT_OF_ATTEMPT[outcome], latencyMs);
   }
 
-  /** Ends a `using` block without a call of `end`. */
+  /** Ends the pick as `cancelled` if its `using` block exits without a call to `end`. */
   [Symbol.dispose](): void {
     this.end("cancelled");
   }

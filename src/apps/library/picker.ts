@@ -18,21 +18,21 @@ const DEFAULT_TIMEOUT_MS = 2_000;
 
 export interface PickOptions {
   /**
-   * For the policy `source_hash`: the same key gets the same endpoint. The mesh's id when left out. In a sticky split it also
-   * gets the same backend.
+   * The hash key for the `source_hash` policy and for sticky splits: the same key gets the same endpoint and the same
+   * backend. Defaults to the mesh's id.
    */
   readonly key?: string;
-  /** What the service's rules match; `GET /` when left out. They only choose the endpoint: the program sends the request. */
+  /** The request to match against the service's rules; `GET /` by default. It is used only to pick the endpoint. */
   readonly request?: {
     readonly method?: string;
-    /** With its query. */
+    /** The path, including the query string. */
     readonly path?: string;
     readonly headers?: Readonly<Record<string, string>>;
   };
-  /** How long to wait for a usable endpoint, in milliseconds. 2 s when left out. */
+  /** How long to wait for a usable endpoint, in milliseconds. Defaults to 2 s. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Earlier picks for the same request: avoided while another endpoint is usable. */
+  /** Earlier picks for the same request. Their endpoints are avoided while another endpoint is usable. */
   readonly tried?: readonly Pick[];
 }
 
@@ -58,7 +58,7 @@ export class Picker {
     this.#identity = identity;
   }
 
-  /** @throws MeshError SERVICE_NOT_FOUND or NO_ENDPOINT when none comes in time; the signal's reason. */
+  /** @throws MeshError SERVICE_NOT_FOUND or NO_ENDPOINT on timeout; the signal's reason on abort */
   async pick(namespace: string, name: string, options: PickOptions): Promise<Pick> {
     options.signal?.throwIfAborted();
     const service = this.#table.lookup(namespace, name);

@@ -3,17 +3,17 @@ import type { RegistrationStatus, RegistrationView } from "../../client/local-re
 import type { DataPlane } from "../../data-plane/data-plane.ts";
 import type { DrainReport } from "../../ports/control-plane-api.ts";
 
-/** How long `close` waits until no agent sends requests to the instance any more. */
+/** How long `close` waits for agents to stop sending requests to the instance. */
 const DRAIN_BUDGET_MS = 10_000;
 
 /** An instance that this program has registered. Its lease is renewed until `close`. */
 export class Registration {
   local: LocalInstance;
-  /** `registered`, `away` without a control plane, or finally `superseded` or `evicted`. */
+  /** `registered`; `away` while no control plane is reachable; or the final states `superseded` and `evicted`. */
   status: RegistrationStatus = "away";
-  /** Why it is not registered; empty while it is. */
+  /** Why the instance is not registered; empty while it is registered. */
   detail = "";
-  /** Whether it is healthy and the callers at all replicas can learn of it: what a deploy should wait for. */
+  /** Whether the instance is healthy and visible to callers at all replicas. Deployments should wait for this. */
   isAnnounced = false;
   readonly #plane: DataPlane;
   readonly #remove: (budgetMs: number) => Promise<DrainReport | undefined>;
@@ -40,7 +40,7 @@ export class Registration {
   }
 
   /**
-   * Drains, then deregisters the instance. Resolves when no agent sends it requests any more, or after
+   * Drains, then deregisters the instance. Resolves when agents have stopped sending requests to it, or after
    * `drainTimeoutMs`. Keep the program's server open until then.
    * @returns the result of the drain; `undefined` when no control plane could be reached.
    */

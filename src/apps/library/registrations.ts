@@ -10,10 +10,10 @@ import type { ServedInstance } from "./served-instance.ts";
 import type { ServedPorts } from "./served-ports.ts";
 import { abortable } from "./waiting.ts";
 
-/** Longer than the control plane's watchdog of 5 s, shorter than deployments wait for a process to start. */
+/** Longer than the control plane's 5 s watchdog, but shorter than a deployment's startup timeout. */
 const REGISTER_TIMEOUT_MS = 10_000;
 
-/** Statuses that never change again. */
+/** Terminal registration statuses. */
 const FINAL: ReadonlySet<RegistrationView["status"]> = new Set([
   "refused",
   "superseded",
@@ -25,9 +25,9 @@ export class Registrations {
   readonly #plane: DataPlane;
   readonly #deps: DrainDependencies;
   readonly #open = new Map<string, Registration>();
-  /** Those of `#open` that have inbound ports. */
+  /** The registered instances that have inbound ports, by key. */
   readonly #served = new Map<string, ServedInstance>();
-  /** Registrations that wait for their first answer, by key. */
+  /** Registrations that are waiting for the control plane's first response, by key. */
   readonly #waiting = new Map<string, { hear(view: RegistrationView): void; cancel(): void }>();
 
   #isClosed = false;
@@ -72,7 +72,7 @@ export class Registrations {
     return Array.from(this.#open.values(), ({ local }) => local);
   }
 
-  /** What the instances served since the last call: as their inbound ports count it, or else as `ports` does. */
+  /** Returns the traffic served since the last call, as counted by inbound ports or, without them, by `ports`. */
   takeServed(ports: ServedPorts): ServiceTraffic[] {
     const direct = this.instances().filter(({ key }) => !this.#served.has(key));
     return [
@@ -119,13 +119,13 @@ export class Registrations {
     return report;
   }
 
-  /** Cancels the timer, which must not outlive the answer or the mesh. */
+  /** Cancels the registration timeout, which must not outlive the response or the mesh. */
   #stopWaiting(key: string): void {
     this.#waiting.get(key)?.cancel();
     this.#waiting.delete(key);
   }
 
-  /** @param graceMs for requests that still pass its inbound ports */
+  /** @param graceMs how long to wait for requests in flight on the instance's inbound ports */
   async #forget(key: string, graceMs = 0): Promise<void> {
     const served = this.#served.get(key);
     this.#open.delete(key);

@@ -10,15 +10,18 @@ export interface ServingDependencies extends DataPlaneDependencies {
   readonly openListeners: (listeners: readonly InboundListenerSpec[]) => Promise<OpenListeners>;
 }
 
-/** An instance of this program behind inbound ports of its own. */
+/** An instance of this program that receives requests through the mesh's inbound ports. */
 export interface ServedInstance {
-  /** As callers reach it. */
+  /** The instance, with the addresses at which callers reach it. */
   readonly local: LocalInstance;
   readonly ports: InboundPorts;
   stop(graceMs: number): Promise<void>;
 }
 
-/** Opens the inbound ports that an instance has by its options, or because the mesh has an identity. @throws MeshError */
+/**
+ * Opens an instance's inbound ports, if its options or the mesh's identity require them.
+ * @throws MeshError
+ */
 export async function serve(
   given: InboundInstance,
   { controlPlane, timeouts }: DataPlaneConfig,

@@ -3,7 +3,7 @@ import { ServedCounter } from "../../core/telemetry/served-counter.ts";
 import type { ServiceTraffic } from "../../core/telemetry/traffic-report.ts";
 import { servedTraffic } from "../../data-plane/telemetry/traffic-reporter.ts";
 
-/** What the servers of this process count, by port: `reportLoad` knows no mesh, and a registration knows no server. */
+/** Request counters by server port. The port is the only link between `reportLoad` and a registration. */
 export class ServedPorts {
   readonly #counters = new Map<number, ServedCounter>();
 
@@ -14,9 +14,9 @@ export class ServedPorts {
     return counter;
   };
 
-  /** What these instances served since the last call. Of two instances on one port the first gets its requests. */
+  /** Returns the instances' traffic since the last call. If two instances share a port, the first gets its counts. */
   take(instances: readonly LocalInstance[]): ServiceTraffic[] {
-    // Behind a published container port, the registered port is not the server's.
+    // With container port mapping, the registered port differs from the server's listening port.
     const isOnly = instances.length === 1 && this.#counters.size === 1;
     return instances.flatMap((local) => {
       const counters = isOnly
@@ -26,7 +26,7 @@ export class ServedPorts {
     });
   }
 
-  /** Drops what was counted while no instance was registered: it would look like a burst. */
+  /** Discards the counts from while no instance was registered, which would otherwise look like a burst. */
   reset(): void {
     for (const counter of this.#counters.values()) {
       counter.take("");

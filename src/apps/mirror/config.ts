@@ -2,40 +2,40 @@ import type { ControlPlaneAccessSettings } from "../../ports/control-plane-acces
 import type { EntryFormat } from "./core/stored-instance.ts";
 import type { Direction } from "./service-mirror.ts";
 
-/** A service, and the folder that lists the same instances. */
+/** A Weir service, and the folder of the external registry that it is mirrored with. */
 export interface MirroredPair {
   readonly namespace: string;
   readonly service: string;
-  /** Of the folder, without a slash at its end. */
+  /** The folder's path, without a trailing slash. */
   readonly path: string;
 }
 
-/** How to reach the other registry. */
+/** The connection settings for the external registry. */
 export interface StoreConfig {
   readonly kind: "etcd" | "zookeeper";
   /** `host:port` of each server. */
   readonly servers: readonly string[];
-  /** Without any file: plaintext. */
+  /** The connection is plaintext if no file is set. */
   readonly tls: Pick<ControlPlaneAccessSettings, "ca" | "cert" | "key" | "serverName">;
   readonly user: { readonly name: string; readonly passwordFile: string } | undefined;
 }
 
-/** What a mirror does, however it reaches both registries. */
+/** The settings of a mirror that are independent of how it authenticates and connects. */
 export interface MirrorTask {
-  /** `host:port` of replicas of the control plane. */
+  /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];
   readonly pairs: readonly MirroredPair[];
   readonly format: EntryFormat;
   readonly direction: Direction;
-  /** Only removes what mirrors wrote. */
+  /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
-  /** Names the other registry in Weir. */
+  /** The name that identifies the external registry in Weir. */
   readonly registry: string;
-  /** Names this mesh in the other registry; empty for the only one. */
+  /** The name that identifies this mesh in the external registry; empty if there is only one mesh. */
   readonly mesh: string;
 }
 
-/** What `weir mirror` was asked to do. */
+/** The configuration of `weir mirror`. */
 export interface MirrorConfig extends MirrorTask {
   readonly access: ControlPlaneAccessSettings;
   readonly store: StoreConfig;
@@ -44,34 +44,34 @@ export interface MirrorConfig extends MirrorTask {
 
 type LogFormat = "auto" | "text" | "json" | "ecs";
 
-/** The registry that a team leaves. */
+/** The registry that services are migrating from. */
 export interface FormerRegistry {
   readonly kind: "consul" | "eureka";
-  /** Without secrets, and without a slash at its end. */
+  /** The base URL, without credentials or a trailing slash. */
   readonly url: string;
-  /** Files in PEM; `undefined` for the system's CAs and no certificate. */
+  /** Paths of PEM files. If `undefined`, the system's CAs and no client certificate are used. */
   readonly ca: string | undefined;
   readonly cert: string | undefined;
   readonly key: string | undefined;
-  /** For Eureka's basic authentication. */
+  /** The user name for Eureka's basic authentication. */
   readonly user: string | undefined;
-  /** The file with Consul's token, or the user's password. */
+  /** The file that contains the Consul token or the Eureka password. */
   readonly secretFile: string | undefined;
-  /** The same from a variable. */
+  /** The token or password, if it comes from an environment variable. */
   readonly secret: string | undefined;
 }
 
-/** What `weir migrate` was asked to do. */
+/** The configuration of `weir migrate`. */
 export interface MigrationConfig {
-  /** `host:port` of replicas of the control plane. */
+  /** `host:port` of each control plane replica. */
   readonly servers: readonly string[];
   readonly access: ControlPlaneAccessSettings;
   readonly from: FormerRegistry;
-  /** Of Weir: the other registry has none. */
+  /** The Weir namespace to migrate into. The source registry has no namespaces. */
   readonly namespace: string;
-  /** Under either name; empty for all. */
+  /** The services to migrate, by their name in either registry; empty for all services. */
   readonly services: readonly string[];
-  /** Only removes what migrations wrote. */
+  /** If set, the migration only removes the entries and instances that migrations created. */
   readonly isRemoval: boolean;
   readonly logFormat: LogFormat;
 }

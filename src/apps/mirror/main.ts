@@ -14,7 +14,10 @@ import { Mirror } from "./start.ts";
 
 export type { MigrationPlan };
 
-/** Starts a mirror. It connects by itself, again and again. @throws MeshError when files cannot be used */
+/**
+ * Starts a mirror, which connects and reconnects on its own.
+ * @throws MeshError when files cannot be used
+ */
 export async function runMirror(config: MirrorConfig, softwareVersion: string): Promise<Mirror> {
   const log = logOf(config);
   const store = await openStore(config.store, log);
@@ -41,7 +44,10 @@ export async function runMigration(
   return migration;
 }
 
-/** What a migration would do. Changes nothing. @throws MeshError */
+/**
+ * Computes a migration plan without changing anything.
+ * @throws MeshError
+ */
 export async function planOfMigration(config: MigrationConfig): Promise<MigrationPlan> {
   const log = logOf(config);
   const { openApi } = clientDependencies(config.access, "", log);

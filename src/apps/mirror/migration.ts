@@ -12,12 +12,12 @@ import { pairServices, type ServicePair } from "./core/service-pairs.ts";
 import type { ServiceRegistry, StoreFolder } from "./ports/entry-store.ts";
 import { Mirror, type MirrorDependencies, mirroredServices } from "./start.ts";
 
-/** How often both registries are asked for new services. */
+/** How often both registries are polled for new services. */
 const POLL_MS = 5_000;
 
 const PROGRESS_MS = 1_000;
 
-/** For people. */
+/** The registries' display names. */
 export const REGISTRY_NAMES = { consul: "Consul", eureka: "Eureka" } as const;
 
 const NAME_THERE = { consul: consulNameOf, eureka: eurekaNameOf };
@@ -26,22 +26,22 @@ export interface MigrationDependencies extends MirrorDependencies {
   readonly store: ServiceRegistry;
 }
 
-/** What `weir migrate` would do. */
+/** The result of a dry run of `weir migrate`. */
 export interface MigrationPlan {
   readonly services: readonly ServicePlan[];
-  /** Services of the other registry that cannot come along, each with the reason. */
+  /** The source registry's services that cannot be migrated, each with the reason. */
   readonly left: ReadonlyMap<string, string>;
-  /** Without a control plane, Weir's part is unknown. */
+  /** False if no control plane was reachable, so that the plan lacks Weir's instances. */
   readonly isWeirKnown: boolean;
 }
 
-/** Keeps all services of Weir and of Consul or Eureka alike, until it is stopped. */
+/** Synchronizes all services between Weir and Consul or Eureka, until it is stopped. */
 export class Migration {
   readonly #config: MigrationConfig;
   readonly #deps: MigrationDependencies;
   readonly #api: ControlPlaneApi;
   #pairs: readonly ServicePair[] = [];
-  /** The last one knows all services. */
+  /** The running mirrors. The newest mirror covers all services. */
   #mirrors: readonly Mirror[] = [];
   #progress = "";
   #isStopped = false;
@@ -54,7 +54,7 @@ export class Migration {
     this.#api = withFailover(config.servers.map(deps.openApi));
   }
 
-  /** @throws MeshError when one of both registries cannot be reached */
+  /** @throws MeshError if either registry is unreachable */
   async start(): Promise<void> {
     await this.#poll();
     if (this.#config.isRemoval) return;
@@ -62,7 +62,7 @@ export class Migration {
     this.#tellProgress();
   }
 
-  /** Resolves when nothing is left that migrations wrote. */
+  /** Resolves when everything that migrations wrote has been removed. */
   async removed(): Promise<void> {
     await Promise.all(this.#mirrors.map((mirror) => mirror.removed()));
   }

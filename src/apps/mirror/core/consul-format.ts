@@ -11,7 +11,7 @@ import type { Metadata } from "../../../core/model/instance.ts";
 import { jsonText } from "../../../core/model/json-limits.ts";
 import { type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
 
-/** What Weir and Consul know alike of an instance, under Consul's names. */
+/** The instance fields that Weir and Consul share, with Consul's field names. */
 interface ConsulFields {
   readonly ID: string;
   readonly Address: string;
@@ -20,13 +20,13 @@ interface ConsulFields {
   readonly Meta: Readonly<Record<string, string>>;
 }
 
-/** What else Consul knows of one that others registered. */
+/** Additional Consul fields of an instance that was not registered by a mirror. */
 interface ForeignFields {
   readonly Name: string;
-  /** `connect-proxy`, for example; empty for a service. */
+  /** For example `connect-proxy`; empty for an ordinary service. */
   readonly Kind: string;
   readonly IsCritical: boolean;
-  /** `http`, `ttl` and so on. */
+  /** The types of the instance's health checks, such as `http` or `ttl`. */
   readonly Checks: readonly string[];
 }
 
@@ -34,14 +34,14 @@ interface ForeignFields {
 const META_KEY = /^[A-Za-z0-9_-]{1,128}$/;
 const MAX_META_CHARACTERS = 512;
 
-/** Equal instances have equal texts. */
+/** Serializes a Consul instance canonically, so that equal instances give equal strings. */
 export function consulText(fields: ConsulFields & Partial<ForeignFields>): string {
   const { ID, Address, Port, Tags, Meta, ...foreign } = fields;
   const sorted = Object.fromEntries(Object.entries(Meta).sort());
   return JSON.stringify({ ID, Address, Port, Tags, Meta: sorted, ...foreign });
 }
 
-/** Services of Consul, with the metadata that they have when they register with Weir's Consul API. */
+/** The entry format for Consul. It produces the same metadata as a registration through Weir's Consul API. */
 export const CONSUL_FORMAT: EntryFormat = {
   traffic: "http",
   prefix: "",
@@ -71,7 +71,10 @@ export const CONSUL_FORMAT: EntryFormat = {
   },
 };
 
-/** Under which Consul's clients look for a service of Weir. @param metadata of one of its instances */
+/**
+ * Returns the name by which Consul clients look up a Weir service.
+ * @param metadata the metadata of any instance of the service
+ */
 export function consulNameOf(service: string, metadata: Metadata): string {
   return metadata.get(NAME) ?? service;
 }

@@ -55,13 +55,13 @@ test.each<{ format: EntryFormatName; value: string; read: unknown }>([
       "eureka.0": '{"hostName":"no host","ipAddr":"10.0.0.7"}',
     },
   },
-])("$format reads $value", ({ format, value, read }) => {
+])("the $format format parses $value", ({ format, value, read }) => {
   const instance = ENTRY_FORMATS[format].read(value);
   const { metadata, ...place } = instance ?? {};
   expect(instance && { ...place, ...Object.fromEntries(metadata ?? []) }).toEqual(read);
 });
 
-test.each(["consul", "eureka"] as const)("%s gets back what its program said", (name) => {
+test.each(["consul", "eureka"] as const)("the %s format restores registry-specific fields from Weir metadata", (name) => {
   const format = ENTRY_FORMATS[name];
   const metadata = new Map([
     ["a", "b"],
@@ -76,7 +76,7 @@ test.each(["consul", "eureka"] as const)("%s gets back what its program said", (
   expect(text).toContain(said[name]);
 });
 
-test.each(Object.entries(ENTRY_FORMATS))("%s reads what it writes", (_name, format) => {
+test.each(Object.entries(ENTRY_FORMATS))("the %s format parses the entries that it writes", (_name, format) => {
   for (const host of ["10.0.0.7", "::1", "db.local"]) {
     const place = { host, port: 5_432 };
     const instance = { ...place, metadata: NO_METADATA };

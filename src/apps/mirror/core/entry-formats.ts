@@ -12,8 +12,8 @@ import {
 } from "./stored-instance.ts";
 
 /**
- * What grpc-go's resolver for etcd reads. Without `Metadata`: grpc-go compares it, and some releases panic when it is an
- * object (grpc-go issue 8225).
+ * The format of grpc-go's etcd resolver. `Metadata` is not written, because grpc-go compares it, and some releases
+ * panic if it is an object (grpc-go issue 8225).
  * Source: go.etcd.io/etcd/client/v3/naming.
  */
 const GRPC_GO: EntryFormat = {
@@ -28,8 +28,8 @@ const GRPC_GO: EntryFormat = {
 };
 
 /**
- * Apache Curator's service discovery. Each reader wants its own class as payload, and all accept none. Old ones refuse
- * unknown fields.
+ * The format of Apache Curator's service discovery. The payload is null, because each reader expects its own class but
+ * accepts null. Old readers reject unknown fields.
  * Source: curator-x-discovery, ServiceInstance.
  */
 const CURATOR: EntryFormat = {
@@ -74,7 +74,7 @@ const SERVERSET: EntryFormat = {
     }),
 };
 
-/** By the names that the command line uses. */
+/** The entry formats, keyed by their command-line names. */
 export const ENTRY_FORMATS = {
   "grpc-go": GRPC_GO,
   curator: CURATOR,

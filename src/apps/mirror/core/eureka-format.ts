@@ -4,18 +4,18 @@ import { jsonText } from "../../../core/model/json-limits.ts";
 import { checkAddress } from "../../../core/model/validate-address.ts";
 import { addressOf, type EntryFormat, isObject, jsonObject, placeOf } from "./stored-instance.ts";
 
-/** What Eureka's clients say of themselves, and Weir has no fields for. */
+/** The string fields of a Eureka instance that have no equivalent in Weir. */
 const TEXTS = [
   ...["instanceId", "app", "hostName", "ipAddr", "vipAddress", "secureVipAddress"],
   ...["homePageUrl", "statusPageUrl", "healthCheckUrl"],
 ] as const;
 
-/** Some clients read lists as XML, in which keys are names of elements. */
+/** Keys must be valid XML element names, because some Eureka clients read instance lists as XML. */
 const META_KEY = /^[A-Za-z_][A-Za-z0-9._-]*$/;
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** An instance as Eureka lists it, less what changes with time: equal instances have equal texts. */
+/** Serializes a Eureka instance canonically, without time-dependent fields, so that instances can be compared. */
 export function eurekaText(fields: Fields): string {
   const metadata = isObject(fields["metadata"]) ? Object.entries(fields["metadata"]) : [];
   return JSON.stringify({
@@ -27,7 +27,7 @@ export function eurekaText(fields: Fields): string {
   });
 }
 
-/** Instances of Eureka, with the metadata that they have when they register with Weir's port for Eureka's clients. */
+/** The entry format for Eureka. It produces the same metadata as a registration through Weir's Eureka API. */
 export const EUREKA_FORMAT: EntryFormat = {
   traffic: "http",
   prefix: "",
@@ -59,13 +59,16 @@ export const EUREKA_FORMAT: EntryFormat = {
   },
 };
 
-/** The application of a service of Weir. @param metadata of one of its instances */
+/**
+ * Returns the Eureka application name of a Weir service.
+ * @param metadata the metadata of any instance of the service
+ */
 export function eurekaNameOf(service: string, metadata: Metadata): string {
   const app = jsonObject(partsOfMetadata(metadata).text)?.["app"];
   return typeof app === "string" ? app : service.toUpperCase();
 }
 
-/** The one that Weir takes when the program registers there: some have host names that no other machine knows. */
+/** Returns the host name if it is valid, or else the IP address, as Weir's Eureka API does. */
 function hostOf({ hostName, ipAddr }: Fields): unknown {
   const address = addressOf(typeof hostName === "string" ? hostName : "");
   const isIp = (text: string): boolean => addressOf(text).kind === "ip";

@@ -35,7 +35,7 @@ function entry(port: number): string {
   return JSON.stringify({ Op: 0, Addr: `127.0.0.1:${port}` });
 }
 
-/** The endpoint that a registered instance becomes. */
+/** Builds the endpoint that results from registering an instance. */
 function registered({ id, ...instance }: Instance): Endpoint {
   return endpoint(id, instance);
 }
@@ -73,19 +73,19 @@ test.each<{ what: string; endpoints: readonly Endpoint[]; listed: readonly strin
     endpoints: [endpoint("a", { weight: 0 }), endpoint("b")],
     listed: ["b"],
   },
-])("the other registry lists $what", ({ endpoints, listed }) => {
+])("the external registry lists $what", ({ endpoints, listed }) => {
   const entries = entriesForStore(SHOP, endpoints, new Map());
   const names = [...entries].flatMap(([name, value]) => (value === undefined ? [] : [name]));
   expect(names).toEqual(listed.map((id) => `weir:default.orders:${id}`));
 });
 
-test("clients of gRPC get the port that speaks it", () => {
+test("gRPC clients are given the instance's gRPC port", () => {
   const http = { name: "http", port: 80, protocol: "http1" as const };
   const both = endpoint("a", { ports: [http, ...at(5_000).ports] });
   expect([...entriesForStore(SHOP, [both], new Map()).values()]).toEqual([entry(5_000)]);
 });
 
-test("an instance from there is registered once, is known again, and never mirrored back", () => {
+test("an imported instance is registered once, is recognized afterwards, and is never mirrored back", () => {
   const entries = new Map([["127.0.0.1:5000", entry(5_000)]]);
   const wanted = instancesForWeir(SHOP, [], entries);
   const [instance] = [...wanted.values()];
@@ -97,7 +97,7 @@ test("an instance from there is registered once, is known again, and never mirro
   expect(entriesForStore(SHOP, endpoints, entries).size).toBe(0);
 });
 
-test("no mirror reads entries of Weir as news, whichever mesh and service they come from", () => {
+test("entries that a mirror wrote are never imported, whichever mesh and service they come from", () => {
   const own = new Map([[`${SHOP.mark}a`, entry(80)]]);
   const others = new Map([[`${markOf("other", "default", "orders", "")}b`, entry(81)]]);
   const entries = new Map([...own, ...others]);
@@ -105,13 +105,13 @@ test("no mirror reads entries of Weir as news, whichever mesh and service they c
   expect(entriesFromWeir(SHOP, entries)).toEqual(own);
 });
 
-test("a program that registers in both worlds is listed once in each", () => {
+test("a program that registers with both registries is listed once in each", () => {
   const [native, entries] = [endpoint("a", at(5_000)), new Map([["x", entry(5_000)]])];
   expect([...entriesForStore(SHOP, [native], entries).values()]).toEqual([undefined]);
   expect(instancesForWeir(SHOP, [native], entries).size).toBe(0);
 });
 
-test("names that cannot be ids get one of their own", () => {
+test("entry names that are not valid instance ids get hashed ids", () => {
   const entries = new Map([
     ["a/b", entry(1)],
     ["[::1]:80", entry(2)],

@@ -13,38 +13,41 @@ import { MAX_LEASE_MS } from "../../../core/model/validate-instance.ts";
 import { choosePort } from "../../../core/routing/port-choice.ts";
 import { addressOf, type EntryFormat, type Place, type StoredInstance } from "./stored-instance.ts";
 
-/** Marks an instance in Weir that another registry's list brought there. Its value names that list. */
+/** The metadata key that marks an instance imported from an external registry. Its value names the source. */
 export const ORIGIN_LABEL = "mirrored-from";
 
-/** Marks an entry in another registry that comes from Weir. No mirror reads such an entry as news. */
+/** The name prefix of entries that Weir wrote to an external registry. Mirrors never import such entries. */
 export const MARK = "weir:";
 
-/** The name of a port that takes TLS, as for Eureka's clients. */
+/** The name of a TLS port, as used for Eureka clients. */
 const SECURE_PORT = "https";
 
-/** One service of Weir, and the folder of another registry that lists the same instances. */
+/** A Weir service, and the folder of the external registry that it is mirrored with. */
 export interface MirroredService {
   readonly namespace: string;
   readonly service: string;
-  /** Of the folder, without a slash at its end. */
+  /** The folder's path, without a trailing slash. */
   readonly path: string;
-  /** `etcd` or `zookeeper`, or what tells this pair of registries from others. */
+  /** `etcd`, `zookeeper`, or a custom name that identifies the external registry. */
   readonly registry: string;
-  /** Begins the name of each entry that comes from this service; see `markOf`. */
+  /** The name prefix of the entries written for this service; see `mirrorEntryPrefix`. */
   readonly mark: string;
   readonly format: EntryFormat;
 }
 
-/** The values of a folder's entries in another registry, by name. */
+/** The entry values in one folder of an external registry, by entry name. */
 export type StoredEntries = ReadonlyMap<string, string>;
 
-/** @param mesh tells several meshes in one folder apart; empty for the only one */
+/** @param mesh distinguishes meshes that share a folder; empty if there is only one mesh */
 export function markOf(mesh: string, namespace: string, service: string, prefix: string): string {
   const source = [mesh, namespace, service].filter((part) => part !== "").join(".");
   return `${prefix}${MARK}${source}:`;
 }
 
-/** The entries of Weir's own instances: a value for those that agents would send requests to, `undefined` for the others. */
+/**
+ * Returns the desired entries for Weir's native instances. The value is `undefined` if an instance should not be
+ * listed, for example because agents would send it no requests.
+ */
 export function entriesForStore(
   to: MirroredService,
   endpoints: readonly Endpoint[],
@@ -69,7 +72,7 @@ export function entriesFromWeir({ mark }: MirroredService, entries: StoredEntrie
   return new Map([...entries].filter(([name]) => name.startsWith(mark)));
 }
 
-/** The instances that Weir should have because others registered them in the folder. */
+/** Returns the instances to register in Weir for the folder's entries that no mirror wrote. */
 export function instancesForWeir(
   from: MirroredService,
   endpoints: readonly Endpoint[],
@@ -78,7 +81,7 @@ export function instancesForWeir(
   const known = ownPlaces(from, endpoints);
   return new Map(
     servingEntries(from, entries)
-      // A program that registers in both worlds is listed once, as it describes itself in each.
+      // Skip programs that register with both registries, so that they are not listed twice.
       .filter((entry) => !known.has(textOf(entry)))
       .map((entry) => instanceOf(from, entry))
       .map((instance) => [instance.id, instance]),
@@ -91,7 +94,7 @@ export function endpointsFromStore(from: MirroredService, endpoints: readonly En
   return new Map<string, Endpoint>(mirrored.map((endpoint) => [endpoint.id, endpoint]));
 }
 
-/** What mirroring decides of an instance: equal for an instance and the endpoint that it became. */
+/** Serializes the mirrored fields, so that an instance can be compared with its registered endpoint. */
 export function contentOf({
   address,
   ports,
@@ -109,7 +112,7 @@ function originOf({ registry, path }: MirroredService): string {
   return `${registry}:${path}`;
 }
 
-/** Where Weir's own instances are, as texts. */
+/** Returns the host and port keys of Weir's native instances, which excludes imported instances. */
 export function ownPlaces(
   to: MirroredService,
   endpoints: readonly Pick<Endpoint, "address" | "ports" | "metadata">[],
@@ -133,12 +136,12 @@ export function textOf({ host, port }: Place): string {
   return `${host} ${port}`;
 }
 
-/** An entry that others wrote. */
+/** An entry in the external registry that no mirror wrote. */
 export interface ForeignEntry extends StoredInstance {
   readonly name: string;
 }
 
-/** @returns those that can be read */
+/** Returns the parsed entries that no mirror wrote. Skips invalid entries. */
 export function foreignEntries(
   { format }: MirroredService,
   entries: StoredEntries,
@@ -174,9 +177,9 @@ export function instanceOf(from: MirroredService, entry: ForeignEntry): Instance
     priority: 0,
     locality: NO_LOCALITY,
     metadata: new Map([...metadata, [ORIGIN_LABEL, originOf(from)]]),
-    // Its owner's lease speaks for it.
+    // Liveness is tracked by the program's lease in the external registry.
     health: "healthy",
-    // The control plane derives both from the rest: so all mirrors register one process.
+    // The control plane derives both values from the other fields, so all mirrors get the same registration.
     registrationId: "" as RegistrationId,
     generation: 0,
     leaseMs: MAX_LEASE_MS,

@@ -44,7 +44,7 @@ test.each([
     there: 1,
     note: /than script in Weir/,
   },
-])("a plan counts $what", ({ entries, there, note }) => {
+])("a migration plan counts the remaining instances: $what", ({ entries, there, note }) => {
   const ports = [{ name: "http", port: 80, protocol: "http1" as const }];
   const known = [anInstance({ id: "x", service: "users", ports })];
   const plan = planOf(USERS, known, new Map(Object.entries(entries)));
@@ -52,7 +52,7 @@ test.each([
   expect(plan.notes.join()).toMatch(note ?? /^$/);
 });
 
-test("an instance that Weir refuses is named with the reason", () => {
+test("a migration plan names an instance that Weir would reject, with the reason", () => {
   const Meta = { long: "x".repeat(300) };
   const text = consulText({ ID: "u", Address: "127.0.0.1", Port: 1, Tags: [], Meta });
   expect(planOf(USERS, [], new Map([["u@node", text]])).notes).toEqual([
@@ -60,7 +60,7 @@ test("an instance that Weir refuses is named with the reason", () => {
   ]);
 });
 
-test("progress names the services that are left, the largest first", () => {
+test("the progress text lists the remaining services, largest first", () => {
   const move = (path: string, there: number, here: number) => ({
     service: path,
     path,

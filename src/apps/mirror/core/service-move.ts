@@ -11,31 +11,31 @@ import {
 } from "./mirrored-service.ts";
 import { addressOf } from "./stored-instance.ts";
 
-/** How far a service has moved to Weir. */
+/** The migration progress of one service. */
 export interface ServiceMove {
   readonly service: string;
-  /** Its name in the other registry. */
+  /** The service's name in the source registry. */
   readonly path: string;
-  /** Instances that register with the other registry only. */
+  /** The number of instances that register only with the source registry. */
   readonly there: number;
-  /** Instances that register with Weir. */
+  /** The number of instances that register with Weir. */
   readonly here: number;
 }
 
-/** What becomes of a service that moves. */
+/** The migration plan for one service. */
 export interface ServicePlan extends ServiceMove {
-  /** How the other registry checks it: `http`, `ttl` and so on. */
+  /** The service's health check types in the source registry, such as `http` or `ttl`. */
   readonly checks: readonly string[];
-  /** What stays behind or changes, for people. */
+  /** Human-readable notes on what will not be migrated, or will change. */
   readonly notes: readonly string[];
 }
 
 type Known = readonly Pick<Endpoint, "address" | "ports" | "metadata">[];
 
-/** Checks that programs cannot register with Weir's Consul API. */
+/** Consul check types that Weir's Consul API does not support. */
 const OTHER_CHECKS = ["alias", "docker", "h2ping", "os_service", "script", "udp"];
 
-/** Names in a sentence. */
+/** The maximum number of service names in the progress text. */
 const MAX_NAMES = 10;
 
 /** @param known Weir's instances of the service */
@@ -68,7 +68,7 @@ export function planOf(mirrored: MirroredService, known: Known, entries: StoredE
   return { ...moveOf(mirrored, known, entries), checks, notes } satisfies ServicePlan;
 }
 
-/** @param registry `Consul`, for example */
+/** @param registry the source registry's display name, such as `Consul` */
 export function progressText(registry: string, moves: readonly ServiceMove[]): string {
   const left = moves.filter(({ there }) => there > 0).sort((a, b) => b.there - a.there);
   const there = left.reduce((sum, move) => sum + move.there, 0);

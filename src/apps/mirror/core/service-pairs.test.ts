@@ -42,7 +42,7 @@ test.each<{
     pairs: { a: "a" },
     left: ["A"],
   },
-])("a migration pairs $what", ({ theirs = [], ours = [], only = [], known, pairs, left = [] }) => {
+])("a migration pairs service names across registries: $what", ({ theirs = [], ours = [], only = [], known, pairs, left = [] }) => {
   const found = pairServices({ theirs, ours, only }, known);
   expect(Object.fromEntries(found.pairs.map(({ service, path }) => [service, path]))).toEqual(
     pairs,

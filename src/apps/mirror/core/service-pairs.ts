@@ -1,26 +1,26 @@
 import { serviceNameOf } from "../../../core/consul/names.ts";
 import { isName } from "../../../core/model/names.ts";
 
-/** One service under both of its names. */
+/** A service's name in Weir and in the source registry. */
 export interface ServicePair {
   readonly service: string;
-  /** In the other registry. */
+  /** The service's name in the source registry. */
   readonly path: string;
 }
 
-/** The names of both registries. */
+/** The service names in Weir and in the source registry. */
 export interface ServiceNames {
   readonly theirs: readonly string[];
-  /** Services of Weir, as the other registry's clients look for them. */
+  /** Weir's services, each with the name by which the source registry's clients look it up. */
   readonly ours: readonly ServicePair[];
-  /** Those to pair, under either name; empty for all. */
+  /** The services to pair, by their name in either registry; empty for all services. */
   readonly only: readonly string[];
 }
 
 /**
- * Finds the services to keep alike.
- * @param known pairs stay, so that a name that appears later changes none
- * @returns `left` are services of the other registry that cannot come along, each with the reason
+ * Matches the service names of both registries.
+ * @param known existing pairs, which are kept even if a conflicting name appears later
+ * @returns the pairs, and in `left` the source registry's services that cannot be migrated, with reasons
  */
 export function pairServices(
   { theirs, ours, only }: ServiceNames,

@@ -3,33 +3,36 @@ import { type Address, type Metadata, NO_METADATA } from "../../../core/model/in
 import { jsonExcess } from "../../../core/model/json-limits.ts";
 import type { Traffic } from "../../../core/routing/port-choice.ts";
 
-/** Where an instance is. */
+/** The host and port of an instance. */
 export interface Place {
   /** An IP address without brackets, or a host name. */
   readonly host: string;
   readonly port: number;
 }
 
-/** An instance as other registries describe one. */
+/** An instance as an external registry describes it. */
 export interface StoredInstance extends Place {
   readonly metadata: Metadata;
-  /** The port takes TLS only. */
+  /** Whether the port accepts only TLS. */
   readonly isTls?: boolean;
-  /** Its registry tells readers to send nothing there now. */
+  /** Whether the external registry marks the instance as unavailable. */
   readonly isDown?: boolean;
-  /** How its registry checks it: `http`, `ttl` and so on. */
+  /** The instance's health check types in the external registry, such as `http` or `ttl`. */
   readonly checks?: readonly string[];
 }
 
-/** How the readers of another registry want their entries. */
+/** The entry encoding that the clients of an external registry expect. */
 export interface EntryFormat {
-  /** What those readers send. */
+  /** The type of traffic that the registry's clients send. */
   readonly traffic: Traffic;
-  /** With which the names of all entries begin. */
+  /** The prefix that all entry names must have. */
   readonly prefix: string;
-  /** @returns `undefined` for what its readers skip, too */
+  /** @returns `undefined` for entries that the registry's own clients also skip */
   read(value: string): StoredInstance | undefined;
-  /** @param name of the entry. @param service the last part of its folder, by which readers ask */
+  /**
+   * @param name the entry's name
+   * @param service the last segment of the folder's path, by which clients look up the service
+   */
   write(instance: StoredInstance, name: string, service: string): string;
 }
 
@@ -46,7 +49,7 @@ export function placeOf(host: unknown, port: unknown): Place | undefined {
   return { host, port };
 }
 
-/** @returns `undefined` for what is no JSON object, or exceeds the limits of one */
+/** @returns `undefined` if the text is not a JSON object, or exceeds the JSON size limits */
 export function jsonObject(text: string): Readonly<Record<string, unknown>> | undefined {
   if (jsonExcess(text) !== undefined) return undefined;
   try {
@@ -63,11 +66,11 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
-/** Leaves room for Weir's own pairs. */
+/** Leaves room for the metadata that Weir adds. */
 const MAX_PAIRS = 16;
 const MAX_VALUE_CHARACTERS = 64;
 
-/** The pairs that Weir's metadata can take: short texts, numbers and booleans. */
+/** Extracts the entries that fit in Weir's metadata: short strings, numbers and booleans. */
 export function plainMetadata(value: unknown): Metadata {
   if (!isObject(value)) return NO_METADATA;
   const pairs = Object.entries(value)
@@ -78,7 +81,7 @@ export function plainMetadata(value: unknown): Metadata {
   return new Map(pairs);
 }
 
-/** A host as Weir's API wants it. The pattern only tells both kinds apart: the control plane validates them. */
+/** Classifies a host as an IP address or a host name. Validation is left to the control plane. */
 export function addressOf(host: string): Address {
   const isIp = host.includes(":") || /^\d+\.\d+\.\d+\.\d+$/.test(host);
   return { kind: isIp ? "ip" : "hostname", value: host };

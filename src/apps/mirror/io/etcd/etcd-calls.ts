@@ -7,21 +7,21 @@ import {
 import { AuthClient, KVClient, LeaseClient, WatchClient } from "../../../../gen/etcd/rpc.ts";
 import type { ChannelAccess } from "../../../../io/grpc/client/channel-access.ts";
 
-/** etcd answers in milliseconds, and gives up by itself after 7 s without a leader. */
+/** etcd normally responds in milliseconds, and times out by itself after 7 s without a leader. */
 export const CALL_TIMEOUT_MS = 8_000;
 
 const CHANNEL: ClientOptions = {
   "grpc.enable_retries": 0,
   "grpc.use_local_subchannel_pool": 1,
-  // Detects a vanished server after 15 s. etcd accepts a ping every 5 s.
+  // Detects a dead server after 15 s. etcd accepts at most one ping every 5 s.
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
-  // A folder arrives in one message: some 50,000 entries.
+  // A whole folder arrives in one message. This limit allows about 50,000 entries.
   "grpc.max_receive_message_length": 16 * 1024 * 1024,
   "grpc.enable_http_proxy": 0,
 };
 
-/** A user of etcd's own accounts. */
+/** The credentials of an etcd user account. */
 export interface EtcdUser {
   readonly name: string;
   readonly password: string;
@@ -44,7 +44,7 @@ export class EtcdCalls {
 
   /** @throws MeshError when the certificates cannot be used */
   constructor(address: string, access: ChannelAccess) {
-    // Without it, a member that is cut off from the others keeps its watches open, and they stay silent.
+    // Without this header, a partitioned etcd member keeps its watches open but sends no events.
     // Source: go.etcd.io/etcd/client/v3, WithRequireLeader.
     this.metadata.set("hasleader", "true");
     const credentials = access.credentials();
@@ -55,7 +55,7 @@ export class EtcdCalls {
     this.#auth = new AuthClient(address, credentials, sharing);
   }
 
-  /** Lets all later calls show the user's token. */
+  /** Authenticates, and attaches the user's token to all later calls. */
   async logIn(user: EtcdUser): Promise<void> {
     const { token } = await this.call(this.#auth.authenticate.bind(this.#auth), user);
     this.metadata.set("token", token);

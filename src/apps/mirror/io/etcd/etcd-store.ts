@@ -18,21 +18,21 @@ import type {
 import { CALL_TIMEOUT_MS, EtcdCalls, type EtcdUser } from "./etcd-calls.ts";
 
 /**
- * How long entries stay when no mirror runs: time for a person to start one again. Readers of etcd connect elsewhere when an
- * instance has died meanwhile.
+ * How long entries survive while no mirror runs, which gives an operator time to restart it. If an instance dies in the
+ * meantime, etcd's clients connect to another instance.
  */
 const LEASE_S = 3_600n;
 const RENEW_MS = 60_000;
 
 export interface EtcdStoreOptions {
-  /** `host:port` of each server; a new session goes to the next one. */
+  /** `host:port` of each server. Each new session uses the next server. */
   readonly servers: readonly string[];
   readonly access: ChannelAccess;
   readonly user: EtcdUser | undefined;
   readonly clock: Clock;
 }
 
-/** etcd, version 3.4 or newer. */
+/** Creates an entry store for etcd 3.4 or newer. */
 export function etcdStore(options: EtcdStoreOptions): EntryStore {
   let sessions = 0;
   return {
@@ -153,14 +153,14 @@ class EtcdSession implements StoreSession {
     this.#revisions.set(text, modRevision);
   }
 
-  /** All mirrors of a folder share one lease: the entries stay while one of them runs. */
+  /** Creates or renews the lease that a folder's mirrors share, so entries persist while any mirror runs. */
   async #keepLease(folder: StoreFolder): Promise<void> {
     if (this.#isOver) return;
     const { lease } = this.#calls;
     if (!(await this.#renew(leaseOf(folder)))) {
       const grant = { ID: leaseOf(folder), TTL: LEASE_S };
       await this.#calls.call(lease.leaseGrant.bind(lease), grant).catch((error: ServiceError) => {
-        // Another mirror was faster.
+        // Another mirror created the lease first.
         if (error.code !== status.FAILED_PRECONDITION) throw error;
       });
     }
@@ -197,12 +197,12 @@ class EtcdSession implements StoreSession {
   }
 }
 
-/** Chosen, not given, so that every mirror finds it. */
+/** Derives the lease id from the folder, so that all mirrors of the folder use the same lease. */
 function leaseOf({ path, mark }: StoreFolder): bigint {
   return BigInt.asUintN(63, hash64(`${path}/${mark}`)) | 1n;
 }
 
-/** All keys that begin with the folder and a slash; `0` is the character after it. */
+/** The range of keys under the folder. `0` is the character that follows `/` in ASCII. */
 function rangeOf({ path }: StoreFolder) {
   return { key: Buffer.from(`${path}/`), rangeEnd: Buffer.from(`${path}0`) };
 }

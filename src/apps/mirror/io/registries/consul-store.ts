@@ -12,25 +12,25 @@ import type {
 import { OwnWrites } from "./own-writes.ts";
 import { MAX_CONNECTIONS, type RegistryAccess, RegistryClient } from "./registry-client.ts";
 
-/** How long entries stay when no mirror runs: time for a person to start one again. */
+/** Entries survive for an hour while no mirror runs, which gives an operator time to restart it. */
 const COPY_CHECK = { TTL: "1h", Status: "passing", DeregisterCriticalServiceAfter: "1m" };
 const REPORT_MS = 600_000;
-/** A former mirror may have died nearly an hour ago. */
+/** The first TTL update is sent early, because the previous mirror may have died nearly an hour ago. */
 const FIRST_REPORT_MS = 10_000;
 
-/** A check that fails and passes in turn must not keep an agent busy. */
+/** The pause between blocking queries, so that a flapping check does not overload the Consul agent. */
 const PAUSE_MS = 200;
-/** More than a pause and an answer. */
+/** How stale a response can be: more than `PAUSE_MS` plus one round trip. */
 const OLD_ANSWERS_MS = 1_000;
 
 const WAIT = "60s";
-/** With more services than connections, their queries take turns. */
+/** The blocking query wait when there are more services than connections, so queries must take turns. */
 const SHORT_WAIT = "2s";
 
-/** Consul lists itself. */
+/** The service under which Consul lists its own servers. */
 const OWN_SERVICE = "consul";
 
-/** What Weir reads of `/v1/health/service/NAME`. */
+/** The fields that Weir reads from `/v1/health/service/NAME`. */
 interface HealthEntry {
   readonly Node: { readonly Node: string; readonly Address: string };
   readonly Service: {
@@ -45,7 +45,7 @@ interface HealthEntry {
   readonly Checks: readonly { readonly Status: string; readonly Type?: string }[];
 }
 
-/** The services of a Consul datacenter; a folder is a service, and what is written is registered with the agent that is asked. */
+/** Creates a store for a Consul datacenter. Each folder is a service. Writes go to the configured Consul agent. */
 export function consulStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
   return {
     async services() {
@@ -81,7 +81,7 @@ class ConsulSession implements StoreSession {
     this.#clock = clock;
     this.#listener = listener;
     this.#writes = new OwnWrites(OLD_ANSWERS_MS, clock);
-    // One connection is left for what is written.
+    // Long waits are used only if they leave one connection free for writes.
     this.#wait = folders.length < MAX_CONNECTIONS ? WAIT : SHORT_WAIT;
     for (const folder of folders)
       this.#follow(folder).catch((error: unknown) => this.#failed(error));
@@ -96,7 +96,7 @@ class ConsulSession implements StoreSession {
 
   async remove(folder: StoreFolder, name: string): Promise<void> {
     const id = encodeURIComponent(name);
-    // Agents confirm the end of what they do not know.
+    // Check first, because a Consul agent reports success when it deregisters an unknown service.
     await this.#client.get(`/v1/agent/service/${id}`).catch((error: Error) => {
       const fix = "give the --from with which it was written, or wait an hour";
       throw new Error(`another agent of Consul may keep it; ${fix} (${error.message})`);
@@ -120,11 +120,11 @@ class ConsulSession implements StoreSession {
         (json) => new Map((json as HealthEntry[]).map(entryOf)),
       );
       if (this.#isOver) return;
-      // What is hidden has not left. Consul says so since 1.11.
+      // Instances hidden by ACLs must not be treated as removed. Consul sends this header since 1.11.
       if (headers["x-consul-results-filtered-by-acls"] === "true")
         throw new Error(`Consul hides instances of ${folder.path}: allow the token to read them`);
       const next = Number(headers["x-consul-index"]);
-      // Consul begins again after it was restored. Source: developer.hashicorp.com/consul/api-docs/features/blocking.
+      // The index goes backwards after a restore. Source: developer.hashicorp.com/consul/api-docs/features/blocking.
       index = next >= index ? next : 0;
       this.#answered.set(folder, content);
       this.#list(folder);
@@ -149,12 +149,12 @@ class ConsulSession implements StoreSession {
     });
   }
 
-  /** Tells Consul that a mirror still looks after the copies. */
+  /** Renews the TTL checks of the entries that mirrors wrote. */
   async #report(): Promise<void> {
     const names = [...this.#answered.values()].flatMap((entries) => [...entries.keys()]);
     for (const id of names.filter((name) => name.startsWith(MARK))) {
       const path = `/v1/agent/check/pass/${encodeURIComponent(`service:${id}`)}`;
-      // Another agent's, or just removed: its end is news by itself.
+      // Ignore failures: the entry belongs to another agent, or was just removed, which the watch reports.
       await this.#client.send("PUT", path).catch(() => undefined);
     }
   }
@@ -173,7 +173,7 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
     ...{ Tags: Service.Tags ?? [], Meta: Service.Meta ?? {} },
   };
   const isCritical = Checks.some(({ Status }) => Status === "critical");
-  // A copy that no mirror has reported differs from what is wanted, and is written again.
+  // A mirrored entry whose TTL has expired then differs from the desired entry, so it is rewritten.
   if (ID.startsWith(MARK))
     return [ID, consulText({ ...fields, ...(isCritical && { IsCritical: true }) })];
   const types = Checks.map(({ Type = "" }) => Type).filter(Boolean);
@@ -181,6 +181,6 @@ function entryOf({ Node, Service, Checks }: HealthEntry): [name: string, text: s
     ...{ Name: Service.Service, Kind: Service.Kind ?? "", Checks: [...new Set(types)].sort() },
     IsCritical: isCritical,
   };
-  // IDs are unique at one agent only.
+  // Service IDs are unique only per Consul agent, so append the node name.
   return [`${ID}@${Node.Node}`, consulText({ ...fields, ...foreign })];
 }

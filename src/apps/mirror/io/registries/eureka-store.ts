@@ -11,20 +11,20 @@ import type {
 import { OwnWrites } from "./own-writes.ts";
 import { type RegistryAccess, RegistryClient } from "./registry-client.ts";
 
-/** Servers keep their answers for up to 30 s anyway. */
+/** The polling interval. Eureka servers cache their responses for up to 30 s anyway. */
 const ASK_MS = 5_000;
 
-/** As all clients do: servers stop removing instances when they hear fewer heartbeats than they expect. */
+/** Eureka's standard heartbeat interval. Servers stop evicting instances if they receive too few heartbeats. */
 const RENEW_MS = 30_000;
-/** How long copies stay when no mirror runs: as long as those in Weir. */
+/** How long mirrored entries survive while no mirror runs. Equal to the lease of imported instances in Weir. */
 const LEASE_S = 300;
 
-/** How long a server may still answer what it answered before a change. */
+/** How long a Eureka server may return stale responses after a change. */
 const OLD_ANSWERS_MS = 60_000;
 
 type Instance = Readonly<Record<string, unknown>>;
 
-/** The applications of a Eureka server; each is a folder. */
+/** Creates a store for a Eureka server. Each folder is an application. */
 export function eurekaStore(access: RegistryAccess, clock: Clock): ServiceRegistry {
   return {
     async services() {
@@ -119,7 +119,7 @@ class EurekaSession implements StoreSession {
     for (const folder of this.#folders)
       for (const name of this.#entriesOf(folder).keys()) {
         if (!name.startsWith(folder.mark)) continue;
-        // One that the server has forgotten is missing from its next list, and written again.
+        // An entry that the server has lost is missing from the next listing, and is then rewritten.
         await this.#client.send("PUT", pathOf(folder, name)).catch((error: unknown) => {
           if (isNotFound(error)) this.#writes.forget(folder, name);
         });
@@ -133,7 +133,7 @@ class EurekaSession implements StoreSession {
   }
 }
 
-/** The texts of all instances, by application and id. */
+/** Fetches all serialized instances, by application and instance id. */
 async function applications(client: RegistryClient): Promise<Map<string, Map<string, string>>> {
   return (await client.read("/apps/", applicationsIn)).content;
 }
@@ -153,13 +153,13 @@ interface Application {
   readonly instance: Instance | readonly Instance[];
 }
 
-/** Some servers write a list of one as the one. */
+/** Some Eureka servers send a single-element list as a bare object. */
 function listOf<One>(value: One | readonly One[] | undefined): readonly One[] {
   if (value === undefined) return [];
   return Array.isArray(value) ? value : [value as One];
 }
 
-/** Old clients have no instance id. */
+/** Falls back to the host name, because old Eureka clients have no instance id. */
 function idOf({ instanceId, hostName }: Instance): string {
   return String(instanceId ?? hostName);
 }

@@ -2,18 +2,18 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { StoreFolder } from "../../ports/entry-store.ts";
 
 interface Write {
-  /** `undefined` for what was removed. */
+  /** `undefined` for a removal. */
   readonly value: string | undefined;
   readonly untilMs: number;
 }
 
-/** What a session wrote a moment ago, and a registry's answers may not show yet. */
+/** A session's recent writes, which the registry's responses may not reflect yet. */
 export class OwnWrites {
   readonly #holdMs: number;
   readonly #clock: Clock;
   readonly #writes = new Map<StoreFolder, Map<string, Write>>();
 
-  /** @param holdMs how old an answer may be */
+  /** @param holdMs how stale the registry's responses can be */
   constructor(holdMs: number, clock: Clock) {
     this.#holdMs = holdMs;
     this.#clock = clock;
@@ -30,7 +30,7 @@ export class OwnWrites {
     this.#writes.get(folder)?.delete(name);
   }
 
-  /** @returns the entries as they are after these writes */
+  /** @returns the listed entries with the recent writes applied */
   over(folder: StoreFolder, answered: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const entries = new Map(answered);
     const writes = this.#writes.get(folder) ?? new Map<string, Write>();

@@ -5,42 +5,42 @@ import { type HttpRequest, sendRequest, trustContext } from "../../../../io/http
 import { Agent } from "../../../../io/node-http.ts";
 import type { ClientCertificates } from "../../../../ports/certificates.ts";
 
-/** The API of another registry. */
+/** The connection settings for an external registry's HTTP API. */
 export interface RegistryAccess {
-  /** For people. */
+  /** The registry's display name. */
   readonly name: string;
-  /** Without secrets, and without a slash at its end. */
+  /** The base URL, without credentials or a trailing slash. */
   readonly url: string;
   /** `undefined` trusts the system's CAs. */
   readonly certificates: ClientCertificates | undefined;
-  /** Asked for each request, so that a replaced secret takes effect. */
+  /** Called for each request, so that a rotated secret takes effect. */
   readonly headers: () => Readonly<Record<string, string>>;
 }
 
 export interface RegistryAnswer {
-  /** `undefined` for an empty answer, or one that is no JSON. */
+  /** `undefined` if the response body is empty or is not JSON. */
   readonly json: unknown;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
 }
 
-/** Consul lets a client have 200, and two mirrors may run for a moment. */
+/** Consul allows 200 connections per client, and two mirrors may briefly run at once. */
 export const MAX_CONNECTIONS = 80;
 
-/** Longer than any query waits for news. */
+/** The response timeout. It is longer than any blocking query. */
 const ANSWER_MS = 90_000;
 
 /** Shorter than the idle timeouts of common servers, so that no request meets a closing connection. */
 const IDLE_MS = 4_000;
 
-/** A list of 100,000 instances. */
+/** Large enough for a list of 100,000 instances. */
 const MAX_ANSWER_BYTES = 256 * 1_024 ** 2;
 
-/** Of an error's text. */
+/** The maximum length of a response body quoted in an error message. */
 const QUOTED_CHARACTERS = 200;
 
 type Method = "GET" | "PUT" | "POST" | "DELETE";
 
-/** Asks one registry, until it is closed. */
+/** An HTTP client for one external registry. */
 export class RegistryClient {
   readonly #access: RegistryAccess;
   readonly #connections: InstanceType<typeof Agent>;
@@ -59,7 +59,10 @@ export class RegistryClient {
     return this.send("GET", path);
   }
 
-  /** @param read may throw for any answer that lacks the API's form. @throws MeshError */
+  /**
+   * @param read parses the JSON, and may throw if it has an unexpected shape
+   * @throws MeshError
+   */
   async read<Content>(
     path: string,
     read: (json: unknown) => Content,
@@ -75,7 +78,7 @@ export class RegistryClient {
     }
   }
 
-  /** @throws MeshError when there is no answer, or one above 299 */
+  /** @throws MeshError if there is no response, or its status is above 299 */
   async send(method: Method, path: string, content?: unknown): Promise<RegistryAnswer> {
     const { url, headers } = this.#access;
     const answer = await sendRequest(`${url}${path}`, {
@@ -100,7 +103,7 @@ export class RegistryClient {
     throw this.#error(statusCode === 404 ? "INSTANCE_NOT_FOUND" : "UNREACHABLE", why);
   }
 
-  /** Ends what is under way. */
+  /** Aborts requests in flight and closes the connections. */
   close(): void {
     this.#closed.abort();
     this.#connections.destroy();

@@ -37,7 +37,7 @@ export class JuteReader {
   }
 
   text(): string {
-    // -1 for none.
+    // A length of -1 encodes a null string.
     const end = Math.max(0, this.int()) + this.#at;
     if (end > this.#bytes.length) throw new RangeError("a text is longer than its message");
     const value = this.#bytes.toString("utf8", this.#at, end);

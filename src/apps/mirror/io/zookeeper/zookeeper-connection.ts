@@ -3,20 +3,20 @@ import { dial } from "../../../../io/listener/dial.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import { int, JuteReader } from "./jute.ts";
 
-/** The server forgets the session, which owns nothing, after this silence. */
+/** The session timeout. Expiry is harmless, because the session owns no ephemeral nodes. */
 const SESSION_MS = 10_000;
 const PING_MS = 3_000;
 
-/** Silence is counted in such steps, so that a pause of this process is not taken for one of the server. */
+/** Idle time is counted in ticks, so that a pause of this process is not mistaken for a server timeout. */
 const TICK_MS = 1_000;
 
-/** The server answers each ping: after this silence it is gone. */
+/** The server responds to each ping, so it is considered dead after this long without data. */
 const SILENCE_MS = 8_000;
 
-/** For the first answer: a server that is just starting accepts connections, and forgets some of them. */
+/** The timeout for the first response. A server that is starting may accept a connection and never respond. */
 const OPENING_MS = 3_000;
 
-/** A server's default limit is 1 MB; a folder of 100,000 entries needs four. */
+/** ZooKeeper's default limit is 1 MB, but a folder of 100,000 entries needs 4 MB. */
 const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
 
 const PING = { xid: -2, type: 11 };
@@ -28,7 +28,7 @@ export const NO_NODE = -101;
 export const BAD_VERSION = -103;
 export const NODE_EXISTS = -110;
 
-/** A request that the server refused. */
+/** The error for a request that ZooKeeper rejected. */
 export class ZookeeperError extends Error {
   override readonly name = "ZookeeperError";
   readonly code: number;
@@ -45,9 +45,9 @@ interface Call {
 }
 
 export interface ConnectionListener {
-  /** A watched node or its children changed: ZooKeeper tells that once for each watch. */
+  /** Called when a watched node or its children change. Each ZooKeeper watch fires only once. */
   changed(path: string): void;
-  /** Called once, as the last; not after `close`. */
+  /** Called once when the connection fails, as the final callback. Not called after `close`. */
   ended(error: Error): void;
 }
 
@@ -72,7 +72,7 @@ export class ZookeeperConnection {
     this.#socket.on("error", (error) => this.#end(error));
     this.#socket.on("close", () => this.#end(new Error("the server closed the connection")));
     this.#socket.on("data", (bytes) => this.#read(bytes));
-    // Protocol 0, no change seen, a new session without a password.
+    // The connect request: protocol version 0, last seen zxid 0, and a new session without a password.
     this.#send([int(0), Buffer.alloc(8), int(SESSION_MS), Buffer.alloc(8), int(0)]);
     this.#tick(TICK_MS);
   }
@@ -94,11 +94,11 @@ export class ZookeeperConnection {
     if (this.#isOver) return;
     this.#send([int(++this.#xid), int(CLOSE)]);
     this.#release(new Error("the connection to ZooKeeper was closed"));
-    // A frozen server would never close its side, and an unreachable one never take the message.
+    // Time out the close, because a frozen or unreachable server would never complete it.
     this.#socket.setTimeout(OPENING_MS, () => this.#socket.destroy()).end();
   }
 
-  /** The socket's own timeout cannot do this: each ping would restart it. */
+  /** Sends pings and detects an unresponsive server. A socket timeout would be reset by each outgoing ping. */
   #tick(ageMs: number): void {
     this.#cancelTick = this.#clock.after(TICK_MS, () => {
       this.#silentMs += TICK_MS;
@@ -124,7 +124,7 @@ export class ZookeeperConnection {
         if (this.#received.length < 4 + length) return;
         const message = new JuteReader(this.#received.subarray(4, 4 + length));
         this.#received = this.#received.subarray(4 + length);
-        // The first message only tells the session's id and time limit.
+        // Skip the first message, which contains only the session's id and timeout.
         if (this.#isOpen) this.#take(message);
         this.#isOpen = true;
       }
@@ -135,14 +135,14 @@ export class ZookeeperConnection {
 
   #take(message: JuteReader): void {
     const xid = message.int();
-    // The number of the server's last change.
+    // Skip the zxid, the number of the server's last change.
     message.skip(8);
     const code = message.int();
     if (xid === EVENT_XID) {
-      // The kind of event, and the state of the session.
+      // Skip the event type and the session state.
       message.skip(8);
       const path = message.text();
-      // Later, so that answers that came before it are read first.
+      // Deferred, so that responses received before this event are processed first.
       setImmediate(() => this.#isOver || this.#listener.changed(path));
       return;
     }

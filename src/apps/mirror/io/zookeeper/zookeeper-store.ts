@@ -24,16 +24,16 @@ const GET_CHILDREN = 8;
 
 const ANY_VERSION = -1;
 
-/** Every client may do everything, as with Curator and Finagle by default. Source: ZooDefs.Ids.OPEN_ACL_UNSAFE. */
+/** An ACL that allows everything, the default of Curator and Finagle. Source: ZooDefs.Ids.OPEN_ACL_UNSAFE. */
 const OPEN = Buffer.concat([int(1), int(31), text("world"), text("anyone")]);
 
-/** Neither ephemeral nor numbered: the entries of a mirror that dies would all vanish at once. */
+/** Nodes are persistent, because ephemeral entries would all vanish at once if the mirror died. */
 const PERSISTENT = int(0);
 
-/** Four numbers of eight bytes stand before the version of a node's content. Source: zookeeper.jute, Stat. */
+/** The offset of `version` in a node's Stat, after four 8-byte numbers. Source: zookeeper.jute, Stat. */
 const BEFORE_VERSION = 32;
 
-/** What is known of a folder. */
+/** The cached state of a watched folder. */
 interface Followed {
   readonly folder: StoreFolder;
   readonly entries: Map<string, string>;
@@ -41,7 +41,10 @@ interface Followed {
   isReading: boolean;
 }
 
-/** ZooKeeper, version 3.8 or newer. @param servers `host:port` of each; a new session goes to the next one */
+/**
+ * Creates an entry store for ZooKeeper 3.8 or newer.
+ * @param servers `host:port` of each server; each new session uses the next server
+ */
 export function zookeeperStore(servers: readonly string[], clock: Clock): EntryStore {
   let sessions = 0;
   return {
@@ -99,7 +102,7 @@ class ZookeeperSession implements StoreSession {
     return (await unless([NODE_EXISTS], created)) !== undefined;
   }
 
-  /** A folder's own path, or that of an entry, whose value must be read again. */
+  /** Handles a watch event for a folder or an entry, by reading the changed data again. */
   #changed(path: string): void {
     for (const followed of this.#folders) {
       const { folder, entries } = followed;
@@ -133,7 +136,7 @@ class ZookeeperSession implements StoreSession {
     if (!this.#isOver) this.#listener.listed(folder, new Map(entries));
   }
 
-  /** Creates the folder where it is missing, because only what exists can be watched for children. */
+  /** Lists and watches a folder's children. Creates a missing folder, since only existing nodes allow this watch. */
   async #children(path: string): Promise<string[]> {
     const list = () => this.#connection.call(GET_CHILDREN, text(path), flag(true));
     const known = await unless([NO_NODE], list());
