@@ -1,9 +1,9 @@
 import type { Clock } from "../../ports/clock.ts";
 
-/** This many are served before the event loop gets a turn. */
+/** The number of items processed before yielding to the event loop. */
 const SLICE = 200;
 
-/** Does a task for each of many streams without blocking the others. */
+/** Runs a task for each item, yielding to the event loop between batches. */
 export function inSlices<Item>(
   clock: Clock,
   items: readonly Item[],

@@ -39,24 +39,27 @@ import { resourceService } from "./resources/io/resource-server.ts";
 import { startControlPlane } from "./start.ts";
 import type { TopicPeers } from "./topic.ts";
 
-/** How late gRPC's health may be; probes ask once a second at most. */
+/** The interval for updating the gRPC health status. Probes run at most once a second. */
 const READINESS_CHECK_MS = 500;
 
 export interface RunningServer {
-  /** `host:port` as bound. */
+  /** The bound `host:port` of the gRPC listener. */
   readonly grpcAddress: string;
   readonly adminAddress: string;
   readonly compatListeners: CompatListenerAddresses;
-  /** Whether its ports speak TLS. */
+  /** Whether the listeners use TLS. */
   readonly isTls: boolean;
   readonly isInitialised: boolean;
-  /** Resolves with the exit code when it had to end: another process took its id, it was revoked, or it has not joined its strict cluster. */
+  /**
+   * Resolves with an exit code if the replica must exit: its id was taken, it was revoked, or it has not joined a
+   * strict cluster.
+   */
   readonly ended: Promise<number>;
   /** Why `/readyz` fails; empty when the replica is ready. */
   whyNotReady(): string[];
-  /** Reads certificates, tokens and the alarms file again. @throws MeshError when one cannot be used; the last good ones stay. */
+  /** Reloads certificates, tokens and the alarms file. @throws MeshError for an invalid file; the previous values stay */
   reload(wanted?: ServerConfig): Reloaded;
-  /** Sends clients away, ends streams, writes the last snapshot. */
+  /** Disconnects clients, ends streams and writes a final snapshot. */
   stop(): Promise<void>;
 }
 
@@ -82,7 +85,7 @@ export function runServer(
       ...security,
       mesh: started.ca?.callers,
     });
-    // A reload must not mistake the settings that features have completed for changes.
+    // A reload must not treat settings that features filled in as changes.
     const { cluster, advertise } = started.config;
     const completed = (wanted: ServerConfig): ServerConfig =>
       started.ownNats ? { ...wanted, cluster, advertise: wanted.advertise ?? advertise } : wanted;
@@ -90,7 +93,7 @@ export function runServer(
   });
 }
 
-/** The connection to the peers; nothing for a replica that runs alone. */
+/** Opens the connection to the peers. Returns `undefined` for a standalone replica. */
 function clusterOf({
   config,
   log,
@@ -108,7 +111,7 @@ function clusterOf({
   return { ...opened, policies, unreadable, bus: secureBus(opened.bus) };
 }
 
-/** Limits the log lines for each kind of refused message: any client of the bus can publish any number of them. */
+/** Returns a rate-limited logger for rejected bus messages, because any bus client can send a flood. */
 function refusalLog(log: Log): (problem: { kind: string; message: string }) => void {
   const logged = new RepeatedMessages();
   return ({ kind, message }) => {
@@ -117,7 +120,7 @@ function refusalLog(log: Log): (problem: { kind: string; message: string }) => v
   };
 }
 
-/** The store of resources, and the state files as health checks and backups see them. @throws MeshError */
+/** Opens the resource store, and exposes the state files to health checks and backups. @throws MeshError */
 function storageOf(
   { stateDir }: ServerConfig,
   cluster: ClusterBus | undefined,
@@ -139,7 +142,7 @@ function storageOf(
   };
 }
 
-/** The replica with its storage and the connection to its peers. @throws MeshError */
+/** Starts the replica with its storage and its connection to the peers. @throws MeshError */
 function startPlane(
   started: StartedFeatures,
   softwareVersion: string,
@@ -212,7 +215,7 @@ async function startServer(
   const fence = Promise.withResolvers<string>();
   const stateFiles =
     config.stateDir === undefined ? undefined : new StateFiles(config.stateDir, log);
-  // The replica sends its clients away while the gRPC and admin ports are still open, so it stops before them.
+  // The replica stops before the gRPC and admin ports, because it needs them open to disconnect its clients.
   const replica = new CleanupStack();
   cleanup.defer(replica.close);
   const state = { fenced: fence.resolve, stateFiles };

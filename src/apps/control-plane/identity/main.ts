@@ -34,10 +34,10 @@ import {
 import type { ReplicaKubernetes } from "./kubernetes/main.ts";
 import { Unjoined } from "./unjoined.ts";
 
-/** Replicas that start together wait for the first one, and for NATS. */
+/** The join timeout. Replicas that start together must wait for the first replica and for NATS. */
 const JOIN_PATIENCE_MS = 60_000;
 
-/** One line for each kind of refused message in this time: any client of the bus can publish any number of them. */
+/** Each kind of rejected message is logged at most once per interval, because any bus client can send a flood. */
 const REFUSAL_LOG_MS = 60_000;
 
 /** What the replica needs from the CA, or from its stand-in on a replica without a CA. */
@@ -51,7 +51,7 @@ export interface StartedIdentity {
   readonly secureBus: (bus: Bus) => Bus;
 }
 
-/** What the CA needs to start. */
+/** The dependencies for starting the CA. */
 export interface IdentityContext {
   readonly config: ServerConfig;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -78,7 +78,7 @@ export async function startIdentity(context: IdentityContext): Promise<StartedId
   };
 }
 
-/** The CA of a replica, after a join if that is needed. @returns `undefined` for one that has none. @throws MeshError */
+/** Opens a replica's CA, joining first if needed. @returns `undefined` if no CA is configured @throws MeshError */
 async function openClusterCa(
   config: ServerConfig,
   env: Readonly<Record<string, string | undefined>>,
@@ -126,7 +126,7 @@ function newCa(
   });
 }
 
-/** For a replica without a CA: joins by a token or by its service account, or makes the CA. */
+/** Obtains the CA files at the first start, by joining with a token or service account, or by creating the CA. */
 async function firstFiles(
   stateDir: string,
   config: ServerConfig,

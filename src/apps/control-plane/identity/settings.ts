@@ -11,7 +11,7 @@ const roleRule = z.string().regex(ROLE_RULE, {
     `${input} is not NAMESPACE/ACCOUNT=ROLE, with operator, reader, replica or controller`,
 });
 
-/** How a replica uses the service accounts of a Kubernetes cluster. */
+/** The replica's settings for joining with Kubernetes service accounts. */
 export const kubernetesShape = {
   kubernetesAccounts: setting(
     flag.default(false),
@@ -35,7 +35,7 @@ export const kubernetesShape = {
       .optional(),
     "<namespace/name> publish the fingerprint (pin) of the cluster's CA in this ConfigMap",
   ),
-  /** Only one replica may make the CA, so that two that start together do not make two. */
+  /** Only one replica may create the CA, so that replicas that start together do not create several. */
   kubernetesFounder: setting(
     idField.optional(),
     "<id> ID of the replica that creates the CA if the --kubernetes-pin-map ConfigMap has no CA fingerprint yet",

@@ -7,7 +7,10 @@ import { AUTHORITY_KEY } from "./authority-store.ts";
 const NOT_JOINED =
   "this replica has no CA in its --state-dir, but its cluster is strict, so it serves no caller; start it with --join and a token of `weir token create --role replica`, or put back its `authority` and `replica-key.pem`";
 
-/** Stands in for the CA at a replica that has none, as after a lost disk: once its store shows a strict cluster, it refuses all, and ends. */
+/**
+ * Replaces the CA on a replica that has none, such as after a disk loss. If the cluster is strict, it rejects all calls
+ * and stops the replica.
+ */
 export class Unjoined implements Authorizer, ValueSigner {
   #isStrict = false;
 
@@ -26,7 +29,7 @@ export class Unjoined implements Authorizer, ValueSigner {
     return this.#isStrict ? NOT_JOINED : undefined;
   }
 
-  /** Fails a write that was allowed before the store was read, which every write does first. */
+  /** Throws in a strict cluster, to fail a write that was authorised before the store was first read. */
   sign(): undefined {
     if (this.#isStrict) throw new MeshError("PERMISSION_DENIED", NOT_JOINED);
   }
@@ -36,7 +39,10 @@ export class Unjoined implements Authorizer, ValueSigner {
   }
 }
 
-/** No signature can be checked without a root; a client of NATS that forges this could do anything in an unprotected cluster. */
+/**
+ * Reads the mode unverified, for lack of a root. A NATS client that can forge it already controls an unprotected
+ * cluster.
+ */
 function saysStrict(spec = "{}"): boolean {
   try {
     return JSON.parse(JSON.parse(spec).body).mode === "strict";

@@ -7,15 +7,15 @@ import { LeaderLease } from "./leader-lease.ts";
 
 const TTL_MS = 15_000;
 
-/** The cell that a majority keeps; `isAway` cuts it off from all replicas. */
+/** A fake of the replicated lease record. `isAway` makes it unreachable for all replicas. */
 class FakeCell {
   revision = 0;
   value = "";
   isAway = false;
-  /** Writes succeed, but their answers are lost. */
+  /** Whether writes succeed but their responses are lost. */
   losesAnswers = false;
 
-  /** The cell as one replica reaches it. */
+  /** Returns one replica's connection to the cell, which fails while `reach.isCut` is set. */
   seenBy(reach: { isCut: boolean }): LeaseCell {
     const refuse = (): void => {
       if (this.isAway || reach.isCut) throw new Error("no answer");
@@ -38,7 +38,7 @@ class FakeCell {
   }
 }
 
-/** A replica with a clock of its own, which stops while it is frozen. */
+/** A test replica with its own clock, which stops while the replica is frozen. */
 class Replica {
   readonly clock = new FakeClock();
   readonly log = new FakeLog();
@@ -67,7 +67,7 @@ beforeEach(() => {
   b = new Replica("b", cell);
 });
 
-/** Time passes for replicas that are not frozen; two of them never lead at once. */
+/** Advances the clocks of unfrozen replicas, and asserts that at most one of them leads. */
 async function pass(ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 500) {
     for (const { clock, isFrozen } of [a, b]) if (!isFrozen) clock.advance(500);
@@ -81,7 +81,7 @@ async function settle(): Promise<void> {
   for (let i = 0; i < 10; i++) await Promise.resolve();
 }
 
-test("one of two leads, and goes on leading", async () => {
+test("one of two replicas becomes the leader and keeps the lease", async () => {
   await pass(10_000);
   expect(a.lease.term()).toBe(1);
   await pass(100_000);
@@ -90,7 +90,7 @@ test("one of two leads, and goes on leading", async () => {
   expect(b.lease.leader).toBe("a");
 });
 
-test("a leader that is cut off stops before another one starts", async () => {
+test("a partitioned leader stops leading before another replica takes over", async () => {
   await pass(10_000);
   a.reach.isCut = true;
   await pass(TTL_MS);
@@ -103,7 +103,7 @@ test("a leader that is cut off stops before another one starts", async () => {
   expect(a.lease.leader).toBe("b");
 });
 
-test("a frozen leader's request is refused when it wakes", async () => {
+test("a request from a paused leader's old term is rejected when it resumes", async () => {
   await pass(10_000);
   const asked = a.lease.term() ?? 0;
   a.isFrozen = true;
@@ -116,7 +116,7 @@ test("a frozen leader's request is refused when it wakes", async () => {
   expect(a.lease.term()).toBeUndefined();
 });
 
-test("without a majority no replica leads, and then one does", async () => {
+test("no replica leads without a quorum, and one leads when the quorum returns", async () => {
   await pass(10_000);
   cell.isAway = true;
   await pass(2 * TTL_MS);
@@ -126,7 +126,7 @@ test("without a majority no replica leads, and then one does", async () => {
   expect([a, b].filter(({ lease }) => lease.term() !== undefined)).toHaveLength(1);
 });
 
-test("a renewal whose answer got lost starts a new term at most", async () => {
+test("a leader whose renewal response is lost keeps the lease, in a new term", async () => {
   await pass(10_000);
   cell.losesAnswers = true;
   await pass(5_000);
@@ -136,7 +136,7 @@ test("a renewal whose answer got lost starts a new term at most", async () => {
   expect(b.lease.term()).toBeUndefined();
 });
 
-test("a replica that leaves releases the lease at once", async () => {
+test("a leader that shuts down releases the lease immediately", async () => {
   await pass(10_000);
   await a.lease.close();
   await pass(TTL_MS / 3);
@@ -144,7 +144,7 @@ test("a replica that leaves releases the lease at once", async () => {
   expect(a.lease.term()).toBeUndefined();
 });
 
-test("all replicas know the leader, and none names one that it has not read for a term", async () => {
+test("all replicas report the leader, and report none after a TTL without reading the lease", async () => {
   expect(a.lease.leader).toBe("");
   await pass(10_000);
   expect([a.lease.leader, b.lease.leader]).toEqual(["a", "a"]);
@@ -153,7 +153,7 @@ test("all replicas know the leader, and none names one that it has not read for 
   expect([a.lease.leader, b.lease.leader]).toEqual(["", ""]);
 });
 
-test("a long outage of the lease is logged once, and again after a recovery", async () => {
+test("a long outage of the lease store is logged once, and a later outage is logged again", async () => {
   await pass(10_000);
   a.reach.isCut = true;
   await pass(3 * TTL_MS);

@@ -3,16 +3,16 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership, LeaseCell } from "../../../ports/leadership.ts";
 import type { Log } from "../../../ports/log.ts";
 
-/** As for leases of instances: a leader that is silent for this long is replaced. */
+/** A leader that does not renew for this long is replaced. Matches the default instance lease. */
 const DEFAULT_TTL_MS = 15_000;
 
-/** Two lost renewals do no harm. */
+/** Three renewals per TTL tolerate two lost renewals. */
 const RENEWALS_PER_TTL = 3;
 
-/** Clocks of two machines drift by much less within a term. */
+/** The fraction of the TTL reserved for clock drift. Real drift between machines is much smaller. */
 const DRIFT_SHARE = 0.1;
 
-/** NATS elections take seconds; an outage of this many terms is worth a log line. */
+/** An outage of the lease store is logged after this many TTLs, because NATS elections take seconds. */
 const SILENT_TERMS = 4;
 
 export interface LeaderLeaseOptions {
@@ -30,11 +30,10 @@ interface Seen {
 }
 
 /**
- * A lease in one cell. The leader writes the cell three times per TTL; when it has not changed for a whole
- * TTL, another replica takes it. The revision of the write that took the lease is the term.
- *
- *   following -the cell is silent for ttl, compare and set-> leading (term = revision)
- *   leading   -another revision is there, or no confirmed renewal for 0.9 ttl-> following
+ * Leader election by a lease in one compare-and-set record (the cell). The leader renews it three times per TTL.
+ * Another replica takes over after a TTL without change, and the revision of that write is its term.
+ *   following -> leading: the cell is unchanged for a TTL, and compare-and-set succeeds
+ *   leading -> following: another revision appears, or no renewal is confirmed for 0.9 TTL
  */
 export class LeaderLease implements Leadership {
   readonly #options: LeaderLeaseOptions;
@@ -42,7 +41,7 @@ export class LeaderLease implements Leadership {
   /** The holder of the lease when it was last read. */
   #leader = "";
   #readAtMs = Number.NEGATIVE_INFINITY;
-  /** When the cell stopped answering; `undefined` while it answers. */
+  /** When requests to the lease store began to fail, or `undefined` while they succeed. */
   #silentSinceMs: number | undefined;
   #isSilenceSaid = false;
   #seen: Seen | undefined;
@@ -58,7 +57,7 @@ export class LeaderLease implements Leadership {
     this.#again();
   }
 
-  /** A value that was read more than a TTL ago is ignored. */
+  /** The leader's replica id, or `""` if unknown. A value read more than a TTL ago is ignored. */
   get leader(): string {
     const { clock, replicaId } = this.#options;
     if (this.term() !== undefined) return replicaId;
@@ -126,7 +125,7 @@ export class LeaderLease implements Leadership {
     );
   }
 
-  /** One look at the cell, and at most one write. */
+  /** Renews the lease, or reads it and tries to acquire it. Writes at most once. */
   async #step(): Promise<void> {
     const { cell, clock, replicaId } = this.#options;
     const startedMs = clock.nowMs();
@@ -159,7 +158,7 @@ export class LeaderLease implements Leadership {
     this.#options.log.info({ term: revision }, "this replica leads from now on");
   }
 
-  /** Counted from before the write: other replicas start to measure the silence later. */
+  /** Extends the leadership from the start of the write, so that it expires before other replicas may take over. */
   #hold(revision: number, startedMs: number): void {
     this.#ownRevision = revision;
     this.#leadsUntilMs = startedMs + this.#ttlMs * (1 - DRIFT_SHARE);

@@ -5,15 +5,15 @@ import { Janitor } from "../resources/janitor.ts";
 import type { ResourceStore } from "../resources/ports/resource-store.ts";
 
 export interface LeaderWorkOptions {
-  /** Left out by a replica that runs alone: it shares nothing with others. */
+  /** Omitted for a standalone replica. */
   readonly cluster?: { readonly leadership?: Leadership };
   readonly resourceStore: ResourceStore;
-  /** With the wall time that replicas agree on. */
+  /** A clock whose wall time is the time that the replicas agree on. */
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Starts the work that only the leader does. @returns ends it and releases the lease; never rejects. */
+/** Starts the leader-only work. @returns a function that stops the work and releases the lease, and never rejects */
 export function startLeaderWork(options: LeaderWorkOptions): () => Promise<void> {
   const { cluster, resourceStore: store, clock, log } = options;
   const leadership = cluster?.leadership;

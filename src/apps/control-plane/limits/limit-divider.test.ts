@@ -36,7 +36,7 @@ function twoReplicas() {
   return { clock, network, state, a: a as NonNullable<typeof a>, b: b as NonNullable<typeof b> };
 }
 
-test("agents at different replicas share a rate by their demand, until one is gone", () => {
+test("agents at different replicas share a rate by demand, and a silent agent's share is released", () => {
   const { clock, a, b } = twoReplicas();
   const [quiet, flooded] = [{}, {}];
   a(quiet, 25);
@@ -47,7 +47,7 @@ test("agents at different replicas share a rate by their demand, until one is go
   expect(a(quiet, 25)).toBe(1);
 });
 
-test("a replica that may not know of all demand gives no share, so the last one holds", () => {
+test("a replica with incomplete demand data returns no share, so agents keep their last share", () => {
   const { state, a } = twoReplicas();
   state.isComplete = false;
   expect(a({}, 25)).toBeUndefined();
@@ -66,7 +66,7 @@ test("a partition raises no share in the seconds before it is noticed", () => {
   }
 });
 
-test("a rate that is not shared, and a demand that is no number, get no share", () => {
+test("an unshared or unknown rate, and an invalid demand, get no share", () => {
   const { a } = twoReplicas();
   expect([a({}, 5, "each"), a({}, 5, "none"), a({}, Number.NaN), a({}, -1)]).toEqual(
     Array(4).fill(undefined),

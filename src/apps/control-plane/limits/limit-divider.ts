@@ -9,22 +9,22 @@ import type { Delivery } from "../resources/delivery.ts";
 import { Topic, type TopicPeers } from "../topic.ts";
 import { LIMITS } from "./limits-kind.ts";
 
-/** Twice as often as agents report. */
+/** The interval for publishing demand to peers: twice as often as agents report. */
 const SHARE_MS = 500;
 
-/** Two reports may be late. */
+/** The age at which an agent's demand is dropped. It allows for two late reports. */
 const STALE_MS = 3_000;
 
-/** A replica has missed two messages: its agents may be cut off with it, or may have moved and count twice. */
+/** The age at which a peer's demand is in doubt (two missed messages): its agents may be cut off, or counted twice. */
 const OVERDUE_MS = 2.5 * SHARE_MS;
 
-/** By then, a replica that is cut off is known to be. */
+/** The age at which a peer's demand is dropped. By then a partition has been detected. */
 const FORGET_REPLICA_MS = 2 * SUSPECT_AFTER_MS;
 
-/** The busiest sums of a replica: they fit one message of NATS. */
+/** A replica publishes only this many of its largest demand sums, so that they fit in one NATS message. */
 const MAX_SUMS = 3_000;
 
-/** Agents choose their keys. Further ones are not divided until others have gone. */
+/** The cap on tracked limit keys, which agents choose freely. Further keys get no share until others expire. */
 const MAX_KEYS = 100_000;
 
 const message = z.object({
@@ -37,23 +37,23 @@ type Sums = z.infer<typeof message>;
 
 interface Report<Value> {
   readonly atMs: number;
-  /** By `SERVICE LIMIT KEY`. */
+  /** The demands, keyed by `SERVICE LIMIT KEY`. */
   readonly values: ReadonlyMap<string, Value>;
 }
 
 export interface LimitDividerOptions {
   readonly replicaId: string;
   readonly clock: Clock;
-  /** False after a start, and while this replica is cut off: it may not know of all demand then. */
+  /** False after startup and during a partition, when this replica may not know all demand. */
   readonly isComplete: () => boolean;
   readonly peers: TopicPeers | undefined;
 }
 
-/** Divides shared rates between agents. Replicas exchange the sums of their agents' demand, so each can answer its own. */
+/** Divides shared rate limits among agents. Replicas exchange demand sums, so each can compute its agents' shares. */
 export class LimitDivider {
   readonly #options: LimitDividerOptions;
   readonly #specs = new Map<ServiceKey, LimitsSpec>();
-  /** By the agent's stream. */
+  /** The latest demand report of each agent, keyed by its stream. */
   readonly #agents = new Map<object, Report<number>>();
   readonly #sums = new Map<string, Demand>();
   readonly #others = new Map<string, Report<Demand>>();
@@ -72,7 +72,7 @@ export class LimitDivider {
     });
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the exchange with peers */
   start(): () => void {
     const unsubscribe = this.#topic.subscribe((heard) => this.#heard(heard));
     const cancel = repeat(this.#options.clock, SHARE_MS, () => this.#share());
@@ -89,7 +89,7 @@ export class LimitDivider {
     return concurrency !== undefined || rates.some(({ at }) => at === "instances");
   }
 
-  /** Replaces an agent's demand. @returns its shares; none while they cannot be known, so that it keeps the last ones */
+  /** Replaces an agent's demand. @returns its shares, omitting unknown shares so that the agent keeps the last ones */
   divide(agent: object, demands: readonly LimitDemand[]): LimitShare[] {
     this.#forget(agent);
     const values = new Map<string, number>();
@@ -98,7 +98,7 @@ export class LimitDivider {
       const id = `${name.service} ${name.limit} ${name.key}`;
       const hasRoom = this.#sums.size < MAX_KEYS || this.#sums.has(id);
       if (!rate?.shared || !(perSecond > 0) || !hasRoom || values.has(id)) return [];
-      // No agent can use more than all of it, so a flood at one does not starve the others.
+      // Cap the demand at the whole rate, so that a flood at one agent does not starve the others.
       const own = Math.min(1, perSecond / rate.perSecond);
       values.set(id, own);
       this.#add(id, own, 1);
@@ -154,7 +154,7 @@ export class LimitDivider {
     this.#publish(sums);
   }
 
-  /** The end of all demand is said once, so that silence means a fault. */
+  /** Publishes the demand sums. An empty list is sent once when demand ends, so peers can tell idleness from a fault. */
   #publish(sums: Sums["sums"]): void {
     if (sums.length === 0 && !this.#hasSaidSums) return;
     this.#hasSaidSums = sums.length > 0;

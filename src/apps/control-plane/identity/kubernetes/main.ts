@@ -11,20 +11,20 @@ import { PodStates } from "../io/kubernetes/pod-states.ts";
 import type { Accounts } from "../ports/accounts.ts";
 import type { KubernetesSettings } from "../settings.ts";
 
-/** The founder may still wait for its volume or its image. */
+/** How long to wait for the CA's pin. The founding replica may still be waiting for its volume or image. */
 const PIN_PATIENCE_MS = 300_000;
 const PIN_RETRY_MS = 500;
 
-/** What a replica uses of Kubernetes. */
+/** The Kubernetes operations that a replica's CA uses. */
 export interface ReplicaKubernetes {
   readonly accounts: Accounts;
-  /** For a replica without a CA. @returns the pin to join by; `undefined` when it is to make the CA. @throws MeshError */
+  /** Waits for the CA's pin. @returns the pin, or `undefined` if this replica must create the CA @throws MeshError */
   awaitPin(isFounder: boolean, signal?: AbortSignal): Promise<string | undefined>;
   publishPin(authority: () => Authority): void;
   stop(): void;
 }
 
-/** Calls nothing yet, so a replica that has its CA starts while the API server is away. @throws MeshError */
+/** Makes no API calls yet, so a replica that has its CA can start while the API server is down. @throws MeshError */
 export function openReplicaKubernetes(
   settings: KubernetesSettings,
   env: Environment,

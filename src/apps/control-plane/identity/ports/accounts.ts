@@ -3,13 +3,13 @@ import type { Account } from "../core/accounts.ts";
 
 /** The service accounts of a Kubernetes cluster. */
 export interface Accounts {
-  /** `NAMESPACE/ACCOUNT=ROLE` for those that are no services. */
+  /** Role rules, as `NAMESPACE/ACCOUNT=ROLE`, for the accounts whose role is not `service`. */
   readonly roles: readonly string[];
-  /** @throws MeshError UNAUTHENTICATED for a token that is refused, NOT_SYNCED when Kubernetes cannot tell now */
+  /** @throws MeshError UNAUTHENTICATED for a rejected token, NOT_SYNCED if Kubernetes is unavailable */
   review(token: string): Promise<Account>;
-  /** The service that its pod names. @throws MeshError NOT_SYNCED */
+  /** Returns the service named by the annotation of the account's pod. @throws MeshError NOT_SYNCED */
   serviceOf(account: Account): Promise<string | undefined>;
-  /** Of the pod of that holder. It waits for some time while that is what the caller knows. */
+  /** Long-polls the readiness of a holder's pod: resolves when it differs from `known`, or after a timeout. */
   readinessOf(
     holder: string,
     known: PodReadiness | undefined,

@@ -1,30 +1,33 @@
 import type { GuardCount } from "../core/authority.ts";
 
-/** The resource in which replicas share their authority. Its text is not trusted. */
+/** The resource through which replicas share the CA state. Its content is untrusted until verified. */
 export interface AuthorityStore {
-  /** @returns `""` as the text when there is none */
+  /** @returns the stored JSON (`""` if there is none) and its etag */
   read(): { readonly json: string; readonly etag: string };
-  /** @throws MeshError ETAG_MISMATCH when it changed after that read */
+  /** @throws MeshError ETAG_MISMATCH if the resource has changed since `etag` was read */
   write(spec: object, etag: string): Promise<unknown>;
   /** Calls `listener` after each change. @returns a function that unsubscribes. */
   watch(listener: () => void): () => void;
-  /** Calls `listener` with the text in a store whose resources this replica does not take. @returns a function that unsubscribes. */
+  /**
+   * Calls `listener` with the CA state found in a store that this replica distrusts. @returns a function that
+   * unsubscribes
+   */
   watchUntrusted?(listener: (json: string) => void): (() => void) | undefined;
-  /** Writes all other resources again, so that they are signed: strict mode ignores those of replicas that had not joined. */
+  /** Rewrites all other resources to sign them, because strict mode ignores unsigned writes from unjoined replicas. */
   signResources(): Promise<void>;
   /** Set when replicas share the store. */
   readonly shared?: SharedGuards | undefined;
 }
 
-/** The resources that protect services, in a store that other clients may reach. */
+/** The access-control resources (Access, BackendTls, Rights) in a store that other NATS clients may reach. */
 export interface SharedGuards {
-  /** Whether this run has read the store. */
+  /** Whether this process has read the store since it started. */
   wasRead(): boolean;
   /** Whether this replica has the resources, from the store or its own disk. */
   hasCopy(): boolean;
   count(): GuardCount;
-  /** Whether a replica is known that does not count their changes. */
+  /** Whether any known replica runs an earlier release that does not count access-control changes. */
   hasEarlierReplica(): boolean;
-  /** Once no such replica is left, writes those again whose last change has no count. */
+  /** Rewrites the access-control resources that lack a change count, once all replicas support counting. */
   recount(): Promise<void>;
 }

@@ -1,8 +1,8 @@
 import type { Principal, Verb } from "../../../../ports/authorizer.ts";
 
-/** What the CA's service needs of the control plane's guard. */
+/** The authorisation checks that the identity service needs from the control plane. */
 export interface IdentityGuard {
-  /** @param action for the audit log. @throws MeshError PERMISSION_DENIED */
+  /** @param action a description for the audit log @throws MeshError PERMISSION_DENIED */
   allowAll(caller: Principal, verb: Verb, namespace?: string, action?: string): void;
   refusedJoin(peer: string, why: string): void;
 }

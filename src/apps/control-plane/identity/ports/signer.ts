@@ -1,4 +1,4 @@
-/** A CA. Both are PEM, the key as PKCS #8. */
+/** A CA certificate and its private key, both as PEM. The key is PKCS #8. */
 export interface SigningPair {
   readonly cert: string;
   readonly key: string;
@@ -22,7 +22,7 @@ export interface LeafOrder extends Certificate {
   readonly hosts: readonly string[];
 }
 
-/** A root signs itself, so `by.cert` is `""`. An issuer may sign only leaves. */
+/** A request for a CA certificate. A root is self-signed, so `by.cert` is `""`. An issuer may sign only leaves. */
 export interface CaOrder extends Certificate {
   readonly type: "root" | "issuer";
   readonly by: SigningPair;
@@ -30,14 +30,14 @@ export interface CaOrder extends Certificate {
   readonly trustDomain: string;
 }
 
-/** The subject and key of the CA `of`, vouched for by another CA. */
+/** A request to cross-sign the CA certificate `of` with the CA `by`. */
 export interface CrossOrder {
   readonly type: "cross";
   readonly by: SigningPair;
   readonly of: string;
 }
 
-/** Signs nothing, and fails with the reason unless the CA, followed by its chain, may sign issuers. */
+/** A request that only validates `by` (a CA and its chain), and fails unless it may sign intermediate CAs. */
 export interface CheckOrder {
   readonly type: "check";
   readonly by: SigningPair;

@@ -1,24 +1,24 @@
 import { natsAddress } from "../../identity/core/nats-members.ts";
 
 /**
- * The users differ between the single server and the cluster, so that no replica takes one for the other. Pins decide which
- * keys get in; the password only chooses the account.
+ * The NATS users. They differ between the standalone and clustered servers, so that replicas cannot confuse the two.
+ * Pinned keys control access; the password only selects the account.
  */
 export const USERS = { single: "single", cluster: "replica", system: "system" } as const;
 
-/** In the server's folder. */
+/** The TLS file names, relative to the NATS server's directory. */
 export const TLS_FILES = { cert: "cert.pem", key: "key.pem", ca: "ca.pem" } as const;
 
-/** The server chooses a port, so that no other replica finds it. */
+/** A random loopback port, so that other replicas cannot connect to the server. */
 const PRIVATE_PORT = "127.0.0.1:-1";
 
 export interface ServerPlan {
   readonly kind: "single" | "cluster";
   readonly name: string;
-  /** The replica's own addresses. */
+  /** The replica's listen address, from which the NATS ports are derived. */
   readonly listen: string;
   readonly advertise: string;
-  /** Whether it is the server that replicas use. */
+  /** Whether replicas connect to this server as clients. */
   readonly isPublic: boolean;
   /** The addresses of all replicas. */
   readonly peers: readonly string[];
@@ -26,7 +26,7 @@ export interface ServerPlan {
   readonly password: string;
 }
 
-/** The settings of nats-server: those that need a restart, and those that it reloads. Paths are relative to its folder. */
+/** Generates the nats-server config: `fixed` needs a restart, `live` is reloadable. Paths are relative to its directory. */
 export function natsConfigOf(plan: ServerPlan): { readonly fixed: string; readonly live: string } {
   const { kind, name, listen, isPublic } = plan;
   const fixed = [
@@ -95,7 +95,7 @@ function clusterLines(plan: ServerPlan): string[] {
   ];
 }
 
-/** NATS reads JSON's escapes of quotes and backslashes, and expands no variable within quotes. */
+/** Quotes a config string. NATS accepts JSON escapes for quotes and backslashes, and expands no variables in quotes. */
 function quoted(text: string): string {
   return JSON.stringify(text);
 }

@@ -10,7 +10,7 @@ export interface PortFailure {
   readonly holder: string;
   readonly address: string;
   readonly reason: string;
-  /** The TCP connection succeeded, so no firewall is in the way. */
+  /** Whether the TCP connection succeeded, which rules out a firewall. */
   readonly isPortOpen?: boolean | undefined;
 }
 
@@ -22,15 +22,15 @@ export interface NatsStatus {
   /** The addresses on which the server should accept connections from peers. */
   readonly openPorts: readonly string[];
   readonly fault?: OwnFault | undefined;
-  /** NATS' explanation of a condition that may pass, such as a missing leader. */
+  /** NATS' explanation of a possibly transient condition, such as a missing leader. */
   readonly natsReason: string;
 }
 
-/** What a replica reports in a direct check. */
+/** A replica's response to a peer's direct (gRPC) health check. */
 export interface PeerReport extends NatsStatus {
   readonly unreachable: readonly PortFailure[];
   /** The replica's wall clock when it wrote the report. */
   readonly wallMs?: number | undefined;
-  /** How far that clock was ahead of the checking replica's clock. The checking replica adds this field. */
+  /** How far the reporting replica's clock is ahead of the checking replica's, which adds this field. */
   readonly clockOffsetMs?: number | undefined;
 }

@@ -28,6 +28,6 @@ test.each<[Partial<Observation>, Phase]>([
   [{ ownsMember: false }, "replacing"],
   [{ ownsMember: false, isAddressVerified: false }, "awaiting-address"],
   [{ isExcluded: true }, "excluded"],
-])("the observation %j is the phase %s", (change, phase) => {
+])("phaseOf maps the observation %j to the phase %s", (change, phase) => {
   expect(phaseOf({ ...MEMBER, ...change })).toBe(phase);
 });

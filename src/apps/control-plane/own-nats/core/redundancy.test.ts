@@ -5,7 +5,7 @@ import { damagedOf, redundancyOf, type Situation, wantedCopies } from "./redunda
 
 const HEALTHY: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
 
-/** One healthy replica for each letter of `machines`, which names the replica's machine. */
+/** Builds a healthy cluster with one replica per letter of `machines`. Equal letters share a machine. */
 function cluster(machines: string, change: Partial<Situation> = {}): Situation {
   const ids = [..."abcdefg".slice(0, machines.length)];
   return {
@@ -97,13 +97,13 @@ test.each<[string, Situation]>([
   });
 });
 
-test("the firewall is not blamed for an open port", () => {
+test("the advice for an unresponsive but open port does not blame the firewall", () => {
   const unreachable = [{ holder: "c", address: "c:7400", reason: "no response", isPortOpen: true }];
   const situation = cluster("abc", { reports: reports({ a: { ...HEALTHY, unreachable } }) });
   expect(redundancyOf(situation).faults[0]?.fix).toContain("c is overloaded");
 });
 
-test("the clock that disagrees with the majority is named, even if it is the local clock", () => {
+test("a clock fault names the replica that disagrees with the majority, even the local replica", () => {
   const at = (clockOffsetMs: number) => ({ ...HEALTHY, clockOffsetMs });
   const situation = cluster("abc", {
     reports: reports({ a: at(0), b: at(-3_600_000), c: at(-3_600_020) }),
@@ -145,7 +145,7 @@ test.each([
   [4, 5, "abcde", undefined],
   [2, 2, "ab", undefined],
 ])(
-  "%i members, of which JetStream counts %i and hears %s, keep %s copies",
+  "with %i members, %i known to JetStream and %s current, the target number of copies is %s",
   (members, size, current, copies) => {
     expect(wantedCopies(members, { size, current: [...current] })).toBe(copies);
   },
@@ -157,7 +157,7 @@ test.each([
   ["14@19 15@20 15@20", undefined],
   ["9@20 9@20 15@20", undefined],
   ["9@20 15@20", undefined],
-])("of copies with the messages and revisions %s, %s is damaged", (text, name) => {
+])("among stream copies with messages@revision %s, the damaged copy is %s", (text, name) => {
   const copies = text.split(" ").map((one, i) => {
     const [messages = 0, lastRevision = 0] = one.split("@").map(Number);
     return { name: String(i), messages, lastRevision };

@@ -3,24 +3,24 @@ import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { NatsReplica } from "../../identity/core/nats-members.ts";
 import { faultsOf, type ReplicaFacts, type ReplicaFault } from "./replica-faults.ts";
 
-/** The smallest number of servers that keep each bucket after the migration. */
+/** The minimum number of servers that store each bucket after the migration to a NATS cluster. */
 export const COPIES = 3;
 
-/** JetStream supports no more copies of a stream. */
+/** JetStream's maximum number of copies of a stream. */
 const MAX_COPIES = 5;
 
-/** Servers that decide by majority: those of JetStream itself, or of one stream. */
+/** A Raft group: the servers of JetStream's metadata, or of one stream. */
 export interface Group {
-  /** How many count for the majority. */
+  /** The number of voting servers. */
   readonly size: number;
-  /** The names of those that answer their leader and lack nothing, with the leader. */
+  /** The names of the leader and of the followers that are responsive and up to date. */
   readonly current: readonly string[];
 }
 
 export interface Situation extends ReplicaFacts {
-  /** `undefined` when NATS has not said lately. */
+  /** The Raft groups, or `undefined` if NATS has not reported them recently. */
   readonly groups: readonly Group[] | undefined;
-  /** Why the last work on NATS failed; `""` when it did not. */
+  /** The error of the last NATS maintenance job, or `""` if it succeeded. */
   readonly problem: string;
 }
 
@@ -32,7 +32,7 @@ export interface Assessment {
   readonly faults: readonly ReplicaFault[];
 }
 
-/** Counts only the replicas that respond over both NATS and gRPC, and that have no known fault. */
+/** Assesses the cluster's redundancy, counting only fault-free replicas that respond over both NATS and gRPC. */
 export function redundancyOf(situation: Situation): Assessment {
   const { natsMembers, aliveIds, reports, hasMoved, founder, groups } = situation;
   const alive = natsMembers.filter(({ replicaId }) => aliveIds.includes(replicaId));
@@ -121,14 +121,17 @@ function idsOf(natsMembers: readonly NatsReplica[]): string {
   return natsMembers.map(({ replicaId }) => replicaId).join(", ");
 }
 
-/** What one server holds of a stream. */
+/** The state of one server's copy of a stream. */
 export interface StreamCopy {
   readonly name: string;
   readonly messages: number;
   readonly lastRevision: number;
 }
 
-/** NATS takes a server with a damaged file for current. @returns one that lacks messages which both others agree on */
+/**
+ * Finds a copy that lacks messages which two others agree on, because NATS reports a damaged copy as current. @returns
+ * its server's name
+ */
 export function damagedOf(copies: readonly StreamCopy[]): string | undefined {
   const [least, second, third] = copies.toSorted((a, b) => a.messages - b.messages);
   if (least === undefined || second === undefined || third?.messages !== second.messages)

@@ -83,7 +83,7 @@ function fixForRunning(replicaId: string, address: string, blocked: readonly str
     : `check whether ${replicaId} is overloaded, or whether another server uses its address`;
 }
 
-/** A revocation needs a quorum, so it is advised only when it can succeed. */
+/** Returns the advice for an unreachable replica. A revocation is suggested only with a quorum, which it needs. */
 function fixForSilent(replicaId: string, hasQuorum: boolean, needsRebuild: boolean): string {
   const start = `start ${replicaId} or repair its network`;
   if (hasQuorum)

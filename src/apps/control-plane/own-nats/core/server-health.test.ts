@@ -23,7 +23,7 @@ test.each([
     [30, 90],
   ],
   ["a server that waits for a quorum", BEHIND, false, []],
-])("restarts for %s", (_, check, hasQuorum, expected) => {
+])("the supervisor restarts NATS at the expected checks for %s", (_, check, hasQuorum, expected) => {
   const restartsAt: number[] = [];
   let health = UNCHECKED;
   for (let count = 1; count <= 130; count++) {

@@ -13,11 +13,11 @@ const RESTART_AFTER_CHECKS = {
   healthy: Number.POSITIVE_INFINITY,
   /** The cluster has no quorum, and a restart would only disturb the next election. */
   waiting: Number.POSITIVE_INFINITY,
-  /** The server is unhealthy although the cluster has a quorum. This status also covers errors that Weir does not recognise. */
+  /** The server is unhealthy although the cluster has a quorum, or reports an unrecognised error. */
   lagging: 120,
   /** NATS never recovers from this error by itself. */
   failed: 3,
-  /** The local stream is broken, which may itself cost the quorum. These errors also appear briefly while a stream is being set up. */
+  /** The local stream is broken, which may itself break the quorum. Also appears briefly during stream setup. */
   stuck: 30,
   unresponsive: 10,
 } as const;
@@ -30,7 +30,10 @@ const PERMANENT_ERROR =
 const LOCAL_STREAM_ERROR =
   /assignment error|stream not found|node missing|node skew|monitor goroutine not running/;
 
-/** After a full disk, NATS may report only that JetStream is disabled. Its store is then intact, and a second store would not fit. */
+/**
+ * The free space needed to replace a store. With less, a full disk is the likely cause, and a second store would not
+ * fit.
+ */
 const REPLACEMENT_FREE_BYTES = 512 * 1024 * 1024;
 
 const MAX_BACKOFF_FACTOR = 8;

@@ -9,10 +9,13 @@ import {
 import type { OpenAuthority } from "../../identity/io/state/sealed-secrets.ts";
 import type { Signer } from "../../identity/ports/signer.ts";
 
-/** Pins end a server's access, not dates: a wrong clock, or a month without power, must not keep a replica from its peers. */
+/**
+ * NATS certificates effectively never expire, so a wrong clock or long downtime cannot isolate a replica. Pins control
+ * access.
+ */
 const VALIDITY = { notBeforeMs: Date.UTC(1971, 0), notAfterMs: Date.UTC(2200, 0) };
 
-/** What a replica and its NATS server prove themselves with. */
+/** The credentials with which a replica and its NATS server authenticate. */
 export interface Credentials {
   readonly cert: string;
   readonly key: string;
@@ -21,7 +24,7 @@ export interface Credentials {
   readonly password: string;
 }
 
-/** Each replica makes the CA's certificate for itself; name and key are the same at all. */
+/** Creates the NATS credentials. Each replica signs its own copy of the CA certificate, with the same name and key. */
 export async function credentialsOf(
   { authority: { trustDomain }, secrets }: OpenAuthority,
   replicaKey: string,

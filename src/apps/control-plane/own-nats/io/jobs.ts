@@ -3,7 +3,7 @@ import { RepeatedMessages } from "../../../../core/model/repeated-messages.ts";
 import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 
-/** Elections and restarts cause failures that pass within this time. */
+/** Failures are logged only after this time, because elections and restarts cause shorter ones. */
 const WARN_AFTER_MS = 15_000;
 
 /** Runs periodic jobs so that a job never overlaps with itself, and logs the failures that persist. */
@@ -15,7 +15,7 @@ export class Jobs<Job extends string> {
   readonly #logged = new RepeatedMessages();
   #isStopped = false;
 
-  /** @param subject begins each log message */
+  /** @param subject the prefix of each log message */
   constructor(subject: string, deps: { readonly clock: Clock; readonly log: Log }) {
     this.#subject = subject;
     this.#deps = deps;

@@ -32,7 +32,7 @@ export async function survey(site: Site): Promise<Survey> {
   return { atMs, groups: [meta, { ...resources, current }, leader], damaged };
 }
 
-/** Makes JetStream's servers and copies match the CA state. Only the replica beside JetStream's leader acts, one change at a time. */
+/** Aligns JetStream's servers and copies with the CA state, one change at a time. Acts only on JetStream's leader. */
 export async function reconcileMembers(site: Site, authority: Authority): Promise<void> {
   const { servers, wanted, cluster, log } = site;
   const system = await servers.connect("cluster", USERS.system, wanted);

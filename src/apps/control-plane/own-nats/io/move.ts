@@ -8,7 +8,7 @@ import type { NatsMemberServers, Wanted } from "./nats-member-servers.ts";
 import { groupOf, metaGroup, streamGroup } from "./peer-groups.ts";
 import { ANSWER_WITHIN_MS, ResourceStream, type StreamContent } from "./stream-copy.ts";
 
-/** What a step works on. */
+/** The context for migration and maintenance steps on this replica's NATS servers. */
 export interface Site {
   readonly servers: NatsMemberServers;
   readonly wanted: Wanted;
@@ -17,7 +17,7 @@ export interface Site {
   readonly log: Log;
 }
 
-/** JetStream at one of this replica's servers. */
+/** Connects to JetStream on one of this replica's NATS servers. */
 export async function jetStreamAt({ servers, wanted, cluster }: Site, kind: "single" | "cluster") {
   const connection = await servers.connect(kind, USERS[kind], wanted);
   const manager = await connection.jetstreamManager({ timeout: ANSWER_WITHIN_MS, checkAPI: false });
@@ -26,8 +26,8 @@ export async function jetStreamAt({ servers, wanted, cluster }: Site, kind: "sin
 }
 
 /**
- * The founder's next step from its single server to the cluster (docs/internals/adr/0014-own-nats.md). Each can be repeated.
- * Writes go on until all that needs three servers is done; what follows needs only a majority.
+ * Runs the next idempotent step of the founder's migration from a single NATS server to a cluster
+ * (docs/internals/adr/0014-own-nats.md). Writes are paused only after all steps that need all three servers.
  */
 export async function advanceMove(site: Site): Promise<void> {
   const { servers, wanted, cluster, clock, log } = site;
@@ -53,9 +53,8 @@ export async function advanceMove(site: Site): Promise<void> {
 }
 
 /**
- * Whether this replica's clustered server has the finished copy. Each replica asks its own server, so no replica depends on the
- * founder to learn of the migration.
- * @param isExpected false while the cluster is too small to respond, which is then not an error
+ * Whether this replica's clustered server has the migrated data. Asking locally avoids depending on the founder.
+ * @param isExpected false while the cluster is too small to respond, which suppresses the error
  */
 export async function isMigrated(site: Site, isExpected: boolean): Promise<boolean> {
   const { resources } = await jetStreamAt(site, "cluster");

@@ -32,12 +32,12 @@ import { healthErrors } from "./peer-groups.ts";
 
 type Kind = ServerPlan["kind"];
 
-/** The single server comes first, since it may have to give up its port. */
+/** The server kinds in update order. The single server is first, because it may have to release its port. */
 const KINDS = ["single", "cluster"] as const;
 
 /**
- * Steps that are over, each an empty file. `seeded`: the single server has the resources of the time before.
- * `frozen`: it takes no writes any more, because the cluster may have taken over.
+ * Empty marker files for completed steps. `seeded`: the single server has the founder's earlier resources. `frozen`:
+ * the single server accepts no writes, because the cluster may have taken over.
  */
 type Mark = "seeded" | "frozen";
 
@@ -46,7 +46,7 @@ const OWNER_FILE = "owner";
 
 export interface NatsMemberOptions {
   readonly replicaId: string;
-  /** Holds a folder for each NATS member. */
+  /** The directory that contains one subdirectory per NATS member. */
   readonly folder: string;
   readonly program: string;
   readonly listen: string;
@@ -55,13 +55,13 @@ export interface NatsMemberOptions {
   readonly log: Log;
 }
 
-/** What should run: which servers, whether replicas use them, and which keys they admit. */
+/** The desired state of the NATS servers: which run, whether they are public, and which keys they accept. */
 export interface Wanted extends Pick<ServerPlan, "peers" | "pins"> {
   readonly single: Exposure;
   readonly cluster: Exposure;
 }
 
-/** The processes and files of one NATS member. Only the founder has two servers, and only during the move. */
+/** The processes and files of one NATS member. Only the founder runs two servers, during the migration to a cluster. */
 export class NatsMemberServers {
   readonly name: string;
   readonly credentials: Credentials;
@@ -87,7 +87,7 @@ export class NatsMemberServers {
     this.#owner = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   }
 
-  /** Whether the store was written under another id or address. It may then be a copy, whose original also votes. */
+  /** Whether the store was written under another id or address, so that it may be a copy of a running server's store. */
   get isInherited(): boolean {
     return (this.#owner ?? this.#self) !== this.#self;
   }
@@ -120,7 +120,7 @@ export class NatsMemberServers {
       if (name !== this.name) await rm(join(folder, name), { recursive: true, force: true });
   }
 
-  /** Calls must not overlap. */
+  /** Starts, stops or restarts the servers to match `wanted`. Calls must not overlap. */
   async run(wanted: Wanted): Promise<void> {
     if (!this.#hasFiles && this.name !== "") await this.#writeFiles();
     if (wanted.cluster !== "off" && this.#owner === undefined) {
@@ -162,7 +162,7 @@ export class NatsMemberServers {
     }
   }
 
-  /** To one of these servers, once it runs as wanted. It is kept for later calls. */
+  /** Returns a cached connection to one of the local servers. Rejects until the server runs as `wanted` specifies. */
   async connect(kind: Kind, user: string, wanted: Wanted): Promise<NatsConnection> {
     const address = this.#processes[kind].addressWith(this.#config(kind, wanted));
     if (address === undefined) throw new Error("this replica's NATS server is not running yet");

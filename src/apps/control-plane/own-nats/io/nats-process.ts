@@ -14,39 +14,39 @@ import { repeat } from "../../../../timing/repeat.ts";
 import { portsFolderOf } from "../core/nats-config.ts";
 import { isDiskFull } from "../core/server-health.ts";
 
-/** It reads its whole store first. */
+/** The startup timeout of nats-server, which reads its whole store before it is ready. */
 const START_LIMIT_MS = 60_000;
 
-/** Confirmed writes are on disk, so a kill after this time loses nothing. */
+/** The grace period before SIGKILL. Acknowledged writes are on disk, so the kill loses nothing. */
 const STOP_LIMIT_MS = 5_000;
 
 /**
- * Runs the program, and kills it when descriptor 3 closes without a line: a replica that is killed must not leave a server
- * behind that holds its ports and hears of no revocation.
+ * A shell wrapper that kills the program if descriptor 3 closes without a line. A killed replica must not leave behind
+ * a server that holds its ports and receives no revocations.
  */
 const TIED = '(read -r _ <&3 || kill -KILL $$) >/dev/null 2>&1 & exec "$@" 3<&-';
 
-/** `[PID] [LEVEL] TEXT`, as the server writes it with `logtime: false`. */
+/** Matches `[PID] [LEVEL] TEXT`, the log format of nats-server with `logtime: false`. */
 const LOG_LINE = /^\[\d+\] \[([A-Z]{3})\] (.*)$/;
 
-/** Port checks and clients that only read the server's greeting close their connection before the TLS handshake. */
+/** Matches the harmless errors from port checks and clients that disconnect before the TLS handshake. */
 const PROBED = /TLS (route )?handshake error: (EOF|.*connection reset by peer|.*broken pipe)$/;
 
 const PORTS_POLL_MS = 25;
 
 /** The settings of a server, as text. */
 export interface NatsConfig {
-  /** A change needs a restart. */
+  /** The settings that need a restart to change. */
   readonly fixed: string;
-  /** A change needs a reload. */
+  /** The settings that a reload can change. */
   readonly live: string;
 }
 
 export interface NatsProcessOptions {
   readonly program: string;
-  /** Its working directory, which holds its settings. */
+  /** The server's working directory, which holds its config file. */
   readonly folder: string;
-  /** Of that file, without `.conf`. */
+  /** The name of the config file, without `.conf`. */
   readonly name: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -56,7 +56,7 @@ interface Running {
   readonly child: ChildProcess;
   readonly ended: Promise<void>;
   config: NatsConfig;
-  /** For clients; known once it is ready. */
+  /** The address for clients, set once the server is ready. */
   address?: string;
 }
 
@@ -71,12 +71,12 @@ export class NatsProcess {
     this.#options = options;
   }
 
-  /** Where it accepts clients; `undefined` unless it is ready with these fixed settings. */
+  /** Returns the client address, or `undefined` unless the server is ready and uses these fixed settings. */
   addressWith({ fixed }: NatsConfig): string | undefined {
     return this.#running?.config.fixed === fixed ? this.#running.address : undefined;
   }
 
-  /** Starts, reloads or restarts it as needed. @throws Error with the server's own reason */
+  /** Starts, reloads or restarts the server as needed. @throws Error with the server's own error message */
   async run(config: NatsConfig): Promise<void> {
     if (this.#running?.config.fixed !== config.fixed) await this.stop();
     const running = this.#running;
@@ -128,7 +128,7 @@ export class NatsProcess {
     const portsFolder = join(folder, portsFolderOf(name));
     rmSync(portsFolder, { recursive: true, force: true });
     makeFolder(portsFolder);
-    // In a group of its own, so that Ctrl-C ends the replica first.
+    // Use a separate process group, so that Ctrl-C stops the replica first.
     const child = spawn("/bin/sh", ["-c", TIED, "sh", program, "-c", `${name}.conf`], {
       ...{ cwd: folder, env: {}, detached: true },
       stdio: ["ignore", "ignore", "pipe", "pipe"],
@@ -167,14 +167,14 @@ export class NatsProcess {
     }
   }
 
-  /** Passes its log on. @returns gives the reason of a fatal error */
+  /** Forwards the server's log. @returns a function that returns the last fatal error */
   #follow(child: ChildProcess): () => string {
     const { log, clock, name } = this.#options;
     let fatal = "";
     createInterface({ input: child.stderr as Readable }).on("line", (line) => {
       const [, level = "FTL", text = line] = LOG_LINE.exec(line) ?? [];
       if (level === "FTL") fatal = text;
-      // A server that is down causes the same error every second, each time with other numbers.
+      // A peer that is down causes the same error every second, with different numbers each time.
       const isError = level === "ERR" && !PROBED.test(text);
       const isNews = isError && this.#said.isDue(text.replaceAll(/\d+/g, ""), clock.nowMs());
       log[isNews ? "warn" : "debug"]({ nats: name }, text);

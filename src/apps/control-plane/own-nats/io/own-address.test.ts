@@ -33,7 +33,7 @@ function startAt(ip: string, options: Partial<OwnAddressOptions> = {}, wasLocal 
   return { address, machine, after };
 }
 
-test("a late interface does not move the replica to an address that no peer reaches", async () => {
+test("a replica whose interface comes up late does not switch to an address that no peer reaches", async () => {
   const { address, machine, after } = startAt("192.0.2.1");
   expect(await after(60_000)).toEqual(["10.0.0.1:7400", false]);
   expect(address.fault?.description).toContain("stored address 10.0.0.1 (b timed out)");
@@ -42,7 +42,7 @@ test("a late interface does not move the replica to an address that no peer reac
   expect(address.fault).toBeUndefined();
 });
 
-test("a replica follows its machine after the grace period, and returns while the move is unrecorded", async () => {
+test("a replica adopts its machine's new address after the grace period, and can revert until that is recorded", async () => {
   const { machine, after } = startAt("10.0.0.11");
   expect(await after(9_000)).toEqual(["10.0.0.1:7400", false]);
   expect(await after(1_000)).toEqual(["10.0.0.11:7400", true]);
@@ -50,7 +50,7 @@ test("a replica follows its machine after the grace period, and returns while th
   expect(await after(0)).toEqual(["10.0.0.1:7400", true]);
 });
 
-test("a translated address is kept", async () => {
+test("a replica keeps a NAT address that its machine never had", async () => {
   expect(await startAt("10.0.0.11", {}, false).after(60_000)).toEqual(["10.0.0.1:7400", true]);
 });
 
@@ -58,6 +58,6 @@ test.each([
   ["10.0.0.11:7400", ["10.0.0.2:7400"], ["10.0.0.11:7400", true]],
   ["192.0.2.1:7400", ["10.0.0.2:7400"], ["10.0.0.1:7400", false]],
   ["192.0.2.1:7400", [], ["192.0.2.1:7400", true]],
-])("--advertise %s with the peers %j gives %j", async (configured, peers, expected) => {
+])("--advertise %s with the peers %j results in the address and verified flag %j", async (configured, peers, expected) => {
   expect(await startAt("10.0.0.1", { configured, peers: () => peers }).after(0)).toEqual(expected);
 });

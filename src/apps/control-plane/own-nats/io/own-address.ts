@@ -7,7 +7,7 @@ import type { LocalNetwork } from "../../../../ports/local-network.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { OwnFault } from "../core/peer-report.ts";
 
-/** An empty file: the advertised address was one of the machine's own, and so no name and no translated address. */
+/** An empty marker file: the advertised address was a local interface address, not a host name or NAT address. */
 const IS_LOCAL = "address-is-local";
 
 /** An interface may get its address late during a boot, so a missing address is not replaced at once. */

@@ -34,13 +34,13 @@ import type { StreamContent } from "./stream-copy.ts";
 
 const TICK_MS = 1_000;
 
-/** What NATS said longer ago proves nothing. */
+/** The age after which a survey of the NATS servers is considered stale. */
 const SURVEY_LIFE_MS = 2_500;
 
-/** A revoked replica keeps its connections this long, so that it hears of its revocation and ends. */
+/** How long a revoked replica's key stays accepted, so that the replica can receive its revocation and exit. */
 const PIN_LINGER_MS = 2_000;
 
-/** A server that has just removed old revisions also has fewer than the others, for a moment. */
+/** How long a copy must lack messages to count as damaged. Purging old revisions causes a brief difference. */
 const DAMAGED_AFTER_MS = 10_000;
 
 export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
@@ -48,13 +48,13 @@ export interface OwnNatsOptions extends Omit<NatsMemberOptions, "advertise"> {
   readonly address: Pick<OwnAddress, "current" | "isVerified" | "fault">;
   readonly isExcluded: () => boolean;
   readonly credentialsFor: (replicaKey: string, address: string) => Promise<Credentials>;
-  /** The resources of the time before this cluster. */
+  /** Loads the resources that the founder had before it created this cluster. */
   readonly founding: () => Promise<StreamContent | undefined>;
 }
 
 /** Supervises this replica's NATS server. Each second, it observes the facts, lets `phaseOf` decide, and runs what the phase needs. */
 export class OwnNatsServer {
-  /** For this replica's own connections. */
+  /** The server list and certificates for this replica's own NATS connections. */
   readonly access: { readonly live: () => LiveServers; readonly certificates: ClientCertificates };
   readonly #options: OwnNatsOptions;
   readonly #jobs: Jobs<"servers" | "health" | "data" | "members" | "record">;
@@ -65,13 +65,13 @@ export class OwnNatsServer {
   #loggedPhase: Phase | undefined;
   #sawMove = false;
   #freeBytes = Number.POSITIVE_INFINITY;
-  /** When this server's copy of the resources began to lack some. */
+  /** When this server's copy of the resources was first found to lack messages. */
   #lacksSinceMs: number | undefined;
   #damagedNatsMember: string | undefined;
   #interrupted: Promise<void> | undefined;
   #survey: Survey | undefined;
 
-  /** @param credentials for the replica's present key and address */
+  /** @param credentials the credentials for the replica's current key and address */
   constructor(options: OwnNatsOptions, credentials: Credentials) {
     this.#options = options;
     this.#jobs = new Jobs("this replica's NATS server", options);
@@ -207,7 +207,7 @@ export class OwnNatsServer {
     return [...this.#pinnedUntilMs.keys()];
   }
 
-  /** Its own server first: the loss of another machine then breaks none of its connections. */
+  /** Lists the NATS servers to connect to, the local server first, so that losing another machine breaks no connection. */
   #live(): LiveServers {
     const servers = this.#servers;
     const own = servers.localAddress;
@@ -315,7 +315,7 @@ export class OwnNatsServer {
     );
   }
 
-  /** Tells the others of the move, and of this replica's address and key. */
+  /** Records the completed migration, and this replica's address and key, in the shared CA state. */
   async #record(): Promise<void> {
     const { shared, staleStateGate } = this.#options.ca;
     if (staleStateGate.whyOutdated !== undefined) return;

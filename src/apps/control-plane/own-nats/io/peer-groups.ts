@@ -4,7 +4,7 @@ import { z } from "zod";
 import { streamOf } from "../../../../io/nats/kv-bucket.ts";
 import { COPIES, type Group, type StreamCopy } from "../core/redundancy.ts";
 
-/** Followers answer a heartbeat every second. */
+/** The inactivity after which a follower is not current. Followers answer a heartbeat every second. */
 const SILENT_NS = 2.5e9;
 
 const ANSWER_WITHIN_MS = 2_000;
@@ -21,7 +21,7 @@ const peer = z.object({
   peer: z.string().optional(),
 });
 
-/** As its leader reports a group. */
+/** The schema of a Raft group as reported by its leader. */
 const led = z.object({ leader: z.string().min(1), replicas: z.array(peer).default([]) });
 
 const jsz = z.object({ data: z.object({ meta_cluster: led }) });
@@ -48,7 +48,7 @@ const healthz = z.object({
 
 type Led = z.infer<typeof led>;
 
-/** The servers that JetStream counts. Rejects while they have no leader. @param system a connection of the system account */
+/** Returns JetStream's meta group. Rejects while it has no leader. @param system a system account connection */
 export async function metaGroup(system: NatsConnection): Promise<Led> {
   const answer = await ask(system, "$SYS.REQ.SERVER.PING.JSZ", { leader_only: true }).catch(
     () => undefined,
@@ -78,7 +78,7 @@ export async function streamGroup(
   return { size: Math.max(size, COPIES), current, copies: config.num_replicas };
 }
 
-/** What each of these servers holds of a bucket. One that does not answer is left out. */
+/** Returns each named server's copy of a bucket. Servers that do not respond are omitted. */
 export async function copiesOf(
   system: NatsConnection,
   names: readonly string[],
@@ -103,7 +103,7 @@ export function groupOf({ leader, replicas }: Led): Group {
   return { size: replicas.length + 1, current: [leader, ...current.map(({ name }) => name)] };
 }
 
-/** Removes one of those servers, if JetStream counts any: its copies then go to another. @returns its name */
+/** Removes one former member from JetStream, which moves its copies elsewhere. @returns its name, if any was left */
 export async function removeEnded(
   system: NatsConnection,
   { replicas }: Led,

@@ -12,16 +12,16 @@ import { rootsSince } from "../../../../../io/identity/root-succession.ts";
 import { type Authority, activeRoot } from "../../core/authority.ts";
 import { type Secrets, unseal } from "./sealed-secrets.ts";
 
-/** The authority as it is stored and sent. The signature is the active root's, so a store that others can write cannot change it. */
+/** The CA state as stored and sent. The active root signs it, so other writers to the store cannot alter it. */
 export interface SignedAuthority {
   readonly authority: Authority;
-  /** `authority` as the text that was signed, since stores reorder the fields of JSON. */
+  /** The exact JSON text that was signed, and its signature. Kept as text because stores reorder JSON fields. */
   readonly stored: { readonly body: string; readonly signature: string };
 }
 
 const PURPOSE = "authority";
 const KEY_FILE = "replica-key.pem";
-/** A key that is to replace the former, which it does once the saved authority is sealed for it. */
+/** The file of a pending replacement key, which takes over once the saved CA state is encrypted for it. */
 const NEXT_KEY_FILE = "replica-key.next.pem";
 const FILE = "authority";
 
@@ -31,8 +31,9 @@ export function signed(authority: Authority, { rootKey }: Secrets): SignedAuthor
 }
 
 /**
- * @param pin left out for a replica's own file, whose root signs itself
- * @returns `undefined` unless the text is an authority that the pinned root, or a successor of it, has signed
+ * Parses a stored CA state and verifies its signature.
+ * @param pin the trusted root's pin; omit it for a replica's own file, which is verified by its own root
+ * @returns `undefined` unless the pinned root, or a successor of it, has signed the state
  */
 export function verified(json: string, pin?: string): SignedAuthority | undefined {
   try {
@@ -47,17 +48,17 @@ export function verified(json: string, pin?: string): SignedAuthority | undefine
   }
 }
 
-/** @returns `undefined` for a replica that was revoked, or never joined */
+/** Decrypts the CA secrets with a replica's key. @returns `undefined` if the replica was revoked or never joined */
 export function secretsFor(authority: Authority, key: string): Secrets | undefined {
   const publicKey = publicKeyOf(key);
   const own = authority.replicas.find((one) => one.publicKey === publicKey);
   return own && unseal(own.sealed, key);
 }
 
-/** What a replica keeps in its state directory. The key is in no backup. */
+/** The CA files in a replica's state directory. Backups never include the key. */
 export interface ReplicaFiles {
   readonly key: string;
-  /** Of a replacement that was interrupted: the shared state may be sealed for it. */
+  /** The new key from an interrupted key replacement. The shared state may already be encrypted for it. */
   readonly nextKey?: string | undefined;
   readonly state: SignedAuthority;
 }
@@ -66,7 +67,7 @@ export function isInitialised(stateDir: string): boolean {
   return existsSync(join(stateDir, FILE));
 }
 
-/** Without its secrets, so without a key. @throws MeshError */
+/** Reads the CA state without decrypting its secrets, so no key is needed. @throws MeshError */
 export function readAuthority(stateDir: string): Authority {
   const path = join(stateDir, FILE);
   const file = readChecksummed(path, AUTHORITY_FILE);
@@ -85,8 +86,8 @@ export interface StoredMember {
 }
 
 /**
- * What a state directory says of a replica that runs a NATS server.
- * @returns `undefined` for any other, and for files that `readReplicaFiles` refuses
+ * Reads a replica's NATS membership from its state directory.
+ * @returns `undefined` if the cluster does not run its own NATS, or the CA file is missing or damaged
  */
 export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
   let authority: Authority;
@@ -110,7 +111,10 @@ export function ownNatsMemberIn(stateDir: string): StoredMember | undefined {
   };
 }
 
-/** Never starts unprotected because of a damaged file. @returns `undefined` when it was never initialised. @throws MeshError */
+/**
+ * Reads the replica's CA files. @returns `undefined` if uninitialised @throws MeshError if damaged, to avoid an
+ * unprotected start
+ */
 export function readReplicaFiles(stateDir: string): ReplicaFiles | undefined {
   const path = join(stateDir, FILE);
   const file = readChecksummed(path, AUTHORITY_FILE);
@@ -147,7 +151,7 @@ function readKey(path: string): string | undefined {
   }
 }
 
-/** A key to replace this replica's. @throws MeshError STORAGE_FAILED */
+/** Generates and saves a pending replacement for this replica's key. @throws MeshError STORAGE_FAILED */
 export async function nextReplicaKey(stateDir: string): Promise<string> {
   const files = readReplicaFiles(stateDir);
   if (files !== undefined) await adoptNextKey(stateDir, files.state);
@@ -165,7 +169,7 @@ async function adoptNextKey(stateDir: string, { authority }: SignedAuthority): P
     .catch((error: unknown) => Promise.reject(storageFailed("write", to, error)));
 }
 
-/** Written before the key is used, so that no token is spent on a key that cannot be kept. @throws MeshError STORAGE_FAILED */
+/** Generates a key and saves it before use, so that a failed write wastes no token. @throws MeshError STORAGE_FAILED */
 export async function newReplicaKey(stateDir: string): Promise<string> {
   try {
     makeFolder(stateDir);

@@ -51,7 +51,7 @@ export class ExclusionRecord {
     );
   };
 
-  /** The file is empty. A new join changes the key and a rebuild changes the founder, so either makes the file obsolete. */
+  /** The path of the empty marker file. Its name covers the key and founder, so a rejoin or rebuild invalidates it. */
   get #path(): string {
     const { key, current } = this.#shared;
     return join(

@@ -9,7 +9,7 @@ import type { PeerProtocol } from "./peer-protocol.ts";
 
 const MAX_REASON_CHARACTERS = 200;
 
-/** Stands for the report of an earlier release, which shows only that its gRPC port is reachable. */
+/** The placeholder report for a peer on an earlier release, which only proves that its gRPC port is reachable. */
 const NO_REPORT: PeerReport = { openPorts: [], natsReason: "", unreachable: [] };
 
 /** The dependencies of `PeerChecks`. */
