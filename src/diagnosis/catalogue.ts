@@ -17,7 +17,7 @@ import { TRAFFIC_RULES } from "./traffic-rules.ts";
 import { XDS_POLICY_RULES } from "./xds-policy-rules.ts";
 import { XDS_RULES } from "./xds-rules.ts";
 
-/** Their facts are in the API too, so `weir check` applies them itself, also to an older server. */
+/** Rules whose facts the API exposes, so `weir check` evaluates them itself, even against an older server. */
 const OF_SHARED_FACTS: readonly Rule[] = [
   ...CERTIFICATE_RULES,
   ...SERVER_RULES,
@@ -46,7 +46,7 @@ const OF_SHARED_FACTS: readonly Rule[] = [
   },
 ];
 
-/** Only a replica's alarms have the facts and the operators' limits for these. */
+/** Rules that only a replica's alarms can evaluate, because they need its measurements and configured limits. */
 const OF_ALARMS_ONLY: readonly Rule[] = [
   ...TRAFFIC_RULES,
   ...IDENTITY_RULES,
@@ -54,10 +54,10 @@ const OF_ALARMS_ONLY: readonly Rule[] = [
   ...GATEWAY_RULES,
 ];
 
-/** Every kind of fault of a mesh. */
+/** All diagnosis rules. */
 export const CATALOGUE: readonly Rule[] = [...OF_SHARED_FACTS, ...OF_ALARMS_ONLY];
 
-/** The same for `weir check` and the dashboard, which show what the alarms found without waiting for them to fire. */
+/** The rules for `weir check` and the dashboard. Alarm-only rules report their findings even before they fire. */
 export const FINDING_RULES: readonly Rule[] = [
   ...OF_SHARED_FACTS,
   ...OF_ALARMS_ONLY.map(

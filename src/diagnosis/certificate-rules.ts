@@ -5,18 +5,18 @@ import { onlyIf, type Rule, thisServer } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Milliseconds since 1970 as `2026-01-31 12:00`, in UTC. */
+/** Formats Unix milliseconds as `2026-01-31 12:00`, in UTC. */
 export const day = (ms: number): string =>
   new Date(ms).toISOString().slice(0, 16).replace("T", " ");
 
-/** Operators issue and install certificates with tools of their own; Weir only has to load them. */
+/** The advice for an expiring certificate. Operators issue certificates with their own tools; Weir only reloads. */
 const RENEW =
   "systemctl reload weir-server    # or send SIGHUP. First replace the --tls-cert and --tls-key files. No restart is needed";
 
 const COMPARE_CLOCKS =
   "date -u    # compare the clocks of this machine and the replica. Replicas renew their certificates automatically, so a clock is probably wrong";
 
-/** A client that refuses the certificate does not learn the replica's id. */
+/** Names the finding's subject. Uses the address if a rejected certificate left the replica's id unknown. */
 function subjectOf(facts: MeshFacts): string {
   return facts.server === undefined ? `certificate of ${facts.target.address}` : thisServer(facts);
 }
@@ -49,7 +49,7 @@ export const CERTIFICATE_RULES: readonly Rule[] = [
       if (facts.target.certificate === undefined) return undefined;
       const { subject, validUntilMs, names } = facts.target.certificate;
       const leftMs = validUntilMs - facts.wallMs;
-      // A replica renews the certificate of the cluster's CA itself: see certificate-not-renewed.
+      // Skip certificates from the cluster's CA, which replicas renew themselves: see certificate-not-renewed.
       return onlyIf(
         !names.includes(CONTROL_PLANE_NAME) && leftMs > 0 && leftMs < days * DAY_MS,
         () => ({

@@ -5,24 +5,24 @@ import { isThisMachine } from "../core/model/loopback.ts";
 import type { MeshFacts } from "./facts.ts";
 import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
-/** From here on, the replicas' logs contradict each other. */
+/** Above this clock skew, the replicas' logs show events in the wrong order. */
 const CLOCK_WARNING_MS = 1_000;
 
-/** From here on, records of the replica that is ahead are refused. */
+/** Above this clock skew, the records of the replica that is ahead are rejected. */
 const CLOCK_ERROR_MS = 5_000;
 
-/** More than the changes of a busy second, so it is not just a moment behind. */
+/** The replication lag, in changes, that triggers a warning. It exceeds the changes of one busy second. */
 const FAR_BEHIND = 1_000;
 
 type ClusterCheck = (cluster: ClusterSummary, facts: MeshFacts) => Found[];
 
-/** A rule about the replicas; it finds nothing for a server that runs alone. */
+/** Builds a check of the replicas. The check finds nothing for a standalone server. */
 function ofCluster(find: ClusterCheck): Rule["find"] {
   return (facts) =>
     facts.cluster && (facts.cluster.members.length === 0 ? [] : find(facts.cluster, facts));
 }
 
-/** A rule that looks at each of the other replicas. */
+/** Builds a check that runs for each of the other replicas. */
 function ofOthers(
   find: (member: ClusterMember, facts: MeshFacts) => Omit<Found, "subject"> | undefined,
 ): Rule["find"] {
@@ -110,7 +110,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
     severity: "error",
     title: "A replica stopped responding without a clean shutdown",
     why: "The replica's agents and clients must fail over to other replicas, and the cluster may not survive another failure.",
-    // Without NATS all others seem dead.
+    // Without NATS, all other replicas appear dead.
     alarm: { forMs: 30_000, isPaused: isWithoutNats },
     find: ofCluster(({ members }) =>
       members
@@ -162,7 +162,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
       const [slow, fast] = [clocks[0], clocks.at(-1)];
       if (slow === undefined || fast === undefined) return [];
       const apartMs = fast.clockOffsetMs - slow.clockOffsetMs;
-      // The one that is further from this replica's clock comes first.
+      // Name first the replica whose clock is further from this replica's clock.
       const [odd, side, other] =
         -slow.clockOffsetMs > fast.clockOffsetMs
           ? ([slow, "behind", fast] as const)

@@ -14,54 +14,54 @@ import type {
 } from "../ports/control-plane-api.ts";
 
 /**
- * What the rules judge. A replica reads it from its memory, `weir check` through the API. What could not be read, or
- * an older server does not report, is `undefined`, so that rules can tell "healthy" from "unknown".
+ * The input of the diagnosis rules. A replica reads it from memory, and `weir check` through the API. Facts that are
+ * unavailable are `undefined`, so that rules can distinguish "healthy" from "unknown".
  */
 export interface MeshFacts {
-  /** The version of the program that judges. */
+  /** The version of the program that evaluates the rules. */
   readonly cliVersion: string;
-  /** Its wall clock, milliseconds since 1970. */
+  /** The evaluating program's wall clock, in Unix milliseconds. */
   readonly wallMs: number;
   readonly target: Target;
   readonly server: ServerState | undefined;
   /** Has no members, or is `undefined`, when the server runs alone. */
   readonly cluster: ClusterSummary | undefined;
-  /** NATS servers whose monitoring pages answered; only the command reads them. */
+  /** NATS servers whose monitoring endpoints responded. Only `weir check` queries them. */
   readonly natsServers?: readonly NatsServerFacts[] | undefined;
   readonly agents: readonly AgentFacts[] | undefined;
   readonly services: readonly ServiceFacts[] | undefined;
   readonly alarms: AlarmReport | undefined;
   readonly callers: readonly ServiceCallers[] | undefined;
-  /** Replicas that run on a copy of another one's key; `undefined` without a CA. */
+  /** Replicas that use a copy of another replica's key; `undefined` without a CA. */
   readonly clonedReplicaIds?: readonly string[] | undefined;
   readonly sharedHolders?: readonly string[] | undefined;
-  /** This and the following are only known to a replica's alarms. */
+  /** This field and the following fields are available only to a replica's alarms. */
   readonly ca?: CaFacts | undefined;
   readonly rollouts?: readonly RolloutFacts[];
   readonly gatewayCertificates?: readonly GatewayCertificateFacts[];
-  /** Routes in which a rule takes requests from a guarded rule. */
+  /** Routes in which one rule captures requests that a guarded rule should handle. */
   readonly bypassedRoutes?: MeshFacts["failingRoutes"];
   readonly failingRoutes?: readonly {
     readonly name: string;
     readonly problems: readonly string[];
   }[];
-  /** Services that only a Route defines, by the names that commands take. */
+  /** Services that only a Route defines, named as on the command line. */
   readonly routedOnly?: readonly (Pick<ServiceMeasures, "refused"> & { readonly name: string })[];
-  /** The calls of the last two minutes to names that no service has, each with one of its callers or `""`. */
+  /** Calls to unregistered service names in the last two minutes, each with one caller's name or `""`. */
   readonly unknownServices?: readonly {
     readonly name: string;
     readonly count: number;
     readonly source: string;
   }[];
-  /** Their streams broke, and no replica has heard of them since. */
+  /** Agents whose stream broke and that have not reconnected to any replica. */
   readonly lostAgents?: readonly Pick<AgentFacts, "id" | "peer" | "lagMs">[];
 }
 
-/** The replica whose facts these are. */
+/** The replica that is being checked. */
 export interface Target {
   /** `host:port`. */
   readonly address: string;
-  /** Flags for commands to reach it, with a leading space; empty for the default address. */
+  /** The CLI flags that address this replica, with a leading space; empty for the default address. */
   readonly flags: string;
   readonly certificate: Pick<CertificateFacts, "subject" | "names" | "validUntilMs"> | undefined;
 }
@@ -76,30 +76,30 @@ export type InstanceFacts = Omit<
 export interface ServiceFacts extends ServiceSummary {
   /** `undefined` when there were too many services to list each. */
   readonly instances: readonly InstanceFacts[] | undefined;
-  /** Overrides `policy`, which is what the instances ask for. */
+  /** The operator's override of `policy`, which the instances register. */
   readonly operatorPolicy?: string | undefined;
-  /** Only known to a replica's alarms. */
+  /** Traffic measurements, available only to a replica's alarms. */
   readonly measured?: ServiceMeasures | undefined;
 }
 
 export interface ServiceMeasures {
-  /** Neither unhealthy nor silent. While expiry is frozen, silence says little, and silent ones count. */
+  /** The number of healthy instances that send heartbeats. While expiry is frozen, silent instances also count. */
   readonly usableCount: number;
-  /** An operator drains one of its instances. */
+  /** Whether an operator is draining one of the service's instances. */
   readonly isMuted: boolean;
-  /** Server errors and missing responses of the last two minutes; `undefined` while there are none any more. */
+  /** Server errors and missing responses in the last two minutes; `undefined` once the failures have stopped. */
   readonly failed?: BadRequests | undefined;
   readonly refused?: BadRequests | undefined;
   readonly abandoned?: BadRequests | undefined;
   readonly brokenConnections?: BrokenConnections | undefined;
-  /** Successes of the last 10 to 20 seconds. */
+  /** Successful requests per second over the last 10 to 20 seconds. */
   readonly perSecond: number;
   readonly p99Ms: number | undefined;
 }
 
 /** The last rollout of a service. */
 export interface RolloutFacts {
-  /** The service, as commands take it. */
+  /** The service's name as written on the command line. */
   readonly name: string;
   readonly to: string;
   readonly state: string;
@@ -109,12 +109,12 @@ export interface RolloutFacts {
 }
 
 export interface GatewayCertificateFacts extends CertificateState {
-  /** Its identity, or else its first Route: `NAMESPACE/NAME`. */
+  /** The gateway's identity, or else its first Route: `NAMESPACE/NAME`. */
   readonly gateway: string;
 }
 
 export interface NatsServerFacts {
-  /** `host:port` of its monitoring pages. */
+  /** The `host:port` of the server's monitoring endpoint. */
   readonly address: string;
   readonly version: string;
   readonly hasJetStream: boolean;

@@ -3,7 +3,7 @@ import type { AgentFacts, MeshFacts } from "./facts.ts";
 import { instancesOfPods, kubectlFor } from "./pods.ts";
 import { type Found, isWithoutNats, onlyIf, type Rule, someOf, weir } from "./rule.ts";
 
-/** An ACK comes within 100 ms; only an agent that hangs, or a bad network, takes longer than this. */
+/** An ACK normally arrives within 100 ms. Only a hanging agent or a bad network exceeds this limit. */
 const STALE_AFTER_MS = 5_000;
 
 function ofAgents(
@@ -23,7 +23,7 @@ function lost({ id, peer, lagMs }: Pick<AgentFacts, "id" | "peer" | "lagMs">): F
 }
 
 function stale(agents: readonly AgentFacts[], facts: MeshFacts): Found[] {
-  // People watch with `weir watch` and may read slowly: no request and no drain depends on them.
+  // Only data planes count: `weir watch` may read slowly, and no request or drain depends on it.
   const late = agents.filter(
     ({ isDataPlane, state, lagMs }) => isDataPlane && state === "stale" && lagMs > STALE_AFTER_MS,
   );
@@ -38,7 +38,7 @@ function stale(agents: readonly AgentFacts[], facts: MeshFacts): Found[] {
   }));
 }
 
-/** Programs that do not know their version report a word instead. */
+/** Whether a string is a version number. Programs that do not know their version report a word instead. */
 const isKnown = (version: string): boolean => /^\d/.test(version);
 
 export const FLEET_RULES: readonly Rule[] = [
@@ -64,7 +64,7 @@ export const FLEET_RULES: readonly Rule[] = [
     title:
       "An agent has not acknowledged an update for more than 5 s, or is no longer connected to any replica",
     why: "The agent may send requests to removed instances, and drains must wait for the agent.",
-    // An agent that is lost here may be at another replica, which cannot be asked without NATS.
+    // A lost agent may have moved to another replica, which cannot be queried without NATS.
     alarm: { forMs: 60_000, isOwn: true, isPaused: isWithoutNats },
     find: ofAgents((agents, facts) => [
       ...stale(agents, facts),

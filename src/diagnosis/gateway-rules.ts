@@ -6,10 +6,10 @@ import { type Found, type Rule, sentence, weir } from "./rule.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Longer than a first order takes. */
+/** How long a certificate may be missing before the alarm fires. Longer than a first ACME order takes. */
 const MISSING_FOR_MS = 300_000;
 
-/** Alarms travel between replicas and into notifications. `weir apply` prints the complete list. */
+/** Limits the alarm text, which is replicated and sent in notifications. `weir apply` prints the full list. */
 const MAX_LIST_LENGTH = 3_000;
 
 function bypassList(problems: readonly string[]): string {
@@ -20,7 +20,7 @@ function bypassList(problems: readonly string[]): string {
 
 const isOrdered = ({ name }: GatewayCertificateFacts): boolean => name.startsWith("acme:");
 
-/** @param expiresAtMs 0 for a certificate that is missing */
+/** Describes a certificate's expiry in a sentence. @param expiresAtMs 0 for a missing certificate */
 export function endOf(expiresAtMs: number, wallMs: number): string {
   if (expiresAtMs === 0) return "The certificate is missing or unusable.";
   return `The certificate ${expiresAtMs > wallMs ? "expires" : "expired"} at ${day(expiresAtMs)} UTC.`;
@@ -34,7 +34,7 @@ function fixOf(one: GatewayCertificateFacts): string {
     : "certbot renew    # or replace the certificate and key files with another tool. The gateway reloads the files automatically";
 }
 
-/** One finding for all gateways of a name, of the one that is worst off. */
+/** Returns one finding per certificate and gateway name, for the gateway process in the worst state. */
 function worstOf(all: readonly GatewayCertificateFacts[], wallMs: number): Found[] {
   const sorted = all.toSorted(
     (a, b) => a.expiresAtMs - b.expiresAtMs || b.problem.length - a.problem.length,
@@ -63,7 +63,7 @@ export const GATEWAY_RULES: readonly Rule[] = [
       worstOf(
         gatewayCertificates
           .filter(({ expiresAtMs }) => expiresAtMs !== 0 && expiresAtMs - wallMs < days * DAY_MS)
-          // Some authorities issue certificates for six days.
+          // Report ACME certificates only if renewal is overdue, because some are valid for just six days.
           .filter((one) => !isOrdered(one) || isOverdue(one, wallMs)),
         wallMs,
       ),

@@ -8,25 +8,25 @@ import { type Found, onlyIf, type Rule, sentence, someOf, thisServer } from "./r
 /** Pulls use chunks of up to 256 KiB; below this limit, even ordinary batches have to be split. */
 const SMALL_PAYLOAD_BYTES = 64 * 1024;
 
-/** A record with the maximum of metadata no longer fits. */
+/** Below this NATS payload limit, a record with maximum metadata does not fit. */
 const TINY_PAYLOAD_BYTES = 16 * 1024;
 
-/** Within a region it is below 5 ms; an update needs two round trips. */
+/** A NATS round trip within a region takes less than 5 ms, and an update needs two round trips. */
 const RTT_WARNING_MS = 50;
 
-/** Heartbeats are sent every second: with such a delay, their sender is soon suspected. */
+/** Heartbeats are sent every second, so at this round-trip time their sender is soon suspected. */
 const RTT_ERROR_MS = 1_000;
 
-/** This many reconnects, the last one within five minutes, are more than a restart of NATS. */
+/** This many reconnects, the latest within five minutes, are more than one NATS restart explains. */
 const FLAPS = 3;
 const A_MOMENT_MS = 5 * 60_000;
 
-/** After this time, replicas have long fetched what was lost. */
+/** How long a slow-consumer disconnect is reported. By then replicas have fetched the lost messages. */
 const OVERLOAD_KEPT_MS = 10 * 60_000;
 
 type BusCheck = (bus: BusSummary, cluster: ClusterSummary, facts: MeshFacts) => Found[];
 
-/** A rule about the connection to NATS; a server that runs alone has none, so nothing is wrong with it. */
+/** Builds a check of the NATS connection. The check finds nothing for a standalone server. */
 function ofBus(find: BusCheck): Rule["find"] {
   return (facts) => {
     const { cluster } = facts;
@@ -34,7 +34,7 @@ function ofBus(find: BusCheck): Rule["find"] {
   };
 }
 
-/** Finds a lost connection whose last reported problem is one of these kinds. */
+/** Builds a check that reports a lost NATS connection if the last problem is one of `kinds`. */
 function lostBy(
   kinds: readonly BusSummary["lastProblemKind"][],
   fix: (bus: BusSummary) => string,

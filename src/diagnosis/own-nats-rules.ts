@@ -2,7 +2,7 @@ import type { MeshFacts } from "./facts.ts";
 import { NATS_RULES } from "./nats-rules.ts";
 import { onlyIf, type Rule, sentence, weir } from "./rule.ts";
 
-/** Their usual advice is about flags and files of NATS, which such a cluster does not have. */
+/** Rules whose default advice refers to NATS flags and files, which do not apply if replicas run NATS themselves. */
 const ABOUT_NATS = new Set([
   ...NATS_RULES.map(({ id }) => id),
   ...["jetstream-off", "jetstream-no-quorum", "policies-forbidden", "policies-read-only"],
@@ -25,7 +25,7 @@ function ownFix(id: string, facts: MeshFacts): string | undefined {
   return `${weir(facts, "members")}    # names unreachable ports, and reports the errors of each replica's NATS server`;
 }
 
-/** The same rule, with advice that fits where replicas run NATS themselves. */
+/** Wraps a rule, replacing its advice if the replicas run NATS themselves. */
 export function withOwnNatsAdvice(rule: Rule): Rule {
   return {
     ...rule,

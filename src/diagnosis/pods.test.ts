@@ -17,13 +17,13 @@ function fixes(id: string, hasRules = false): string[] | undefined {
   return rule?.find(facts, 0)?.map(({ what, fix }) => `${what} ${fix}`);
 }
 
-it("warns of a pod's open port only beside access rules, and not of a deleted pod's", () => {
+it("a pod's open port is reported only if the service has access rules, and never for a deleted pod", () => {
   expect(fixes("program-port-open")).toEqual([]);
   expect(fixes("program-port-open", true)).toEqual([
     expect.stringMatching(/to p1 at 0.0.0.0:80, unless .* weir.mesh.capture/),
   ]);
 });
 
-it("sends the operator to the events of an unhealthy pod", () => {
+it("the advice for an unhealthy pod is to run kubectl describe", () => {
   expect(fixes("service-without-endpoints")?.[0]).toContain("kubectl -n default describe pod p1");
 });

@@ -1,13 +1,13 @@
 import { POD_KEY } from "../core/model/kubernetes-metadata.ts";
 import type { InstanceFacts, MeshFacts } from "./facts.ts";
 
-/** A command of kubectl for the pod of an instance; `undefined` when that is no pod. @param verb such as `describe pod` */
+/** Builds a kubectl command for an instance's pod; `undefined` if it is not a pod. @param verb such as `describe pod` */
 export function kubectlFor(listing: InstanceFacts | undefined, verb: string): string | undefined {
   const pod = listing?.instance.metadata.get(POD_KEY);
   return pod && `kubectl -n ${listing?.instance.namespace} ${verb} ${pod}`;
 }
 
-/** By the id of their agent, which injection names `POD.NAMESPACE`. */
+/** Returns the instances that are pods, keyed by their injected agent's id, `POD.NAMESPACE`. */
 export function instancesOfPods({ services = [] }: MeshFacts): Map<string, InstanceFacts> {
   const byAgent = new Map<string, InstanceFacts>();
   for (const { instances = [] } of services) {
@@ -19,7 +19,7 @@ export function instancesOfPods({ services = [] }: MeshFacts): Map<string, Insta
   return byAgent;
 }
 
-/** The `openPorts` of a service by what listens there. In a service with pods, one whose instance is gone is a deleted pod's. */
+/** Splits open ports into those of pods and of machines. In a service with pods, ignores ports of removed instances. */
 export function openPortsByKind(
   openPorts: readonly string[],
   instances: readonly InstanceFacts[] = [],

@@ -6,13 +6,13 @@ import { type Found, isWithoutNats, onlyIf, type Rule, sentence } from "./rule.t
 /** Three copies keep a majority when one is lost. */
 const COPIES = 3;
 
-/** Leaves time to act: policies take a few hundred kilobytes. */
+/** The storage usage that triggers a warning. It leaves time to act, as policies need only a few hundred kilobytes. */
 const MUCH_STORAGE = 0.8;
 
 const MORE_STORAGE =
   "nats server report jetstream    # shows what uses the storage. Delete unused streams, or raise the account's limit or max_file_store in nats-server.conf";
 
-/** A rule about policies in NATS; it finds nothing for other stores. */
+/** Builds a check of the NATS policy store. The check finds nothing for other stores. */
 function ofStore(
   find: (store: PolicyStoreState, facts: MeshFacts) => Found[] | undefined,
 ): Rule["find"] {
@@ -35,7 +35,7 @@ function troubledBy(kind: PolicyProblemKind, fix: string): Rule["find"] {
   return ofStore((store) => troubled(store, [kind], fix));
 }
 
-/** The bucket of the leader lease, named after that of the policies. */
+/** Derives the name of the leader lease's bucket from the name of the policy bucket. */
 function leaderOf(policiesBucket: string): string {
   return policiesBucket.replace(/-policies$/, "-leader");
 }

@@ -5,7 +5,7 @@ import type { InstanceFacts, MeshFacts } from "./facts.ts";
 import { onlyIf, type Rule, someOf, weir } from "./rule.ts";
 import { idsOf, isSilent, nameOf } from "./service-rules.ts";
 
-/** More would not fit into a line that people read. */
+/** The most commands in one fix, to keep the line readable. */
 const MAX_COMMANDS = 3;
 
 /** Faults that concern several services, or services and agents together. */
@@ -63,7 +63,7 @@ function isOnLoopback({ instance: { address } }: InstanceFacts): boolean {
   return address.kind !== "unix" && isThisMachine(address.value);
 }
 
-/** Commands that evict the silent instances, for the first of them. */
+/** Builds `weir evict` commands for the first few instances with overdue heartbeats. */
 function evictions(facts: MeshFacts, scope: string): string {
   const silent: string[] = [];
   for (const service of facts.services ?? []) {

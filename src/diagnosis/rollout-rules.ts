@@ -1,6 +1,6 @@
 import type { Rule } from "./rule.ts";
 
-/** A rollback is an event. Its alarm lasts long enough for every channel, and for a change of the leader. */
+/** How long a rollback's alarm lasts: enough to reach every channel and to survive a leader change. */
 const ROLLBACK_SHOWN_MS = 600_000;
 
 export const ROLLOUT_RULES: readonly Rule[] = [

@@ -1,56 +1,53 @@
 import type { Finding } from "../ports/finding.ts";
 import type { MeshFacts } from "./facts.ts";
 
-/** `error`: requests fail or will. `warning`: one more fault and they do. `info`: good to know. */
+/** `error`: requests fail or will fail. `warning`: one more fault makes requests fail. `info`: informational. */
 export const SEVERITIES = ["error", "warning", "info"] as const;
 
 export type Severity = (typeof SEVERITIES)[number];
 
-/** The rest leaves room for one bad day. */
+/** The share of a capacity limit that triggers a warning. The remainder leaves headroom for a spike. */
 export const NEAR_LIMIT = 0.8;
 
-/** What one rule found wrong, once for each subject. */
+/** A problem that a rule found with one subject. */
 export interface Found {
   /** The thing that is wrong, for example `default/orders` or `agent web-1`. */
   readonly subject: string;
-  /** One sentence with figures. */
+  /** One sentence that describes the problem, with figures. */
   readonly what: string;
-  /** The exact command or configuration line that repairs it. */
+  /** The exact command or configuration line that fixes the problem. */
   readonly fix: string;
   /** The rule's own severity when left out. */
   readonly severity?: Severity;
-  /** An operator works on it: it starts no alarm, and ends none. */
+  /** Whether an operator is working on the subject. A muted finding neither starts nor ends an alarm. */
   readonly isMuted?: boolean;
 }
 
-/**
- * One kind of fault. Ids are part of the interface: scripts ignore or wait for them, so they never
- * change.
- */
+/** A check for one kind of fault. Rule ids never change, because scripts ignore or wait for them. */
 export interface Rule<Facts = MeshFacts> {
   readonly id: string;
   readonly severity: Severity;
   /** The kind of fault in a few words, for the tables in the docs. */
   readonly title: string;
-  /** Why it matters, in one sentence. */
+  /** Why the fault matters, in one sentence. */
   readonly why: string;
-  /** Makes it an alarm, of the rule's own severity. Its subjects then never change: replicas and settings refer to them. */
+  /** Makes the rule an alarm with the same severity. Its subjects must be stable: replicas and settings refer to them. */
   readonly alarm?: AlarmTerms;
-  /** The id of a more general rule, whose alarm it raises. */
+  /** The id of a more general rule whose alarm this rule raises. */
   readonly raises?: string;
-  /** @param limit `alarm.limit`, or that of the alarms file @returns `undefined` when the facts that it needs are missing. */
+  /** @param limit `alarm.limit`, or its override in the alarms file @returns `undefined` if required facts are missing. */
   readonly find: (facts: Facts, limit: number) => readonly Found[] | undefined;
 }
 
 interface AlarmTerms {
-  /** How long a problem must last. */
+  /** How long a problem must last before the alarm fires. */
   readonly forMs: number;
-  /** Only the replica itself sees it, so it notifies the others. */
+  /** Whether only the affected replica can detect the problem, and so must notify the other replicas. */
   readonly isOwn?: boolean;
-  /** A threshold that the alarms file can change, and its name there. A duration is in milliseconds. */
+  /** A threshold that the alarms file can override under `limitName`. Durations are in milliseconds. */
   readonly limit?: number;
   readonly limitName?: "percent" | "above" | "days";
-  /** While true, the facts may mislead: no alarm starts or ends. */
+  /** While this returns true, the facts are unreliable and no alarm starts or ends. */
   readonly isPaused?: (facts: MeshFacts) => boolean;
 }
 
@@ -68,7 +65,7 @@ export function applyRule<Facts>(rule: Rule<Facts>, facts: Facts): readonly Foun
   return rule.find(facts, rule.alarm?.limit ?? 0);
 }
 
-/** @param resultOf lets a caller supply results that it has already computed */
+/** Evaluates all rules against the facts. @param resultOf lets a caller supply precomputed results */
 export function judge<Facts extends MeshFacts>(
   rules: readonly Rule<Facts>[],
   facts: Facts,
@@ -87,7 +84,7 @@ export function judge<Facts extends MeshFacts>(
       known.add(`${raises} ${one.subject}`);
     }
   }
-  // No alarm fires beside a clean check, not even one of another replica.
+  // Add firing alarms, including those of other replicas, so that a check is never clean while an alarm fires.
   for (const { rule: id, isFiring, isPresent, ...alarm } of facts.alarms?.alarms ?? []) {
     if (isFiring && isPresent && !known.has(`${id} ${alarm.subject}`))
       findings.push({ id, ...alarm });
@@ -105,26 +102,26 @@ export function isWithoutNats({ cluster }: MeshFacts): boolean {
   return cluster?.bus?.isConnected === false;
 }
 
-/** A command with the flags to reach the same control plane. @param command without `weir`, for example `agents`. */
+/** Builds a `weir` command that targets the checked control plane. @param command for example `agents` */
 export function weir({ target }: MeshFacts, command: string): string {
   return `weir ${command}${target.flags}`;
 }
 
-/** Turns a message of another program into a sentence. */
+/** Capitalizes a message and ensures that it ends with punctuation. */
 export function sentence(text: string): string {
   const capital = `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
   return /[.!?]$/.test(capital) ? capital : `${capital}.`;
 }
 
-/** One finding, or none. */
+/** Returns one finding if `isWrong` is true, and none otherwise. */
 export function onlyIf(isWrong: boolean, found: () => Found): Found[] {
   return isWrong ? [found()] : [];
 }
 
-/** More names would make a sentence unreadable. */
+/** The most names listed in one sentence, for readability. */
 const MAX_NAMED = 3;
 
-/** `a, b, c and 4 more`. */
+/** Abbreviates a list of names, as in `a, b, c and 4 more`. */
 export function someOf(names: readonly string[]): string {
   const rest = names.length - MAX_NAMED;
   const named = names.slice(0, MAX_NAMED).join(", ");

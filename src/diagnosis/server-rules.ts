@@ -9,23 +9,23 @@ import { type Found, NEAR_LIMIT, onlyIf, type Rule, weir } from "./rule.ts";
 
 const HEAP_ERROR = 0.95;
 
-/** People notice it, and heartbeats are delayed by it. */
+/** Event loop lag above this is noticeable to users and delays heartbeats. */
 const LAG_WARNING_MS = 200;
 
-/** A third of the shortest lease: sessions begin to look silent. */
+/** A third of the shortest lease. At this lag, sessions appear to miss their heartbeats. */
 const LAG_ERROR_MS = 1_000;
 
 const GIB = 2 ** 30;
 const MIB = 2 ** 20;
 
-/** Less than a tenth free is a problem only when it is also little in absolute terms. */
+/** The disk warning needs both: less than a tenth free, and less than `DISK_WARNING_BYTES` free. */
 const DISK_WARNING_SHARE = 0.1;
 const DISK_WARNING_BYTES = 5 * GIB;
 
-/** About a snapshot of 100,000 instances. */
+/** Roughly the size of a snapshot of 100,000 instances. */
 const DISK_ERROR_BYTES = 64 * MIB;
 
-/** Enough for a medium fleet: each agent holds one or two streams. Node raises the soft limit to the hard one at start. */
+/** A file limit that suffices for a medium fleet, at one or two streams per agent. Node raises the soft limit itself. */
 const LOW_OPEN_FILES = 8_192;
 
 type ServerCheck = (server: ServerState, facts: MeshFacts) => Found[] | undefined;
@@ -102,7 +102,7 @@ export const SERVER_RULES: readonly Rule[] = [
         .filter(({ used, limit }) => used >= limit * NEAR_LIMIT)
         .map(({ name, used, limit }) => ({
           subject: name,
-          // A full table of fences drops its oldest entry and refuses nothing.
+          // A full fence table evicts its oldest entry and rejects nothing, so that is only a warning.
           severity: used >= limit && name !== "fences" ? "error" : "warning",
           what: `${used} of ${limit} ${name} are in use (${inPercent(used, limit)}).`,
           fix: weir(facts, LIMIT_FIXES[name] ?? "health"),
@@ -232,7 +232,7 @@ export const SERVER_RULES: readonly Rule[] = [
   },
 ];
 
-/** The policy store rules report a store in NATS that cannot be changed, or was replaced. */
+/** Whether a degradation is an unwritable or replaced NATS policy store, which the policy store rules report. */
 function isOfNats(what: string, store: ServerState["policyStore"]): boolean {
   return (
     store?.kind === "nats" &&

@@ -9,12 +9,12 @@ import type { InstanceFacts, MeshFacts, ServiceFacts } from "./facts.ts";
 import { kubectlFor } from "./pods.ts";
 import { type Found, type Rule, someOf, weir } from "./rule.ts";
 
-/** As commands take it. */
+/** Formats a service name as on the command line, omitting the default namespace. */
 export function nameOf({ namespace, name }: { namespace: string; name: string }): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
 
-/** Whether agents may send requests to it, if only because there is no better instance. */
+/** Whether agents may send requests to the instance, at least as a last resort. */
 const isUsable = ({ state }: InstanceFacts): boolean => state !== "unhealthy";
 
 export const idsOf = (instances: readonly InstanceFacts[]): string[] =>
@@ -26,7 +26,7 @@ type OfService = (
   limit: number,
 ) => readonly Omit<Found, "subject">[];
 
-/** A rule that looks at each service. */
+/** Builds a check that runs for each service. */
 export function ofServices(find: OfService): Rule["find"] {
   return (facts, limit) =>
     facts.services?.flatMap((service) =>
@@ -40,7 +40,7 @@ export function ofServices(find: OfService): Rule["find"] {
 
 type Listed = ServiceFacts & { readonly instances: readonly InstanceFacts[] };
 
-/** A rule that looks at instances; it skips services whose instances were not listed. */
+/** Builds a check of each service's instances. Skips services whose instances were not listed. */
 function ofInstances(
   find: (service: Listed, facts: MeshFacts) => readonly Omit<Found, "subject">[],
 ): Rule["find"] {
@@ -48,7 +48,7 @@ function ofInstances(
   return ofServices((service, facts) => (isListed(service) ? find(service, facts) : []));
 }
 
-/** A finding, without its subject. */
+/** Returns one finding without a subject if `isWrong` is true, and none otherwise. */
 function when(isWrong: boolean, found: () => Omit<Found, "subject">): Omit<Found, "subject">[] {
   return isWrong ? [found()] : [];
 }
@@ -214,7 +214,10 @@ export const SERVICE_RULES: readonly Rule[] = [
   },
 ];
 
-/** The alarms go by counts, so that they list no instances of a healthy service. One that no client calls may be empty. */
+/**
+ * Whether a service has no usable instance. Alarms use counts, to avoid listing the instances of healthy services. An
+ * empty service is down only if clients call it.
+ */
 function isDown(service: ServiceFacts): boolean {
   const { measured, instanceCount } = service;
   if (measured !== undefined)
@@ -223,12 +226,12 @@ function isDown(service: ServiceFacts): boolean {
   return instances.length > 0 && !instances.some(isUsable);
 }
 
-/** Two of three renewals are missing. */
+/** Whether an instance has missed two of its three lease renewals. */
 export function isSilent({ leaseRemainingMs, instance }: InstanceFacts): boolean {
   return leaseRemainingMs < instance.leaseMs / 3;
 }
 
-/** The defaults that instances ask for: `a, b: http1/least_request; c: grpc/the agent's policy`. */
+/** Describes the defaults that instances register: `a, b: http1/least_request; c: grpc/the agent's policy`. */
 function requestedDefaults({ instances, protocol, policy }: ServiceFacts): string {
   const said = new Map<string, string[]>();
   for (const { instance, defaults } of instances ?? []) {

@@ -49,7 +49,7 @@ export const TCP_RULES: readonly Rule[] = [
   },
 ];
 
-/** An older agent sets no label, and has no setting for another source address. */
+/** Whether the instance sees callers as loopback. Older agents set no label and always connect from loopback. */
 function seesLoopback({ instance }: InstanceFacts): boolean {
   const source = instance.metadata.get(SOURCE_LABEL);
   if (source !== undefined) return source === FROM_LOOPBACK;

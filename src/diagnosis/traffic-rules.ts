@@ -7,7 +7,7 @@ import { nameOf, ofServices } from "./service-rules.ts";
 /** Minimum failures for a meaningful rate. */
 const MIN_FAILED = 5;
 
-/** With fewer requests, the 99th percentile is a single one. */
+/** Below this request rate, the 99th percentile depends on a single request. */
 const MIN_PER_SECOND = 0.5;
 
 function ofTraffic(
@@ -27,7 +27,7 @@ export const TRAFFIC_RULES: readonly Rule[] = [
     why: "Clients of the service receive errors even after retries.",
     alarm: { forMs: 60_000, limit: 5, limitName: "percent" },
     find: ofTraffic(({ failed, usableCount }, percent) =>
-      // Without an instance all requests fail: that is an alarm of its own.
+      // A service without usable instances has its own alarm.
       usableCount === 0 ? undefined : tooMany(failed, percent, "failed"),
     ),
   },

@@ -201,14 +201,14 @@ describe("endpoint selection for retries", () => {
             if (load !== undefined) tried.push(load);
           }
           expect(new Set(tried).size).toBe(count);
-          // All were tried: another attempt may repeat one, but must get an endpoint.
+          // After all endpoints were tried, a further attempt must still get one of them.
           expect(tried).toContain(service.pick(0, random, seed, tried));
         }),
       );
     },
   );
 
-  test("go to a backup when every master was tried", () => {
+  test("a retry goes to a backup when every master was tried", () => {
     const backup = endpointNamed("backup", { priority: 1 });
     const service = serviceWith([a, backup]);
     const first = beginOne(service);
@@ -216,7 +216,7 @@ describe("endpoint selection for retries", () => {
     expect(service.pick(0, seededRandom(1), 7, [first])?.endpoint.id).toBe("backup");
   });
 
-  test("do not go to a draining or unhealthy endpoint", () => {
+  test("a retry does not go to a draining or unhealthy endpoint", () => {
     const service = serviceWith([
       a,
       endpointNamed("d", { state: "draining" }),
@@ -226,7 +226,7 @@ describe("endpoint selection for retries", () => {
     expect(service.pick(0, seededRandom(1), 7, [first])).toBe(first);
   });
 
-  test("find the untried one of two draining endpoints, however busy it is", () => {
+  test("a retry picks the untried one of two draining endpoints, even if it is busier", () => {
     const service = serviceWith(
       ["d1", "d2"].map((id) => endpointNamed(id, { state: "draining" })),
       "least_request",
@@ -237,7 +237,7 @@ describe("endpoint selection for retries", () => {
     expect(service.pick(0, seededRandom(1), 7, [first])).toBe(second);
   });
 
-  test("use the budget of the settings", () => {
+  test("retries use the retry budget from the service's settings", () => {
     const retryBudget = { percent: 0, minPerSecond: 0, ttlMs: 10_000 };
     const service = new UpstreamService(serviceKey("default", "x"), { ...SETTINGS, retryBudget });
     expect(service.retryBudget.tryWithdraw(0)).toBe(false);
@@ -245,7 +245,7 @@ describe("endpoint selection for retries", () => {
   });
 });
 
-describe("latency", () => {
+describe("latency average", () => {
   function averageAfter(outcome: "success" | "failure" | "cancelled", latencyMs: number): number {
     const service = serviceWith([a], "peak_ewma");
     const known = beginOne(service);
@@ -255,12 +255,12 @@ describe("latency", () => {
     return load.ewmaMs;
   }
 
-  test("a slow success and a slow cancellation raise the average", () => {
+  test("a slow success and a slow cancellation raise the latency average", () => {
     expect(averageAfter("success", 300)).toBeCloseTo(200, -1);
     expect(averageAfter("cancelled", 300)).toBeCloseTo(200, -1);
   });
 
-  test("quick failures and cancellations say nothing about speed", () => {
+  test("fast failures and cancellations do not change the latency average", () => {
     expect(averageAfter("failure", 1)).toBe(100);
     expect(averageAfter("cancelled", 1)).toBe(100);
   });
@@ -273,7 +273,7 @@ test("ending an attempt twice is an invariant violation", () => {
   expect(() => service.end(load, "success", 0, 1)).toThrow(InvariantError);
 });
 
-test("a new policy keeps the known load", () => {
+test("changing the balancing policy keeps each endpoint's load state", () => {
   const service = serviceWith([a, b]);
   const busy = beginOne(service);
   service.setSettings({ ...SETTINGS, policy: "least_request" });
@@ -292,7 +292,7 @@ test.each([
     ],
     says: /no endpoint of default\/orders can take requests \(2 unhealthy\)/,
   },
-])("explains why no endpoint can be picked: $says", ({ endpoints, says }) => {
+])("whyEmpty explains why no endpoint can be picked: $says", ({ endpoints, says }) => {
   const service = serviceWith(endpoints);
   expect(service.pick(0, seededRandom(1), 7, [])).toBeUndefined();
   expect(service.whyEmpty()).toMatch(says);
@@ -311,7 +311,7 @@ test("an endpoint at a forbidden unix socket gets neither requests nor retries",
   expect(service.pick(0, seededRandom(1), 7, [only])).toBe(only);
 });
 
-test("names the existing ports when the configured one is missing", () => {
+test("whyEmpty lists the existing ports when the configured port is missing", () => {
   const service = new UpstreamService(serviceKey("default", "orders"), {
     ...SETTINGS,
     port: "api",

@@ -33,16 +33,16 @@ import { whyEmpty } from "./why-empty.ts";
 export type { ServiceSettings };
 
 /**
- * The endpoints of one service, with their load and statistics. Load is kept per (id, registrationId) across
- * updates, and for endpoints that have left until their last request ends.
+ * The endpoints of one service, with their load and statistics. Load state is kept per (id, registrationId) across
+ * updates, and for a removed endpoint until its last request ends.
  */
 export class UpstreamService {
   readonly key: ServiceKey;
   readonly stats = new ServiceStats();
   readonly retryBudget: RetryBudget;
-  /** Call `selectAgain` after it has changed. */
+  /** The TLS configuration. Call `selectAgain` after changing it. */
   readonly transport: Transport;
-  /** Called whenever the candidates were chosen anew. */
+  /** Called whenever the candidates are reselected. */
   onSelected: (() => void) | undefined;
   /** `undefined` for a service without a `Route` or a `Rollout`. */
   rules: ServiceRules | undefined;
@@ -53,12 +53,12 @@ export class UpstreamService {
   /** Whether an instance has ever replied on a TCP connection. Until then, the protocol may be one that has no replies. */
   hasReplies = false;
   #settings: ServiceSettings;
-  /** The settings with a shorter time to connect. */
+  /** The settings with a shorter handshake timeout. */
   #quickLimits: ReturnType<typeof quickLimitsOf>;
   #whole: EndpointChoice;
   #subsets = new WeakMap<LabelSubset, EndpointChoice>();
   readonly #byId = new Map<string, EndpointLoad>();
-  /** Endpoints that left with requests in flight, by id and registrationId. */
+  /** Removed endpoints with requests in flight, keyed by id and registrationId. */
   readonly #retired = new Map<string, EndpointLoad>();
   readonly #sockets: AllowedSockets;
   readonly #outliers = new Outliers(this);
@@ -66,7 +66,7 @@ export class UpstreamService {
   #forbidden: Endpoint | undefined;
   readonly #idleListeners: ((endpoint: Endpoint) => void)[] = [];
 
-  /** @param sockets the unix sockets that its endpoints may be at; none when left out */
+  /** @param sockets the Unix sockets that endpoints may use; none by default */
   constructor(key: ServiceKey, settings: ServiceSettings, sockets = new AllowedSockets()) {
     this.key = key;
     this.transport = new Transport(key);
@@ -86,7 +86,7 @@ export class UpstreamService {
     return this.#settings.policy === "source_hash";
   }
 
-  /** The endpoints that are used. Hashing policies need all, so that a client has the same one at every agent. */
+  /** The limit on the endpoints in use. Hashing policies have none, so all agents map a client to the same endpoint. */
   get subset(): Subset | undefined {
     return this.isHashing ? undefined : this.#settings.subset;
   }
@@ -106,12 +106,12 @@ export class UpstreamService {
     return this.#whole.usable;
   }
 
-  /** Endpoints that have left and still have requests in flight. */
+  /** Removed endpoints that still have requests in flight. */
   get retired(): Iterable<EndpointLoad> {
     return this.#retired.values();
   }
 
-  /** An endpoint that gets no requests, because of a unix socket that the settings do not allow, another machine's loopback, or strict mode. */
+  /** The first endpoint that is excluded for a forbidden Unix socket, another machine's loopback or strict mode. */
   get forbidden(): Endpoint | undefined {
     return this.#forbidden;
   }
@@ -130,7 +130,7 @@ export class UpstreamService {
 
   /** Replaces the endpoints. Each id may occur only once. */
   update(endpoints: readonly Endpoint[]): void {
-    // Most stay, in their order, and keep their place in the Map. The others are taken out, and added at its end.
+    // Most endpoints keep their order and stay in place in the Map. The rest are removed and appended again.
     const former = new Map<string, EndpointLoad>();
     let next = 0;
     for (const load of this.#byId.values()) {
@@ -156,7 +156,7 @@ export class UpstreamService {
     this.selectAgain();
   }
 
-  /** Decides anew which endpoints new requests may go to. Call it after a change of the allowed sockets. */
+  /** Reselects the endpoints that new requests may use. Call after the allowed sockets change. */
   selectAgain(): void {
     this.#forbidden = undefined;
     for (const { endpoint } of this.#byId.values()) {
@@ -168,13 +168,13 @@ export class UpstreamService {
     this.onSelected?.();
   }
 
-  /** The balancing within a subset of a route; `undefined` stands for all endpoints. */
+  /** Returns the balancer for a route's subset, or for all endpoints if `subset` is `undefined`. */
   choiceOf(subset: LabelSubset | undefined): EndpointChoice {
     if (subset === undefined) return this.#whole;
     const known = this.#subsets.get(subset);
     if (known?.version === this.#whole.version) return known;
     const choice = known ?? this.#newChoice();
-    // A drain is safe when the service has another endpoint, so a draining one is no subset's last resort.
+    // A subset never falls back to a draining endpoint: a drain counts as safe if the service has another endpoint.
     const loads = this.#allowed().filter(
       ({ endpoint }) => endpoint.state !== "draining" && isInSubset(endpoint.metadata, subset),
     );
@@ -184,12 +184,12 @@ export class UpstreamService {
     return choice;
   }
 
-  /** Offers a trial to the outliers whose time is over, and ends ejections that do harm. */
+  /** Offers trials to outliers whose ejection time has passed, and ends harmful ejections. */
   reviewEjections(nowMs: number): void {
     this.#outliers.review(nowMs);
   }
 
-  /** Picks an endpoint only when no other one can take requests. */
+  /** Ejects an endpoint, so that it is picked only if no other endpoint is usable. */
   eject(load: EndpointLoad, ejection: Ejection): void {
     load.ejection = ejection;
     load.isOnTrial = false;
@@ -204,28 +204,28 @@ export class UpstreamService {
     this.selectAgain();
   }
 
-  /** Ends an ejection for one request, which must show that the endpoint's application answers. */
+  /** Lifts an ejection for one trial request, which tests whether the endpoint's application responds. */
   offerTrial(load: EndpointLoad): void {
     this.#outliers.offerTrial(load);
   }
 
-  /** Ends a trial that no request has begun, because other evidence shows that the application answers. */
+  /** Restores an endpoint without a trial request, because other evidence shows that the application responds. */
   skipTrial(load: EndpointLoad, nowMs: number): void {
     this.#outliers.recover(load, nowMs);
   }
 
-  /** Whether the service has this endpoint, and another endpoint or a fallback. */
+  /** Whether `load` belongs to the service, and the service has another endpoint or a fallback. */
   hasOthers(load: EndpointLoad): boolean {
     const isAlone = this.#byId.size < 2 && this.fallback === undefined;
     return !isAlone && this.#byId.get(load.endpoint.id) === load;
   }
 
-  /** Connecting takes longer than this only to distant and dead machines, in milliseconds. */
+  /** The short connect timeout in milliseconds. Only distant or dead machines exceed it. */
   get quickConnectMs(): number {
     return this.#quickLimits.handshakeTimeoutMs;
   }
 
-  /** The limits of an attempt. An endpoint that cannot be replaced gets the whole time to connect. */
+  /** Returns the limits of an attempt. An endpoint without an alternative gets the full connect timeout. */
   limitsFor(load: EndpointLoad): AttemptLimits {
     const isOnly = this.candidates.length < 2 || this.#settings.retryAttempts === 0;
     const needsTime = isOnly || load.isFar || load.ejection !== undefined;
@@ -265,8 +265,8 @@ export class UpstreamService {
   }
 
   /**
-   * @returns where to send traffic of a kind; `undefined` when the endpoint lacks the port that a rule or the settings name,
-   *   or is at a unix socket that they do not allow.
+   * @returns the target for a traffic type; `undefined` if the endpoint lacks the requested port, or if its address is
+   * not allowed.
    */
   targetOf(
     endpoint: Endpoint,
@@ -287,14 +287,14 @@ export class UpstreamService {
     if (load.isOnTrial) this.#outliers.trialBegan(load, nowMs);
   }
 
-  /** The application has accepted an attempt that may last for days, such as a TCP connection. */
+  /** Records that the application accepted a long-lived attempt, such as a TCP connection. */
   answered(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
     load.answeredAtMs = nowMs;
     load.failuresInARow = 0;
     this.#outliers.answered(load, startedAtMs, nowMs);
   }
 
-  /** Counts an attempt as failed before it ends, because its client has given up on a silent endpoint. */
+  /** Counts an attempt as failed before it ends, because its client stopped waiting for a silent endpoint. */
   wasSilent(load: EndpointLoad, startedAtMs: number, nowMs: number): void {
     this.#scores.ended(load, "failure", nowMs - startedAtMs, nowMs);
     this.#outliers.failed(load, nowMs);
@@ -302,9 +302,8 @@ export class UpstreamService {
 
   /**
    * Records the end of an attempt.
-   *
-   * @param startedAtMs the time that `begin` was given.
-   * @param respondedAtMs where the latency in the statistics ends: for a stream, when its response began.
+   * @param startedAtMs the time that was passed to `begin`.
+   * @param respondedAtMs the end of the measured latency: for a stream, when its response began.
    */
   end(
     load: EndpointLoad,
@@ -336,12 +335,12 @@ export class UpstreamService {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
 
-  /** Whether the policy uses what endpoints report. */
+  /** Whether the policy uses the endpoints' load reports. */
   get readsReports(): boolean {
     return this.#whole.policies.readsReports;
   }
 
-  /** An endpoint told its load with a response. Call it before `end`. */
+  /** Records the load report from an endpoint's response. Call before `end`. */
   reported(load: EndpointLoad, report: LoadReport, nowMs: number, choice = this.#whole): void {
     choice.policies.reported(load, report, nowMs);
   }
@@ -351,7 +350,7 @@ export class UpstreamService {
     return this.#byId.get(id);
   }
 
-  /** Whether clients stay at this endpoint, whatever the policy would pick. Failed requests move none: they may be one client's. */
+  /** Whether sessions stay on this endpoint. Failed requests do not move sessions, as one client may cause them all. */
   takesSessions(load: EndpointLoad): boolean {
     const { endpoint, isUnreachable, keepsSessions } = load;
     const { state } = endpoint;
@@ -359,12 +358,12 @@ export class UpstreamService {
     return state !== "draining" || keepsSessions;
   }
 
-  /** The time that sessions may stay at a draining endpoint is over. */
+  /** Called when a draining endpoint's session drain time has ended. */
   sessionsEnded(load: EndpointLoad): void {
     if (load.inFlight === 0) this.#becameIdle(load);
   }
 
-  /** Requests in flight to one process of an endpoint, even after it has left. Sessions that may stay count as one. */
+  /** Counts the requests in flight to one process of an endpoint, even if removed. Draining sessions count as one. */
   inFlightOf(id: string, registrationId: string): number {
     const load = this.#byId.get(id);
     if (load?.endpoint.registrationId === registrationId) {
@@ -373,7 +372,7 @@ export class UpstreamService {
     return this.#retired.get(loadKey(id, registrationId))?.inFlight ?? 0;
   }
 
-  /** Calls `listener` when the last request to an endpoint that drains or has left ends. */
+  /** Calls `listener` when the last request to a draining or removed endpoint ends. */
   onIdle(listener: (endpoint: Endpoint) => void): void {
     this.#idleListeners.push(listener);
   }
@@ -398,7 +397,7 @@ export class UpstreamService {
 
   #loadFor(endpoint: Endpoint, former: EndpointLoad | undefined): EndpointLoad {
     if (former?.endpoint.registrationId === endpoint.registrationId) {
-      // Its process was away and is back: that is newer than this agent's own failure.
+      // The endpoint became healthy again, which supersedes this agent's earlier ejection.
       if (former.endpoint.state === "unhealthy" && endpoint.state === "healthy") {
         former.ejection = undefined;
         former.isOnTrial = false;
@@ -424,7 +423,7 @@ export class UpstreamService {
   }
 }
 
-/** Unambiguous, because ids contain no slash. */
+/** Builds the map key of one process. The key is unambiguous, because ids contain no slash. */
 function loadKey(id: string, registrationId: string): string {
   return `${id}/${registrationId}`;
 }

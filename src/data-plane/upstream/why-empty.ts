@@ -15,7 +15,7 @@ interface Service {
   targetOf(endpoint: Endpoint, traffic: "http", port?: string): AttemptTarget | undefined;
 }
 
-/** Why a service has no endpoint for a request, and what to do. */
+/** Explains why a service has no endpoint for a request, and how to fix that. */
 export function whyEmpty(service: Service): string {
   const { key, candidates, forbidden } = service;
   const portless = candidates.find(({ endpoint }) => !service.targetOf(endpoint, "http"));
@@ -36,7 +36,7 @@ export function whyEmpty(service: Service): string {
   return `no endpoint of ${key} can take requests (${states}): check why its instances fail their probes`;
 }
 
-/** The same for a request that a rule may have sent to a subset. */
+/** Like `whyEmpty`, but also considers the port or subset that a rule selected. */
 export function whyNoEndpoint(service: Service, decision: Decision | undefined): string {
   if (decision?.backend.why !== undefined) return decision.backend.why;
   const port = decision?.port;
@@ -50,7 +50,7 @@ export function whyNoEndpoint(service: Service, decision: Decision | undefined):
   return `the rule ${rule.name} of ${rules.service} sends the request to ${backend.name}, where no instance can take it; start one, or change the route`;
 }
 
-/** Why an endpoint that the service does not allow gets no requests, and what to do. */
+/** Explains why an endpoint's address or lack of TLS is not allowed, and how to fix that. */
 export function whyForbidden(endpoint: Endpoint, { key, transport }: Service): string {
   const { id, address } = endpoint;
   if (transport.refuses(endpoint)) return whyNoPlaintext(key, endpoint);
