@@ -3,7 +3,7 @@ import { networkInterfaces } from "node:os";
 import { MeshError } from "../core/model/mesh-error.ts";
 
 /**
- * The IPv4 address by which others most likely reach this machine: its only one, or that of the interface with the default route.
+ * Returns the machine's only external IPv4 address, or else the address of the interface with the default route.
  * @throws MeshError INVALID_ARGUMENT when there is no such address
  */
 export function mainAddress(interfaces = networkInterfaces(), routes = routeTable()): string {

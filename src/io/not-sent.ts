@@ -1,6 +1,6 @@
 /**
- * An option of `Connection` by which an agent beside an instance says that it could not connect to it, so that any request may be
- * sent to another one. Proxies remove it, so that it always speaks of this very connection. Source: RFC 9110, 7.6.1.
+ * A `Connection` option by which an instance's agent reports that it could not connect to the instance, so that any
+ * request may be retried elsewhere. It is hop-by-hop, so it always refers to this connection. Source: RFC 9110, 7.6.1.
  */
 export const NOT_SENT = "x-weir-not-sent";
 

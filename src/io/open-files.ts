@@ -1,15 +1,18 @@
-/** The file descriptors of this process. Connections leave some free, for probes, state files and the admin port. */
+/** Keeps a reserve of file descriptors for probes, state files and the admin port. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import type { Log } from "../ports/log.ts";
 
-/** The part of the limit that each kind of connection leaves free. Accepted ones leave room for those to endpoints. */
+/**
+ * The fraction of the descriptor limit that each kind of connection must leave free. Accepted ones leave room for
+ * dialling.
+ */
 const RESERVE = { accepted: 1 / 8, dialled: 1 / 16 } as const;
 
-/** A higher limit gets no larger reserve. */
+/** The reserve stops growing at this descriptor limit. */
 const MAX_SCALED_LIMIT = 4_096;
 
-/** `prlimit` changes the limit of a running process. */
+/** How long the descriptor limit is cached. `prlimit` can change the limit of a running process. */
 const LIMIT_KEPT_MS = 1_000;
 
 const WARNING_INTERVAL_MS = 60_000;
@@ -21,16 +24,15 @@ const NEVER = Number.NEGATIVE_INFINITY;
 let reserve: { readonly log: Log; warnedAtMs: number; refused: number } | undefined;
 const known = { limit: 0, atMs: NEVER };
 
-/** Turns the reserve on. It is for Weir's own programs: a library does not own its process. */
+/** Enables the descriptor reserve. Only for Weir's own programs, because a library does not own its process. */
 export function reserveOpenFiles(log: Log): void {
   reserve ??= { log, warnedAtMs: NEVER, refused: 0 };
 }
 
 /**
- * Closes a new connection that took a descriptor of the reserve, with an EMFILE error. The system hands out the lowest
- * free number, so the reserve is the highest ones, and nothing has to be counted.
- *
- * @returns whether it did
+ * Closes a new connection with an EMFILE error if its descriptor is in the reserve. The system assigns the lowest free
+ * number, so the reserve is the highest numbers and needs no counting.
+ * @returns whether the connection was closed
  */
 export function closeIfInReserve(
   socket: Socket & { readonly _handle?: { readonly fd?: number } | null },
@@ -52,7 +54,7 @@ export function closeIfInReserve(
   return true;
 }
 
-/** @param code of an error. @returns the cause, if it is that no descriptor was left */
+/** @param code an error's code. @returns an explanation if the code means that no file descriptor was left */
 export function fileShortage(code: string): string | undefined {
   if (code === "ENFILE") return "this machine has too many open files";
   return code === "EMFILE" ? SHORTAGE : undefined;
@@ -61,7 +63,7 @@ export function fileShortage(code: string): string | undefined {
 /** @returns 0 where there is no /proc. */
 export function countOpenFiles(): number {
   try {
-    // Since Linux 6.2 the size is the count, which takes no descriptor and no time.
+    // Since Linux 6.2, the directory's size is the count, which is fast and needs no descriptor.
     return statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length;
   } catch {
     return 0;
@@ -75,7 +77,7 @@ export function openFilesLimit(): number {
     const limits = readFileSync("/proc/self/limits", "utf8");
     known.limit = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? 0);
   } catch {
-    // Reading it takes a descriptor too.
+    // Reading the limit needs a descriptor too, so keep the last known value.
   }
   return known.limit;
 }

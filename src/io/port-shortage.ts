@@ -2,7 +2,7 @@ import { isIPv6 } from "node:net";
 import { isThisMachine } from "../core/model/loopback.ts";
 import { interfaceAddresses } from "./interface-addresses.ts";
 
-/** @returns the cause, if a connect failed because this machine had no local port left */
+/** @returns an explanation if a connect failed because this machine had no local port left */
 export function portShortage(error: unknown): string | undefined {
   return lacksPort(error) ? "this machine has no free local port" : undefined;
 }

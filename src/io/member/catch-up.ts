@@ -3,10 +3,10 @@ import { connectIdentity, isDistrust, trustFromWire } from "../grpc/client/ident
 import { certificateOf, meshAccess } from "../grpc/client/member-certificate.ts";
 import type { KeptIdentity } from "./kept-identity.ts";
 
-/** A dead replica must not hold up a command that can use another one. */
+/** Short, so that a dead replica does not delay a command that can use another replica. */
 const TIMEOUT_MS = 1_500;
 
-/** For a member that has not been following: learns the present trust from the first replica that answers, and renews if that is due. @throws MeshError */
+/** Refreshes an identity once: fetches the trust data from the fastest replica, and renews if due. @throws MeshError */
 export async function catchUp(identity: KeptIdentity): Promise<void> {
   const access = meshAccess(certificateOf(identity));
   const connections = identity.addresses.slice(0, 3).map((one) => connectIdentity(one, access));

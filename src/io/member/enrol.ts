@@ -17,15 +17,15 @@ import { certificatesIn, newKey, publicKeyOf, signText } from "../identity/keys.
 import { namesOf, type SavedIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
-/** A fleet that starts at once waits in the signer's queue. */
+/** Generous, because a fleet that starts at once queues at the certificate signer. */
 const ISSUE_TIMEOUT_MS = 15_000;
 
 export interface Enrolling {
-  /** Of the control plane. */
+  /** The control plane's addresses. */
   readonly addresses: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
-  /** How long a join is retried while no replica can answer. Default: it is not. */
+  /** How long a join is retried while no replica can serve it. Default: no retries. */
   readonly patienceMs?: number | undefined;
   /** Stops the retries. A call in progress completes, because it may have used up the token. */
   readonly signal?: AbortSignal | undefined;
@@ -33,7 +33,7 @@ export interface Enrolling {
   readonly transport?: IdentityTransport | undefined;
 }
 
-/** Tries each replica: one may lack a quorum, or not know a new token yet. @throws MeshError */
+/** Tries the replicas in turn, because a replica may lack a quorum or not know a new token yet. @throws MeshError */
 async function atAny<T>(
   addresses: readonly string[],
   call: (address: string) => Promise<T>,
@@ -53,14 +53,14 @@ async function atAny<T>(
 
 interface Joiner {
   readonly key: string;
-  /** `""` unless a replica joins. */
+  /** `""` unless the joining process is a replica. */
   readonly replicaId: string;
   readonly presentId?: string;
-  /** Of a replica that runs a NATS server. */
+  /** Set by a joining replica that runs a NATS server. */
   readonly nats?: { readonly address: string; readonly pin: string } | undefined;
 }
 
-/** The secret goes only to a server that the pin proves. @throws MeshError */
+/** Exchanges a join token for certificates, only with a server that matches the token's pin. @throws MeshError */
 export async function redeem(
   token: JoinCredential,
   { key, replicaId, presentId = "", nats }: Joiner,
@@ -92,7 +92,7 @@ export async function redeem(
   }
 }
 
-/** @param present the identity that it is to replace, which must have the same name. @throws MeshError */
+/** Joins with a new key. @param present the identity to replace, which must have the same id. @throws MeshError */
 export async function joined(
   token: JoinCredential,
   enrolling: Enrolling,
@@ -102,15 +102,15 @@ export async function joined(
   const presentId = present === undefined ? "" : namesOf(present).id;
   const response = await redeem(token, { key, replicaId: "", presentId }, enrolling);
   const saved = savedOf(response, key, enrolling.addresses, enrolling.clock);
-  // Replicas of an earlier release do not compare the two.
+  // Checked here too, because replicas of an earlier release do not compare the ids.
   const { id } = namesOf(saved);
   if (presentId !== "" && id !== presentId) throw forAnotherIdentity(id, presentId);
   return saved;
 }
 
 /**
- * With a new key. Works after the certificate has expired, and after roots changed meanwhile. A replica that has missed
- * a rotation is the last choice.
+ * Renews an identity's certificates with a new key. Works even after expiry or a root rotation. A replica that has
+ * missed a rotation is used only as a last resort.
  * @throws MeshError
  */
 export async function renewed(
@@ -151,7 +151,7 @@ function savedOf(
   const trust = trustFromWire(response.trust);
   if (certificates.length === 0)
     throw new MeshError("PROTOCOL_VIOLATION", "the response has no certificate");
-  // It could not even be renewed, if it is of a clock that is a month behind.
+  // Reject an expired certificate. If the replica's clock is a month behind, it could not even be renewed.
   if (Date.parse(certificatesIn(certificates[0] ?? "")[0]?.validTo ?? "") <= clock.wallMs())
     throw new MeshError("NOT_SYNCED", "the new certificate is over already; compare the clocks");
   const { generation } = trust;

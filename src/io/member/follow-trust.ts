@@ -10,10 +10,10 @@ import {
 } from "../grpc/client/identity-client.ts";
 import type { KeptIdentity } from "./kept-identity.ts";
 
-/** A replica answers within 25 s. */
+/** Longer than the 25 s within which a replica answers a long poll. */
 const POLL_TIMEOUT_MS = 35_000;
 
-/** Keeps a member's trust current, at one replica after the other. @returns stops that */
+/** Keeps a member's trust data current by long polling, with failover between replicas. @returns a stop function */
 export function followTrust(
   identity: KeptIdentity,
   clock: Clock,
@@ -28,7 +28,7 @@ export function followTrust(
   const failed = (error: MeshError): void => {
     connection?.close();
     if (isStopped) return;
-    // A long poll ends with its certificate, so only a refused first call says anything about the present one.
+    // A long poll also fails when its certificate expires, so only a rejected retry shows that the current one is bad.
     if (isDistrust(error) && backoff.failures > 0) identity.refused();
     cancel = clock.after(backoff.nextMs(), () => void follow().catch(failed));
   };

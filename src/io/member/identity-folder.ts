@@ -12,17 +12,17 @@ import { makeFolder } from "../file/make-folder.ts";
 import { storageFailed } from "../file/storage-error.ts";
 import { identityIn } from "../identity/peer-identity.ts";
 
-/** What a member keeps. One file holds all of it, so that key and certificates are replaced together. */
+/** A member's persisted identity. It is a single file, so that key and certificates are replaced atomically. */
 export interface SavedIdentity {
   readonly key: string;
-  /** A leaf with its chain for each identity. */
+  /** One leaf certificate with its chain per SPIFFE ID. */
   readonly certificates: readonly string[];
-  /** Of the trust when they were issued. */
+  /** The trust generation at the time the certificates were issued. */
   readonly generation: number;
-  /** By this machine's wall clock. */
+  /** When the certificates were issued, by this machine's wall clock. */
   readonly issuedAtMs: number;
   readonly trust: MemberTrust;
-  /** Where replicas were last known to be. */
+  /** The last known replica addresses. */
   readonly replicas: readonly string[];
   /** Where `weir join` reached the control plane. */
   readonly joinedAt?: readonly string[] | undefined;
@@ -53,7 +53,7 @@ export function hasIdentity(folder: string): boolean {
   return existsSync(join(folder, FILE));
 }
 
-/** @returns `undefined` when there is none. @throws MeshError STORAGE_FAILED for one that cannot be used */
+/** @returns `undefined` if the folder has no identity. @throws MeshError STORAGE_FAILED if the file is unusable */
 export function readIdentity(folder: string): SavedIdentity | undefined {
   const path = join(folder, FILE);
   const file = readChecksummed(path, IDENTITY_FILE);
@@ -73,7 +73,7 @@ function parsed(json: string): SavedIdentity | undefined {
   }
 }
 
-/** Before a join, so that no token is spent on an identity that cannot be kept. @throws MeshError STORAGE_FAILED */
+/** Creates a writable folder before a join, so that a failed save wastes no token. @throws MeshError STORAGE_FAILED */
 export function prepareFolder(folder: string): void {
   try {
     makeFolder(folder);
@@ -83,16 +83,16 @@ export function prepareFolder(folder: string): void {
   }
 }
 
-/** The SPIFFE ID that it calls others as, and its holder. */
+/** Returns the SPIFFE ID and the holder of an identity's first certificate, which outgoing calls use. */
 export function namesOf({ certificates: [first = ""] }: SavedIdentity) {
   const { id = "", holder = "" } = identityIn(new X509Certificate(first)) ?? {};
   return { id, holder };
 }
 
 /**
- * Also writes `ca.pem`, `cert.pem` and `key.pem`, for curl and grpcurl.
- * @param mayReplace another identity that the folder holds
- * @throws MeshError STORAGE_FAILED, or INVALID_ARGUMENT when it holds one
+ * Saves an identity, and also writes `ca.pem`, `cert.pem` and `key.pem` for curl and grpcurl.
+ * @param mayReplace allows overwriting a different identity
+ * @throws MeshError STORAGE_FAILED, or INVALID_ARGUMENT if the folder holds a different identity
  */
 export async function saveIdentity(
   folder: string,
@@ -117,7 +117,7 @@ export async function saveIdentity(
   }
 }
 
-/** A damaged file holds no identity, and is mended by the next save. */
+/** Throws if the folder holds a different identity. A corrupt file is ignored, and overwritten by the next save. */
 function checkSameIdentity(folder: string, saved: SavedIdentity): void {
   const file = readChecksummed(join(folder, FILE), IDENTITY_FILE);
   const present = file.kind === "ok" ? parsed(file.body.toString()) : undefined;

@@ -7,14 +7,14 @@ import {
 import { MeshError } from "../../core/model/mesh-error.ts";
 import { readSecretFile } from "../tls/file-error.ts";
 
-/** What a member trades for certificates: a join token, or the token of its pod's service account. */
+/** The credential that a member exchanges for certificates: a join token, or its pod's service account token. */
 export interface JoinCredential {
   readonly pin: string;
-  /** It is shown again for each renewal, so that renewals end with the pod. */
+  /** True for a service account token, which is presented for each renewal so that renewals stop with the pod. */
   readonly isAccount: boolean;
-  /** @throws MeshError */
+  /** Returns the credential fields of a join request. @throws MeshError */
   shown(): { readonly token: string; readonly serviceAccountToken: string };
-  /** Whether a holder stems from it. */
+  /** Whether a join with this credential created the given holder. */
   hasMade(holder: string): boolean;
 }
 
@@ -25,7 +25,7 @@ export interface JoinSettings {
   readonly joinPin?: string | undefined;
 }
 
-/** @returns `undefined` when the settings name none. @throws MeshError INVALID_ARGUMENT */
+/** @returns `undefined` if no join credential is configured. @throws MeshError INVALID_ARGUMENT */
 export function credentialOf(settings: JoinSettings): JoinCredential | undefined {
   const { join, joinTokenFile, joinPin } = settings;
   if (joinTokenFile === undefined && joinPin === undefined)
@@ -37,7 +37,7 @@ export function credentialOf(settings: JoinSettings): JoinCredential | undefined
   return {
     pin: joinPin,
     isAccount: true,
-    // The kubelet replaces the file.
+    // Read on each use, because the kubelet replaces the file.
     shown: () => ({ token: "", serviceAccountToken: readSecretFile(joinTokenFile).trim() }),
     hasMade: isAccountHolder,
   };

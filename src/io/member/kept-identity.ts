@@ -13,30 +13,30 @@ import { type Enrolling, joined, renewed } from "./enrol.ts";
 import { namesOf, type SavedIdentity, saveIdentity } from "./identity-folder.ts";
 import type { JoinCredential } from "./join-credential.ts";
 
-/** Renewal goes by the wall clock, which a timer would not follow through a sleep. */
+/** How often to check whether a renewal is due. A single long timer would miss time spent in system sleep. */
 const CHECK_MS = 1_000;
 
-/** After a rotation, members renew within this share of a certificate's life, so that they do not all come at once. */
+/** After a rotation, renewals are spread over this fraction of a certificate's lifetime to avoid a stampede. */
 const SPREAD = { share: 0.1, maxMs: 30_000 };
 
-/** A refusal needs an operator, so it is retried rarely. */
+/** The retry delay after a rejected renewal. Long, because only an operator can fix a rejection. */
 const REFUSED_RETRY_MS = 60_000;
 
 export interface KeptIdentityOptions extends Enrolling {
   readonly folder: string;
-  /** Used again when the certificate cannot be renewed any more. */
+  /** Used to join again if the certificate can no longer be renewed. */
   readonly token?: JoinCredential | undefined;
-  /** Default: into the folder's files. */
+  /** Persists the identity. Default: `saveIdentity`. */
   readonly save?: (folder: string, saved: SavedIdentity) => Promise<void>;
 }
 
-/** A member's certificates and trust: renewed at half of their life, and saved after each change. */
+/** A member's certificates and trust data. Renews certificates at half their lifetime, and saves every change. */
 export class KeptIdentity implements MeshIdentity {
   readonly #options: KeptIdentityOptions;
   readonly #file: RetriedSave;
   readonly #listeners = new Set<() => void>();
   readonly #backoff = new Backoff(Math.random, { baseMs: 500, capMs: 15_000 });
-  /** A little less than half, so that machines that started together drift apart. */
+  /** The fraction of the lifetime after which to renew, with jitter so that machines do not renew in step. */
   readonly #dueShare = 0.5 - Math.random() * 0.05;
   #saved: SavedIdentity;
   #svids: readonly [Svid, ...Svid[]];
@@ -77,14 +77,14 @@ export class KeptIdentity implements MeshIdentity {
     return this.#problem || (this.#file.failure?.message ?? "");
   }
 
-  /** Why its peers refuse it; `undefined` as far as it knows that they do not. */
+  /** Why peers reject this identity; `undefined` if no reason is known. */
   whyUnusable(): string | undefined {
     const [{ id, expiresAtMs }] = this.#svids;
     const own = { id, expiresAtMs, holder: namesOf(this.#saved).holder, services: [] };
     return this.#whyShutOut || whyDistrusted(own, this.trust(), this.#options.clock.wallMs());
   }
 
-  /** The configured addresses, then those that replicas named. */
+  /** The configured control plane addresses, followed by the addresses learned from replicas. */
   get addresses(): string[] {
     return [...new Set([...this.#options.addresses, ...this.#saved.replicas])];
   }
@@ -102,7 +102,7 @@ export class KeptIdentity implements MeshIdentity {
     return this.#isRefused || ageMs >= halfMs || ageMs < -Math.min(halfMs, BACKDATE_MS / 2);
   }
 
-  /** Renews whenever it is due. @returns stops that, and resolves when all is saved */
+  /** Renews in the background whenever due. @returns a stop function, which resolves once pending saves finish */
   keepFresh(): () => Promise<void> {
     const { clock } = this.#options;
     const check = (): void => {
@@ -126,13 +126,13 @@ export class KeptIdentity implements MeshIdentity {
     return this.#renewing;
   }
 
-  /** A replica refused the certificate, or could not be verified: a renewal mends that, or says why it cannot. */
+  /** Makes a renewal due after an authentication failure with a replica. The renewal fixes it or reports why not. */
   refused(): void {
     this.#isRefused = true;
   }
 
   /**
-   * Takes what a replica said, unless it is older.
+   * Applies the trust data and replica addresses from a replica. Outdated trust data is ignored.
    * @param asked the member's trust when it sent the request
    */
   learn(sent: MemberTrust, replicas: readonly string[], asked = this.trust()): void {
@@ -154,9 +154,9 @@ export class KeptIdentity implements MeshIdentity {
       const asked = this.trust();
       const next = await this.#next();
       const { trust, joinedAt } = this.#saved;
-      // A join may lead to a cluster that was initialised again, whose versions start anew.
+      // A join may reach a reinitialised cluster, whose trust versions start over.
       const isJoin = namesOf(next).holder !== namesOf(this.#saved).holder;
-      // Each new certificate replaces connections, and this one would be due at once.
+      // Discard a certificate from before the last rotation: it would replace all connections and be due again at once.
       if (!isJoin && next.generation < trust.generation && !this.#needsAnyCertificate)
         throw new MeshError("NOT_SYNCED", "no replica that answers has heard of the last rotation");
       this.#svids = svidsOf(next);
@@ -183,7 +183,7 @@ export class KeptIdentity implements MeshIdentity {
     const saved = this.#saved;
     const renew = () => renewed(saved, enrolling);
     if (token === undefined) return renew();
-    // A token that did not work at the start gets another try.
+    // Retry the join if the token failed at startup.
     if (!token.hasMade(namesOf(saved).holder))
       return joined(token, enrolling, saved).catch((error: Error) =>
         isForAnotherIdentity(error) ? Promise.reject(error) : renew(),

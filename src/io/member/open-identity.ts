@@ -13,12 +13,12 @@ import {
 import { credentialOf, type JoinCredential, type JoinSettings } from "./join-credential.ts";
 import { KeptIdentity } from "./kept-identity.ts";
 
-/** A token is used unless the folder holds what it was traded for, so a restart needs no new one. */
+/** An identity's folder and join settings. The token is skipped if the folder holds the identity it was exchanged for. */
 export interface IdentitySource extends Enrolling, JoinSettings {
   readonly folder: string;
 }
 
-/** The identity in a folder, after a join if that is needed. @throws MeshError */
+/** Loads the identity in a folder, joining first if necessary. @throws MeshError */
 export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity> {
   const { folder } = source;
   const token = credentialOf(source);
@@ -46,7 +46,7 @@ export async function loadIdentity(source: IdentitySource): Promise<KeptIdentity
   return keep(next);
 }
 
-/** For `weir join`, whose user has agreed to lose what the folder holds. @throws MeshError */
+/** Joins for `weir join`, overwriting any other identity in the folder. @throws MeshError */
 export async function joinInto(source: IdentitySource): Promise<KeptIdentity> {
   const { folder, addresses: joinedAt } = source;
   const token = credentialOf(source);
@@ -63,7 +63,7 @@ function stemsFrom(saved: SavedIdentity, token: JoinCredential): boolean {
   return token.hasMade(namesOf(saved).holder);
 }
 
-/** Where the identity in a folder last knew replicas to be. @throws MeshError */
+/** Returns the replica addresses saved with the identity in a folder. @throws MeshError */
 export function savedReplicas(folder: string): readonly string[] {
   return readIdentity(folder)?.replicas ?? [];
 }
@@ -73,14 +73,14 @@ export interface OpenIdentity {
   stop(): Promise<void>;
 }
 
-/** For a program that keeps running. Once it has joined, it starts without a control plane. @throws MeshError */
+/** Loads an identity and keeps it renewed. Needs a control plane only for the first join. @throws MeshError */
 export async function openIdentity(source: IdentitySource): Promise<OpenIdentity> {
   const { folder } = source;
   const token = credentialOf(source);
   const saved = token && readIdentity(folder);
   const isOwn = token?.isAccount === true && saved !== undefined && stemsFrom(saved, token);
   const name = saved === undefined || isOwn ? undefined : namesOf(saved).id;
-  // WEIR_IDENTITY of an operator's shell also reaches the programs that are started there.
+  // Protects an operator's identity: programs started from the operator's shell inherit WEIR_IDENTITY.
   if (name !== undefined && parseSpiffeId(name)?.role !== "service") {
     const message = `${folder} holds ${name}, which a join would replace; choose another folder with --identity or WEIR_IDENTITY`;
     throw new MeshError("INVALID_ARGUMENT", message);

@@ -1,18 +1,21 @@
 import type { JetStreamManager } from "nats";
 import { noRoom } from "./jetstream-trouble.ts";
 
-/** Before 2.10.12. Source: nats-server, `processJetStreamMsg` in server/stream.go. */
+/**
+ * Matches NATS versions before 2.10.12, which check the account limit only after storing. Source: nats-server,
+ * `processJetStreamMsg` in server/stream.go.
+ */
 const CHECKS_LATE = /^2\.(\d\.|10\.(\d|1[01])\b)/;
 
-/** What NATS stores beside a value, at most. */
+/** The maximum overhead that NATS stores per message. */
 const MESSAGE_BYTES = 512;
 
-/** Runs a write of this many bytes. Rejects as NATS would when there is no room for it. */
+/** Runs a write of `bytes` bytes, or rejects with NATS's storage error if the account has no room. */
 export type WithinRoom = <T>(bytes: number, write: () => Promise<T>) => Promise<T>;
 
 /**
- * Older servers store a message that exceeds the account's limit, and then remove it. By then, watchers may have
- * received it, and it may have displaced its predecessor. So they are not sent one.
+ * Creates a client-side check of the account's storage limit. Older servers store an oversized message and then remove
+ * it, but by then watchers may have received it and it may have displaced its predecessor.
  */
 export async function accountRoom(
   manager: JetStreamManager,
@@ -30,7 +33,7 @@ export async function accountRoom(
   let endedBytes = 0;
   return async (bytes, write) => {
     const needed = (bytes + MESSAGE_BYTES) * replicas;
-    // What ends while the question is under way may be missing from the answer.
+    // Writes that finish during the account query may be missing from its result, so they count as pending.
     const countedBytes = endedBytes;
     const free = await freeBytes();
     if (begunBytes - countedBytes + needed > free) throw noRoom("the account's limit is reached");

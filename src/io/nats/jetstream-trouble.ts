@@ -7,7 +7,7 @@ import { TimedOutError } from "./within-time.ts";
 /** Why policies in JetStream cannot be changed. */
 export interface PolicyTrouble {
   readonly kind: PolicyProblemKind;
-  /** The problem, its cause and the fix. */
+  /** A description of the problem, its cause and the fix. */
   readonly message: string;
 }
 
@@ -16,12 +16,12 @@ const NOT_ENABLED_FOR_ACCOUNT = 10039;
 const NOT_ENABLED = 10076;
 const NOT_CLUSTERED = 10074;
 const NO_SUITABLE_PEERS = 10005;
-/** System unavailable; not the leader; stream offline. */
+/** The error numbers for: system unavailable, not the leader, stream offline. */
 const WITHOUT_QUORUM: ReadonlySet<number> = new Set([10008, 10009, 10118]);
 const INSUFFICIENT_RESOURCES = 10023;
-/** Limits of the account, of the server's resources, and of its file storage. */
+/** The error numbers for exhausted account limits, server resources and file storage. */
 const WITHOUT_STORAGE: ReadonlySet<number> = new Set([10002, INSUFFICIENT_RESOURCES, 10047]);
-/** How other errors say the same: no peer has room, or the stream's own limit is reached. */
+/** Matches other storage errors by their text: no peer has room, or the stream's own limit is reached. */
 const SAYS_FULL = /insufficient storage|maximum (bytes|messages) exceeded/;
 
 const NO_JETSTREAM: PolicyTrouble = {
@@ -66,7 +66,7 @@ export function policyTrouble(error: unknown): PolicyTrouble {
   return { kind: "other", message };
 }
 
-/** Explains a failed request to a stream that was opened before. If nothing listens for it, the stream has no leader. */
+/** Explains a failed request to a stream that is known to exist. "No responders" then means that it has no leader. */
 export function streamTrouble(error: unknown): PolicyTrouble {
   const hasNoListener =
     error instanceof NatsError && error.code === ErrorCode.NoResponders && !error.api_error;
@@ -92,13 +92,13 @@ export function isStorageFull(error: unknown): boolean {
   return policyTrouble(error).kind === "storage-full";
 }
 
-/** The error of a full NATS, for a write that is not even sent. */
+/** Builds NATS's "insufficient resources" error, for a write that the client rejects without sending it. */
 export function noRoom(description: string): NatsError {
   const refusal = { code: 400, err_code: INSUFFICIENT_RESOURCES, description };
   return Object.assign(new NatsError(description, String(refusal.code)), { api_error: refusal });
 }
 
-/** Calls `listener` whenever NATS forbids a subject to this connection. */
+/** Calls `listener` whenever NATS denies this connection access to a subject. */
 export function onForbidden(
   connection: NatsConnection,
   listener: (trouble: PolicyTrouble, subject: string) => void,
@@ -110,7 +110,7 @@ export function onForbidden(
       listener(forbidden(operation, at.subject), at.subject);
     }
   };
-  // Its end is reported by `closed`.
+  // The end of the connection is reported by `connection.closed()`.
   read().catch(() => undefined);
 }
 
@@ -120,7 +120,7 @@ function forbidden(operation: "publish" | "subscribe", subject: string): PolicyT
   return { kind: "forbidden", message: `NATS forbids ${action}: ${fix}` };
 }
 
-/** A missing connection, with its cause. */
+/** Converts a bus problem to a trouble of the kind `disconnected`. */
 export function withoutConnection({ message }: Pick<BusProblem, "message">): PolicyTrouble {
   return { kind: "disconnected", message };
 }

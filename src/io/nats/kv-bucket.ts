@@ -26,7 +26,7 @@ export interface BucketConfig {
   readonly bucket: string;
   /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: number;
-  /** Values kept per key. */
+  /** The number of values kept per key. */
   readonly history: number;
   /** Used only when the account requires a limit. */
   readonly maxBytes: number;
@@ -38,7 +38,7 @@ export function streamOf(bucket: string): string {
   return `KV_${bucket}`;
 }
 
-/** The stream behind a key-value bucket, which is created when it is missing, by whichever replica comes first. */
+/** Returns the stream behind a key-value bucket, creating it if it is missing. Safe for concurrent replicas. */
 export async function ensureBucket(
   { streams }: JetStreamManager,
   { bucket, replicas, history, maxBytes, more }: BucketConfig,
@@ -100,7 +100,7 @@ export function isMissingStream(error: unknown): boolean {
   return codeOf(error) === STREAM_NOT_FOUND;
 }
 
-/** `undefined` when the write was refused because of a newer value. */
+/** Resolves to `undefined` if the write was rejected because the key has a newer revision. */
 export async function ifFresh<T>(written: Promise<T>): Promise<T | undefined> {
   try {
     return await written;
@@ -133,7 +133,7 @@ export async function afterPendingWrite<T>(
   }
 }
 
-/** For the removal of a message, which another replica may have removed first. */
+/** Awaits a message's removal, and ignores the error if another replica has removed the message first. */
 export async function ifPresent(removed: Promise<unknown>): Promise<void> {
   try {
     await removed;

@@ -10,13 +10,13 @@ import { serversToDial } from "./nats-settings.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { withinTime } from "./within-time.ts";
 
-/** Well below a third of any sensible lease, so that a slow answer costs one renewal only. */
+/** Well below a third of any sensible lease duration, so that a slow response costs only one renewal. */
 const ANSWER_WITHIN_MS = 1_500;
 
-/** For an account that requires a limit; the bucket holds one short value. */
+/** The bucket's size limit, for accounts that require a limit. The bucket holds one short value. */
 const MAX_BYTES = 1024 * 1024;
 
-/** The version is a header, because 0.1 takes the whole value for the leader's id. Without the header it is 1. */
+/** Carries the format version (default 1). A header, because Weir 0.1 reads the whole value as the leader's id. */
 const VERSION_HEADER = "Weir-Format";
 const VERSION = 1;
 
@@ -29,9 +29,9 @@ interface Streams {
 }
 
 export interface LeaseCellOptions extends NatsDialOptions {
-  /** Not the bucket of policies, whose history the renewals would fill. */
+  /** Must differ from the policy bucket, whose history lease renewals would fill. */
   readonly bucket: string;
-  /** Names the cell; each job has its own. */
+  /** The key of the lease. Each job has its own lease. */
   readonly job: string;
   /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
@@ -43,8 +43,8 @@ export interface NatsLeaseCell extends LeaseCell {
 }
 
 /**
- * A cell in a JetStream key-value bucket. Reads and writes go to the stream's leader, so a server that is
- * cut off cannot answer them. @throws MeshError INVALID_ARGUMENT for a bad URL
+ * Creates a lease cell in a JetStream key-value bucket. Reads and writes go to the stream's leader, so a partitioned
+ * server cannot serve them. @throws MeshError INVALID_ARGUMENT for a bad URL
  */
 export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   const { clock, random } = options;
@@ -95,7 +95,7 @@ export function natsLeaseCell(options: LeaseCellOptions): NatsLeaseCell {
   return {
     async read() {
       const entry = await ask((opened) => readCell(opened, options));
-      // Another replica could write.
+      // A newer revision shows that another replica has written, so storage is available again.
       if (refused !== undefined && (entry?.revision ?? 0) > refused.revision) refused = undefined;
       return entry;
     },
@@ -140,7 +140,7 @@ export async function ensureLeaseBucket(
   manager: JetStreamManager,
   { bucket, replicas, clock }: Pick<LeaseCellOptions, "bucket" | "replicas" | "clock">,
 ): Promise<void> {
-  // Revisions are terms, and grow more slowly than seconds: those of a new bucket are above those of a deleted one.
+  // Revisions serve as terms. Starting at the Unix time keeps a recreated bucket's revisions above the old bucket's.
   const isTooOld = /^2\.\d\./.test(connection.info?.version ?? "");
   const more = isTooOld ? {} : { first_seq: Math.floor(clock.wallMs() / 1_000) };
   await ensureBucket(manager, { bucket, replicas, history: 1, maxBytes: MAX_BYTES, more });

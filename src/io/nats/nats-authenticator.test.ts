@@ -15,7 +15,7 @@ function answer(content: string, kind: "credsFile" | "nkeyFile" | "tokenFile"): 
   return authenticatorFor(settings, server)?.("nonce");
 }
 
-test("a creds file gives its JWT and signs with its seed", () => {
+test("a NATS creds file authenticates with its JWT and a signature by its seed", () => {
   const seed = Buffer.from(nkeys.createUser().getSeed()).toString();
   const creds = `-----BEGIN NATS USER JWT-----\nabc.def\n------END NATS USER JWT------\n\n-----BEGIN USER NKEY SEED-----\n${seed}\n------END USER NKEY SEED------`;
   expect(answer(creds, "credsFile")).toMatchObject({
@@ -30,6 +30,6 @@ test.each([
   ["SUABC", "nkeyFile", /contains no valid nkey seed: check the file/],
   [" \n", "tokenFile", /is empty/],
   ["x".repeat(70_000), "tokenFile", /larger than 64 KiB/],
-] as const)("%.10j as %s is refused", (content, kind, message) => {
+] as const)("the content %.10j is rejected as a NATS %s", (content, kind, message) => {
   expect(() => answer(content, kind)).toThrow(message);
 });

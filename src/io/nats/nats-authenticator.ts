@@ -17,7 +17,7 @@ export class NatsSecretError extends Error {
 }
 
 /**
- * Credentials for `server`, read anew at each call, so that replaced files take effect at the next connect.
+ * Returns the authenticator for `server`. Reads the files on each call, so that changes apply at the next connect.
  * @throws NatsSecretError
  */
 export function authenticatorFor(
@@ -26,7 +26,7 @@ export function authenticatorFor(
 ): Authenticator | undefined {
   const { credsFile, nkeyFile, user, passwordFile, tokenFile } = settings;
   if (credsFile !== undefined) {
-    // The parser requires a line end after the last dashes.
+    // The creds parser requires a newline after the last dashes.
     const content = bytes(`${readSecret(credsFile)}\n`);
     return tried(credsFile, "user credentials", credsAuthenticator(content));
   }
@@ -43,7 +43,7 @@ export function authenticatorFor(
   return server.token === undefined ? undefined : tokenAuthenticator(server.token);
 }
 
-/** Signs once in advance, because the client of `nats` would throw at a broken seed while it connects. */
+/** Validates an authenticator with a trial signature, because `nats` would throw on a bad seed while connecting. */
 function tried(path: string, content: string, authenticator: Authenticator): Authenticator {
   try {
     authenticator("trial");

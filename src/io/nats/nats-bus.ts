@@ -22,12 +22,12 @@ import { type NatsServer, serversToDial } from "./nats-settings.ts";
 import { NatsSubscriptions } from "./nats-subscriptions.ts";
 import { withinTime } from "./within-time.ts";
 
-/** Only tries whether it may be sent: receivers ignore it. */
+/** The empty payload that probes a publish permission. Receivers ignore it. */
 const NOTHING = new Uint8Array();
 
 const EARLY_MS = 100;
 
-/** Replication has a handful open at a time; this many mean that replies stopped coming. */
+/** The limit of in-flight requests. Replication needs only a handful, so reaching it means that replies have stopped. */
 const MAX_REQUESTS = 1_024;
 
 export interface NatsBusOptions extends NatsDialOptions {
@@ -35,8 +35,8 @@ export interface NatsBusOptions extends NatsDialOptions {
 }
 
 /**
- * The bus over core NATS. Connects in the background and never gives up, so the program starts without
- * waiting for NATS.
+ * The bus over core NATS. Connects in the background and retries forever, so the program starts without waiting for
+ * NATS.
  */
 export class NatsBus implements Bus {
   readonly #options: NatsBusOptions;
@@ -208,18 +208,18 @@ export class NatsBus implements Bus {
   }
 
   #deniedByStatus(operation: "publish" | "subscribe", subject: string): void {
-    // Our own subscriptions report their denials themselves; this one is for the reply inbox.
+    // Our own subscriptions report their denials themselves, so only the reply inbox's denial is handled here.
     if (operation === "subscribe" && this.#subscriptions.has(subject)) return;
     const waitMs = this.#denials.add(operation, subject);
     this.#denied(operation, subject);
     if (operation === "publish") this.#tryAgainIn(waitMs, subject);
   }
 
-  /** Perhaps nothing is sent there any more, and the permission would seem missing for ever. */
+  /** Probes a denied subject later. Otherwise the denial would never clear if nothing else publishes to the subject. */
   #tryAgainIn(waitMs: number, subject: string): void {
     this.#options.clock.after(waitMs, () => {
       if (this.#isClosed || !this.#denials.has("publish", subject)) return;
-      // Too early: a timer can fire a moment before its time, and a message may just have tried it.
+      // The retry may not be due yet: a timer can fire early, and another publish may just have retried.
       const isEarly = this.#outbox.send(subject, NOTHING) === "denied";
       if (isEarly) this.#tryAgainIn(EARLY_MS, subject);
     });
@@ -267,7 +267,7 @@ export class NatsBus implements Bus {
 
   #listenerFailed(error: unknown, where: object): void {
     this.#listenerErrorCount++;
-    // Logs only at powers of two, because a listener that always throws fails for each message.
+    // Logs only when the count is a power of two, because a broken listener throws for every message.
     const count = this.#listenerErrorCount;
     if ((count & (count - 1)) !== 0) return;
     this.#options.log.error({ err: error, count, ...where }, "a bus listener threw an error");

@@ -5,10 +5,10 @@ import type { DeniedSubject } from "../../ports/bus.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { permissionFix } from "./nats-problem.ts";
 
-/** Operators repair permissions, and a server applies them to open connections. */
+/** The backoff for retrying denied subjects. A server applies repaired permissions to open connections. */
 const RETRY = { minMs: 1_000, baseMs: 2_000, capMs: 30_000 };
 
-/** There is no limit to reply subjects, and an operator needs only a few of them to find the cause. */
+/** Limits the stored denials. Reply subjects are unbounded, and an operator needs only a few to find the cause. */
 const MAX_DENIED = 64;
 
 interface Denial extends DeniedSubject {
@@ -54,7 +54,7 @@ export class NatsDenials {
     return this.#denials.has(`${operation} ${subject}`);
   }
 
-  /** True while a publish would be refused again. */
+  /** True while publishing to the subject is denied and the next retry is not yet due. */
   isRefused(subject: string): boolean {
     if (this.#denials.size === 0) return false;
     const denial = this.#denials.get(`publish ${subject}`);
@@ -62,8 +62,8 @@ export class NatsDenials {
   }
 
   /**
-   * Call when `connection` tries the subject again. If no new refusal arrives within two round trips, the
-   * denial is over. One is not enough, because refusals and answers to pings are delivered separately.
+   * Call when `connection` retries a denied subject. Clears the denial if no new one arrives within two round trips.
+   * One round trip is not enough, because errors and ping responses are delivered separately.
    */
   retry(connection: NatsConnection, operation: DeniedSubject["operation"], subject: string): void {
     const key = `${operation} ${subject}`;

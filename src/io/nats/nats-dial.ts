@@ -31,9 +31,9 @@ export interface NatsDialOptions extends NatsSettings {
 }
 
 /**
- * One connection to one server, which never reconnects by itself. When the client of `nats` reconnects, it
- * drops messages published meanwhile, gives up after two equal authentication errors, and keeps using the
- * first certificates and secrets. A new connection avoids all of this.
+ * Opens a connection to one server, with automatic reconnects disabled. When the `nats` client reconnects, it drops
+ * messages published meanwhile, stops after two equal authentication errors, and keeps using the original certificates
+ * and secrets.
  */
 export async function dialNats(
   server: NatsServer,
@@ -44,8 +44,8 @@ export async function dialNats(
   const { certificates, clock, random } = options;
   const greeting = { clock, random, tls: () => tlsOptions(server, certificates) };
   const { address, hasTls, isTlsFirst } = await findServer(server, timeout, greeting);
-  // With options, the client refuses a server without TLS, so that an attacker in between cannot strip TLS
-  // that was configured. Otherwise TLS is used where the server offers it, as the client does by default.
+  // Given TLS options, the client rejects a server without TLS, so that an attacker cannot strip configured TLS.
+  // Otherwise TLS is used if the server offers it, which is the client's default.
   const usesTls = certificates !== undefined || server.isTls || hasTls;
   const tls: object = { ...(usesTls && greeting.tls()), handshakeFirst: isTlsFirst };
   return await connect({
@@ -58,7 +58,7 @@ export async function dialNats(
     reconnect: false,
     maxReconnectAttempts: 0,
     ignoreClusterUpdates: true,
-    // The address is known already.
+    // `findServer` has already resolved the host name.
     resolve: false,
     noEcho: true,
     noAsyncTraces: true,
@@ -71,6 +71,6 @@ function tlsOptions(
   server: NatsServer,
   certificates: ClientCertificates | undefined,
 ): ConnectionOptions {
-  // Without `host` the client checks the certificate of a server named by address for "localhost".
+  // Without `host`, the client would verify the certificate against "localhost" when dialling an IP address.
   return { ...serverIdentity(server.host), ...clientContext(certificates?.current()) };
 }

@@ -12,17 +12,17 @@ import { TimedOutError, withinTime } from "./within-time.ts";
 /** An INFO line has some 500 bytes, and a few thousand with the URLs of a large cluster. */
 const MAX_GREETING_BYTES = 64 * 1024;
 
-/** Servers greet as soon as they accept. A slower one only costs a needless second connection. */
+/** The wait for a plaintext greeting before also trying TLS first. A slow server only costs an extra connection. */
 const TLS_FIRST_AFTER_MS = 250;
 
-/** The answer did not come from a NATS server. */
+/** The peer's response did not come from a NATS server. */
 export class NotNatsError extends Error {
   override readonly name = "NotNatsError";
 }
 
-/** The address that answered, and what the server's INFO line says. */
+/** The address that responded, and the TLS settings of its server. */
 export interface Greeting {
-  /** The one of the host's IP addresses that answered. */
+  /** The host's IP address that responded. */
   readonly address: string;
   /** The server offers or requires TLS. */
   readonly hasTls: boolean;
@@ -33,7 +33,7 @@ export interface Greeting {
 export interface GreetingOptions {
   readonly clock: Clock;
   readonly random: Random;
-  /** For a server that wants TLS before its greeting. */
+  /** Returns the TLS options for a server that requires the handshake before its greeting. */
   readonly tls: () => ConnectionOptions;
 }
 
@@ -69,8 +69,8 @@ async function addressesOf(host: string): Promise<string[]> {
 }
 
 /**
- * A server with `handshake_first` is silent until the client begins TLS, so a second connection tries that when the first one
- * hears nothing. The first greeting counts. Closes both connections in every case.
+ * Reads the server's greeting. A server with `handshake_first` is silent until the client starts TLS, so a TLS
+ * connection is also tried if the plaintext one stays silent. The first greeting wins. Always closes both connections.
  */
 function greet(
   address: string,
@@ -125,7 +125,7 @@ function greet(
   });
 }
 
-/** Calls one of the two callbacks, once. */
+/** Reads the INFO line, and calls exactly one of the two callbacks once. */
 function readGreeting(
   socket: Socket,
   greeted: (line: string) => void,
@@ -149,7 +149,7 @@ function readGreeting(
   });
 }
 
-/** Whether the peer speaks TLS, and one side refused the other. Errors of the network say nothing about that. */
+/** Whether an error shows that the peer speaks TLS but the handshake was rejected. Network errors do not count. */
 function isTlsRefusal(error: Error): boolean {
   const code = "code" in error ? String(error.code) : "";
   return code !== "" && !/^E[A-Z]+$|WRONG_VERSION|PACKET_LENGTH/.test(code);

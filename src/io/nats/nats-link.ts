@@ -9,7 +9,7 @@ import { shuffled } from "./shuffled.ts";
 import { TimedOutError, withinTime } from "./within-time.ts";
 
 /**
- * Waits between attempts, with full jitter. The cap is low because replicas diverge while they are
+ * The backoff between connection attempts, with full jitter. The cap is low because replicas diverge while they are
  * disconnected, and there are too few of them to overload a restarted server.
  */
 const BACKOFF = { baseMs: 200, capMs: 2_000 };
@@ -17,16 +17,16 @@ const BACKOFF = { baseMs: 200, capMs: 2_000 };
 /** After a connection that lasted this long, the backoff starts from its shortest wait again. */
 const HEALTHY_AFTER_MS = 10_000;
 
-/** Needed because `drain` never ends while the link is down. */
+/** Limits the wait for `drain`, which never finishes while the link is down. */
 const DRAIN_LIMIT_MS = 3_000;
 
 /** Callbacks for changes of the connection. Only `ready` may fail. */
 export interface NatsLinkEvents {
   /** Prepares a new connection before it replaces the former one. Rejects when it cannot be used. */
   ready(connection: NatsConnection, server: NatsServer): Promise<void>;
-  /** The connection broke, and there is no other. */
+  /** Called when the connection has failed and no replacement is open. */
   lost(connection: NatsConnection, problem: BusProblem): void;
-  /** Another connection replaced this one, which is drained. */
+  /** Called when a replaced connection has been drained. */
   replaced(connection: NatsConnection): void;
   /** An attempt failed, or the server announced that it is shutting down. */
   problem(problem: BusProblem): void;
@@ -35,7 +35,7 @@ export interface NatsLinkEvents {
 }
 
 export interface NatsLinkOptions {
-  /** A list is tried in a random order; what a function returns, in its own. */
+  /** The servers to dial. A list is shuffled; a function's result is tried in order. */
   readonly servers: readonly NatsServer[] | (() => readonly NatsServer[]);
   readonly dial: (server: NatsServer) => Promise<NatsConnection>;
   readonly events: NatsLinkEvents;
@@ -140,7 +140,7 @@ export class NatsLink {
       const onStatus = (status: Status): void => {
         if (this.#current !== connection) return;
         if (status.type === DebugEvents.StaleConnection) {
-          // Does not wait for `closed`: the client closes a socket only after its writes are flushed.
+          // Do not wait for `closed`, because the client closes a socket only after flushing its writes.
           lose(new TimedOutError("it answers no pings: is it overloaded or frozen?"));
         } else if (status.type === Events.LDM) {
           const message = `NATS server ${server.url} is shutting down: moving to another one`;

@@ -4,7 +4,7 @@ import { isSubject } from "../../core/replication/subjects.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { NatsDenials } from "./nats-denials.ts";
 
-/** After this many bytes a ping finds out whether the server has read them. */
+/** After this many unconfirmed bytes, a ping checks whether the server has read them. */
 const CONFIRM_EVERY_BYTES = 256 * 1024;
 
 /**
@@ -13,15 +13,15 @@ const CONFIRM_EVERY_BYTES = 256 * 1024;
  */
 const MAX_UNREAD_BYTES = 16 * 1024 * 1024;
 
-/** Measures the round trip even without traffic. */
+/** The interval of the pings that measure the round trip time, even without traffic. */
 const MEASURE_EVERY_MS = 5_000;
 
 /** Why a message was not sent. */
 export type Refusal = Exclude<BusRequestFailure, "no-responders" | "timeout">;
 
 /**
- * Sends a message or refuses it at once, because the client of `nats` buffers without limit for a server
- * that does not read. Answers to pings, which keep their order, show how much the server has read.
+ * Sends a message or rejects it at once, because the `nats` client buffers without limit for a server that does not
+ * read. Ping responses arrive in order, so they show how much the server has read.
  */
 export class NatsOutbox {
   readonly #clock: Clock;
@@ -67,7 +67,7 @@ export class NatsOutbox {
     this.rttMs = undefined;
   }
 
-  /** @returns `undefined` when the connection took the message */
+  /** @returns `undefined` if the connection accepted the message */
   send(subject: string, payload: Uint8Array): Refusal | undefined {
     const connection = this.accept(subject, payload.length);
     if (typeof connection === "string") return connection;

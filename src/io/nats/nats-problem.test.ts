@@ -17,13 +17,13 @@ test.each([
   [new MeshError("INVALID_ARGUMENT", "cannot use ca.pem"), "tls", /cannot use ca.pem/],
   [undefined, "unreachable", /the connection ended/],
   ["a string", "protocol", /a string/],
-])("%s is %s", (error, kind, message) => {
+])("the NATS error %s is classified as %s", (error, kind, message) => {
   const problem = problemAt(at, error);
   expect(problem).toEqual({ kind, message: expect.stringMatching(message) });
   expect(problem.message).toMatch(/^NATS server nats:\/\/bus:4222: /);
 });
 
-test("a TLS alert is explained", () => {
+test("a TLS alert from a NATS server is explained by its name", () => {
   const message =
     "40:error:0A000412:SSL routines:ssl3_read_bytes:ssl/tls alert handshake failure:x";
   const error = Object.assign(new Error(message), { code: "ERR_SSL_X" });
@@ -32,12 +32,12 @@ test("a TLS alert is explained", () => {
   );
 });
 
-test("the cause behind an error of the client is explained", () => {
+test("a NATS client error is explained by its underlying cause", () => {
   const refused = Object.assign(new Error("x"), { code: "EHOSTUNREACH" });
   expect(problemAt(at, new NatsError("x", "ODD", refused)).message).toContain("no route to it");
 });
 
-test("the fix permits all subjects of a cluster", () => {
+test("the suggested permission fix covers all subjects of the cluster", () => {
   expect(permissionFix("publish", "weir.prod.v1.0.delta.abc")).toContain(
     `permissions { publish: { allow: ["weir.prod.>"] } }`,
   );

@@ -19,7 +19,7 @@ test("a nats-server on PATH is found", async () => {
 test.each([
   ["nats-server: v2.9.10", /2\.10 or newer, but .* is 2\.9\.10;/],
   ["hello", /is another program;/],
-])("a program that says %s is refused", async (output, message) => {
+])("a NATS program whose version output is %s is rejected", async (output, message) => {
   await expect(findNatsProgram(aProgram(output).path)).rejects.toThrow(message);
 });
 

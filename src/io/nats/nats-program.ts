@@ -5,10 +5,10 @@ import { promisify } from "node:util";
 import { errorMessage, MeshError } from "../../core/model/mesh-error.ts";
 import { isOlderNats, natsDefectsOf, RECOMMENDED_NATS } from "../../core/model/nats-versions.ts";
 
-/** It only ends a hang. */
+/** Generous, because it only guards against a hanging `nats-server -v`. */
 const VERSION_TIMEOUT_MS = 20_000;
 
-/** Debian installs it there, which is not in every user's PATH. */
+/** Debian installs nats-server here, which is not in every user's PATH. */
 const SYSTEM_FOLDER = "/usr/sbin";
 
 /** 2.9 cannot sync each write to disk, and after a crash its server may never catch up with the others. */

@@ -7,7 +7,7 @@ test.each([
   ["tls://[::1]:7", { url: "tls://[::1]:7", host: "::1", port: 7, isTls: true }],
   ["nats://me:a%2Fb@bus", { url: "nats://bus:4222", user: "me", password: "a/b" }],
   ["nats://t0ken@bus/", { url: "nats://bus:4222", token: "t0ken", user: undefined }],
-])("%s", (text, server) => {
+])("the NATS server URL %s is parsed", (text, server) => {
   expect(parseServers({ servers: [text] })).toEqual([expect.objectContaining(server)]);
 });
 
@@ -19,7 +19,7 @@ test.each([
   ["", /is not an address/],
   ["nats://bus/path", /has more than a port at its end/],
   ["nats://me:%zz@bus", /contains a stray % before the @/],
-])("%j is refused without its secrets", (text, message) => {
+])("the NATS server URL %j is rejected without revealing its secrets", (text, message) => {
   expect(() => parseServers({ servers: [text] })).toThrow(message);
   expect(() => parseServers({ servers: [text] })).not.toThrow(/secret|%zz@/);
 });
@@ -30,6 +30,6 @@ test.each([
   [{ servers: ["bus"], passwordFile: "p" }, /belong together/],
   [{ servers: ["bus"], credsFile: "c", tokenFile: "t" }, /credsFile and tokenFile are given/],
   [{ servers: ["nats://me:x@bus"], nkeyFile: "n" }, /contains a user and nkeyFile is given/],
-])("settings that contradict each other are refused: %j", (settings, message) => {
+])("contradictory NATS settings are rejected: %j", (settings, message) => {
   expect(() => parseServers(settings)).toThrow(message);
 });

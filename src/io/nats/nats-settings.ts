@@ -8,7 +8,7 @@ const DEFAULT_PORT = 4222;
 export interface NatsSettings {
   /** All servers of the cluster as `nats://HOST:PORT`, `tls://HOST:PORT` or `HOST:PORT`; the order is random. */
   readonly servers: readonly string[];
-  /** For servers that change: takes the place of `servers` at each attempt, in the order of preference. */
+  /** Returns the current servers in order of preference. If set, replaces `servers` at each connection attempt. */
   readonly live?: (() => LiveServers) | undefined;
   /** A `.creds` file of a user of a NATS account. */
   readonly credsFile?: string | undefined;
@@ -22,11 +22,11 @@ export interface NatsSettings {
 
 export interface LiveServers {
   readonly servers: readonly string[];
-  /** How many of them keep a copy of a new bucket. */
+  /** The number of servers that keep a copy of a new bucket. */
   readonly replicas: 1 | 3;
 }
 
-/** A server as its URL names it. */
+/** A parsed NATS server URL. */
 export interface NatsServer {
   /** The URL without secrets. */
   readonly url: string;
@@ -34,7 +34,7 @@ export interface NatsServer {
   readonly port: number;
   /** TLS is required. */
   readonly isTls: boolean;
-  /** From the URL; a user without a password is a `token`. */
+  /** The user name from the URL. A user name without a password is stored as `token` instead. */
   readonly user: string | undefined;
   readonly password: string | undefined;
   readonly token: string | undefined;
@@ -67,7 +67,7 @@ export function parseServers(settings: NatsSettings): readonly NatsServer[] {
   return parsed;
 }
 
-/** What a link dials. @throws MeshError as `parseServers` does */
+/** Returns the `servers` option for a NatsLink. @throws MeshError as `parseServers` does */
 export function serversToDial(
   settings: NatsSettings,
 ): readonly NatsServer[] | (() => readonly NatsServer[]) {

@@ -8,7 +8,7 @@ export interface NatsSubscriptionsOptions {
   readonly denials: NatsDenials;
   /** Answers a request. @returns false when the reply was not sent */
   readonly reply: (subject: string, payload: Uint8Array) => boolean;
-  /** The server forbids a pattern; the subscription is retried automatically. */
+  /** Called when the server denies a pattern. The subscription is retried automatically. */
   readonly denied: (pattern: string) => void;
   readonly listenerFailed: (error: unknown, subject: string) => void;
 }
@@ -16,7 +16,7 @@ export interface NatsSubscriptionsOptions {
 interface Entry {
   readonly pattern: string;
   readonly listener: (message: BusMessage) => void;
-  /** On the newest connection. */
+  /** The subscription on the newest connection. */
   subscription: Subscription | undefined;
   cancelRetry: (() => void) | undefined;
 }
@@ -26,8 +26,8 @@ export class NatsSubscriptions {
   readonly #options: NatsSubscriptionsOptions;
   readonly #entries = new Set<Entry>();
   /**
-   * Connections in use, the newest last; two while the bus moves to another server. Others are ignored,
-   * because a frozen connection may deliver messages after it was given up.
+   * The connections in use, newest last; two while the bus moves to another server. Messages from other connections are
+   * ignored, because a frozen connection may still deliver after it was abandoned.
    */
   readonly #live: NatsConnection[] = [];
 
@@ -138,6 +138,6 @@ function end(subscription: Subscription | undefined): void {
   try {
     subscription?.unsubscribe();
   } catch {
-    // Its connection is closed.
+    // The subscription's connection is already closed.
   }
 }

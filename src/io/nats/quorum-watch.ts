@@ -1,21 +1,24 @@
 import { policyTrouble } from "./jetstream-trouble.ts";
 
-/** Tells from requests to JetStream whether this side of NATS has its quorum. A refusal is a response, and so no sign of a split. */
+/**
+ * Infers from JetStream requests whether the connected NATS servers have a quorum. An error response still shows a
+ * quorum.
+ */
 export class QuorumWatch {
   #isMissing = true;
   #isDenied = false;
 
-  /** True until the first response. */
+  /** Whether the quorum is missing. Also true until the first response. */
   get isMissing(): boolean {
     return this.#isMissing && !this.#isDenied;
   }
 
-  /** NATS forbids a subject: its requests time out, whatever the quorum. */
+  /** Records a permission denial. Denied requests time out even with a quorum, so they do not indicate its loss. */
   denied(): void {
     this.#isDenied = true;
   }
 
-  /** @param isToStream a stream without a leader has no responders, like a server without JetStream */
+  /** Awaits a request and records its outcome. @param isToStream if true, "no responders" means no leader */
   async follow<T>(request: Promise<T>, isToStream: boolean): Promise<T> {
     try {
       const response = await request;

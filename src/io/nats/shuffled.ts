@@ -1,6 +1,6 @@
 import type { Random } from "../../core/model/random.ts";
 
-/** A copy in random order. Source: Fisher and Yates. */
+/** Returns a shuffled copy. Source: Fisher and Yates. */
 export function shuffled<T>(items: readonly T[], random: Random): T[] {
   const left = [...items];
   const order: T[] = [];

@@ -13,10 +13,10 @@ import { dial } from "../listener/dial.ts";
 import { systemNetwork } from "../local-network.ts";
 import { readTextFile } from "../text-file.ts";
 
-/** Short, because a user waits; a healthy server answers within milliseconds. */
+/** Short, because a user is waiting. A healthy server responds within milliseconds. */
 const CONNECT_TIMEOUT_MS = 2_000;
 
-/** Wait for the first byte after connecting. */
+/** The timeout for the first byte after connecting. */
 const FIRST_BYTE_TIMEOUT_MS = 1_000;
 
 const PAGE_TIMEOUT_MS = 2_000;

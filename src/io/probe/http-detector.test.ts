@@ -31,7 +31,7 @@ test.each<[string, () => Server, boolean, RegExp]>([
   ["PostgreSQL", answering(""), true, /closes/],
   ["PostgreSQL", answering(""), false, /^$/],
   ["NATS", greeting, false, /another protocol/],
-])("a server like %s is judged by its first bytes (%#)", async (_, create, maySend, expected) => {
+])("whyNotHttp classifies a server like %s by its first bytes (%#)", async (_, create, maySend, expected) => {
   const server = create().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");

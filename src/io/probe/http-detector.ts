@@ -18,8 +18,8 @@ const TLS_ALERT = "1503";
 
 /**
  * Looks for evidence that a port does not speak plaintext HTTP.
- * @param maySend without it, only a server that speaks first is recognised
- * @returns the evidence, as a phrase that follows "the port"; `undefined` for HTTP, and if there is none
+ * @param maySend allows sending a request; otherwise only a server that speaks first is recognised
+ * @returns the evidence, as a phrase that follows "the port"; `undefined` without evidence
  */
 export async function whyNotHttp(
   { host, port }: HostPort,

@@ -39,7 +39,7 @@ export const httpProber: Prober<HttpProbeTarget> = {
 };
 
 function tlsOptions({ serverName, isTrusted }: NonNullable<HttpProbeTarget["tls"]>) {
-  // An address cannot be asked for by SNI; Node compares it with the certificate all the same.
+  // SNI cannot carry an IP address, but Node still checks the address against the certificate.
   const servername = isIP(serverName) === 0 ? serverName : "";
   return { servername, rejectUnauthorized: !isTrusted };
 }

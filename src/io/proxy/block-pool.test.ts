@@ -4,7 +4,7 @@ import { BLOCK_BYTES, BlockPool } from "./block-pool.ts";
 import { HeldBytes } from "./http2/held-bytes.ts";
 import { WindowBudget } from "./http2/window-budget.ts";
 
-test("a block is reused only after the callback that released it", async () => {
+test("a released block is not reused until the current callback has returned", async () => {
   const pool = new BlockPool();
   const block = pool.take();
   pool.release(block);
@@ -13,7 +13,7 @@ test("a block is reused only after the callback that released it", async () => {
   expect(pool.take()).toBe(block);
 });
 
-test("blocks that are not needed go back to the system, and one in use stays", async () => {
+test("idle blocks are freed, and a block in use is kept", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const pool = new BlockPool();
@@ -27,7 +27,7 @@ test("blocks that are not needed go back to the system, and one in use stays", a
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("queues that share the pool keep their own bytes", async () => {
+test("queues that share the block pool do not corrupt each other's bytes", async () => {
   const budget = new WindowBudget(0);
   const queues = [1, 2, 3].map((value) => ({ value, held: new HeldBytes(budget), length: 0 }));
   for (let round = 1; round <= 60; round++) {

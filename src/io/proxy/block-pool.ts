@@ -1,17 +1,17 @@
 export const BLOCK_BYTES = 32 * 1024;
 
-/** A block that was not needed for this long goes back to the system. */
+/** A block that has been unused for this long is freed. */
 const IDLE_MS = 5_000;
 
 /**
- * Memory for data that waits for a slow reader. Blocks are resizable buffers, which V8 maps by itself: what malloc has
- * handed out during a burst stays in the process.
+ * A pool of buffers for data that waits for a slow reader. Blocks are resizable ArrayBuffers, which V8 maps directly,
+ * because memory from malloc would stay in the process after a burst.
  */
 export class BlockPool {
   readonly blockBytes: number;
   readonly #free: Buffer[] = [];
   #returned: Buffer[] = [];
-  /** The fewest free blocks since the last trim. */
+  /** The minimum number of free blocks since the last trim. */
   #unusedCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -25,7 +25,7 @@ export class BlockPool {
     return block ?? newBlock(this.blockBytes);
   }
 
-  /** Its bytes stay valid until the present callback of the event loop has returned. */
+  /** Returns a block to the pool. Its bytes stay valid until the current event loop callback returns. */
   release(block: Buffer): void {
     if (this.#returned.push(block) === 1) process.nextTick(this.#collect);
   }
@@ -49,7 +49,7 @@ function newBlock(size: number): Buffer {
     const memory = new ArrayBuffer(size, { maxByteLength: size });
     return Buffer.from(memory, 0, size);
   } catch {
-    // Linux limits the mappings of a process.
+    // Fall back to a plain buffer, because Linux limits a process's memory mappings.
     return Buffer.allocUnsafeSlow(size);
   }
 }

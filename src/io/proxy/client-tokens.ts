@@ -3,13 +3,13 @@ import type { BearerTokens } from "../../ports/bearer-tokens.ts";
 import { Authenticator, type Grant } from "../listener/authenticator.ts";
 import { bearerOrBasicToken } from "../listener/credentials.ts";
 
-/** A token takes precedence over a certificate, so none is read. */
+/** A placeholder peer. Tokens take precedence over certificates, so the certificate is not read. */
 const ANY_PEER = { certificateName: undefined };
 
-/** The tokens that clients of a proxy must present. Removing one closes the connections that showed it, tunnels too. */
+/** Checks the tokens of a proxy's clients. Removing a token closes the connections and tunnels that presented it. */
 export class ClientTokens {
   readonly #authenticator: Authenticator;
-  /** By connection and token, because a proxy before this one may send the requests of several clients. */
+  /** Grants by connection and token, because a downstream proxy may send several clients' requests on one connection. */
   readonly #grants = new WeakMap<Socket, Map<string | undefined, Grant>>();
 
   constructor(tokens: BearerTokens) {

@@ -54,7 +54,7 @@ export class EndpointPools {
     }
   }
 
-  /** Breaks off the TCP connections and WebSockets of an endpoint at once, and the requests that still run after `graceMs`. */
+  /** Aborts an endpoint's TCP connections and WebSockets at once, and its in-flight requests after `graceMs`. */
   cut(key: string, why: string, graceMs: number, sparesPinned = false): void {
     for (const one of sparesPinned ? [key] : [key, pinnedKey(key)]) {
       this.tcp.cut(one, why);

@@ -1,6 +1,6 @@
 import { PUBLIC_HEADER } from "../../core/model/public-request.ts";
 
-/** Headers in which proxies speak of their clients, in every spelling that servers take for them, and the request for a load report. */
+/** Matches forwarding headers, in every spelling that servers accept, and the header that requests a load report. */
 const NAMES = "x[-_]forwarded[-_][\\w-]*|forwarded|x[-_]real[-_]ip|endpoint-load-metrics-format";
 
 /** The mesh's own headers. A trusted load balancer passes them on from any visitor, so they are removed for every peer. */
@@ -22,7 +22,7 @@ export function isRemovedAtEdge(name: string, isTrusted: boolean): boolean {
   return (isTrusted ? FROM_PROXY : FROM_VISITOR).name.test(name);
 }
 
-/** A request's head as a public port takes it: with its scheme, and with what earlier proxies say only if the peer is one. */
+/** Sanitises a request head at a public port: adds the scheme, and keeps forwarding headers only from a trusted proxy. */
 export function edgeHead(text: string, scheme: string, isTrusted: boolean): string {
   const kept = text.replace((isTrusted ? FROM_PROXY : FROM_VISITOR).lines, "");
   const proto = isTrusted && PROTO_LINE.test(kept) ? "" : `x-forwarded-proto: ${scheme}\r\n`;

@@ -11,9 +11,9 @@ import { isFull, writeLent } from "./socket-writer.ts";
 import { isPortConflict, SourcePorts } from "./source-ports.ts";
 import { WriteBatch } from "./write-batch.ts";
 
-/** Receives the events of an endpoint's connection while it uses the connection. */
+/** The current user of an endpoint connection, which receives the connection's events. */
 export interface ConnectionUser {
-  /** @param bytes are overwritten after the call: copy what you keep. @returns `false` to pause until `resume`. */
+  /** @param bytes valid only during the call. @returns `false` to pause until `resume`. */
   received(bytes: Buffer): boolean;
   /** The endpoint will send nothing more. */
   endpointEnded(): void;
@@ -23,7 +23,7 @@ export interface ConnectionUser {
   closed(error: Error | undefined): void;
 }
 
-/** The endpoint has not started to process the request. */
+/** An error showing that the endpoint did not start to process the request. */
 export class NotBegun extends Error {
   readonly end: "refused" | "too-large";
 
@@ -38,12 +38,12 @@ export interface RequestCarrier {
   user: ConnectionUser | undefined;
   /** Number of finished requests. */
   readonly answeredCount: number;
-  /** @param body is borrowed: copy what you keep. @returns `false` when the user should wait for `drained`. */
+  /** @param body valid only during the call. @returns `false` when the user should wait for `drained`. */
   write(head: string, body: Buffer): boolean;
   /** Closes the sending side. The endpoint can still respond. */
   end(): void;
   resume(): void;
-  /** A response timed out, so the endpoint's machine may be gone. */
+  /** Reports a response timeout, which may mean that the endpoint's machine is down. */
   doubt(): void;
   /** The endpoint switched to another protocol, so the connection belongs to one client until it closes. */
   upgraded?(): void;
@@ -55,19 +55,25 @@ export interface RequestCarrier {
 
 /** The pool that a connection belongs to. */
 export interface ConnectionOwner {
-  /** A pool lets its connections count their reads here, which shows whether the endpoint is alive. */
+  /** Incremented by the pool's connections at each read, which shows whether the endpoint is alive. */
   readCount?: number;
-  /** A pool's count of opened connections. While it grows, a connect that times out has met a full accept queue. */
+  /**
+   * The number of connections that the pool has opened. If it grows during a connect timeout, the accept queue was
+   * full.
+   */
   readonly openedCount?: number;
   connected(connection: EndpointConnection): void;
   upgraded?(connection: EndpointConnection): void;
   closed(connection: EndpointConnection, error: Error | undefined): void;
 }
 
-/** A handshake costs both sides a millisecond or two, and many may wait for one CPU. */
+/** Multiplies the connect timeout for a handshake, which costs each side 1 to 2 ms and may wait for the CPU. */
 const HANDSHAKE_FACTOR = 4;
 
-/** Other responses without a length count as streams only after this time, so that the pool limit still protects a slow server. */
+/**
+ * A response without a length (except SSE) counts as a stream after this time, so the pool limit still protects a slow
+ * server.
+ */
 const STREAM_AFTER_MS = 5_000;
 
 const BATCH = new WriteBatch();
@@ -81,9 +87,9 @@ const NOTHING = Buffer.alloc(0);
 interface ConnectionWay {
   /** Needed for targets with TLS. */
   readonly tls?: PoolTls | undefined;
-  /** It carries one client's TCP connection. */
+  /** Whether the connection tunnels one client's TCP connection. */
   readonly isTunnel?: boolean;
-  /** Of a shared connection, in place of a socket. */
+  /** A stream of a multiplexed connection, to use instead of a new socket. */
   readonly stream?: MuxStream | undefined;
 }
 
@@ -101,29 +107,29 @@ export class EndpointConnection implements RequestCarrier {
   answeredCount = 0;
   /** Number of the pool's sweeps since the connection became idle. */
   idleSweeps = 0;
-  /** Sweeps after which it is closed, before the endpoint closes it. */
+  /** The number of idle sweeps after which the pool closes the connection, before the endpoint would. */
   maxIdleSweeps = 0;
   isConnected = false;
   /** Whether opening this connection timed out although the endpoint has accepted or responded on other connections. */
   timedOutWhileBusy = false;
   /** Whether the endpoint closed the connection. */
   isEnded = false;
-  /** Whether it carries another protocol than HTTP now, such as a WebSocket. */
+  /** Whether the connection was upgraded to another protocol, such as WebSocket. */
   isUpgraded = false;
-  /** From when its current response counts as a stream, as `performance.now()` gives it. */
+  /** The `performance.now()` time from which the current response counts as a stream. */
   streamSinceMs: number | undefined;
   /** For protocols that write frames directly. */
   socket: Socket & { readonly isDeaf?: boolean };
-  /** Returns the connection's permit under a limit that several processes share. It is called at the close. */
+  /** Releases the connection's permit under a limit that several processes share. Called on close. */
   releasePermit: (() => void) | undefined;
   readonly #owner: ConnectionOwner;
   #cancelTimeout: () => void = () => undefined;
   #error: Error | undefined;
-  /** True until the connection has opened, or its owner has given it up. */
+  /** True until the connection has opened or was destroyed. */
   #wantsSocket = true;
-  /** A shared connection already gathers the writes of a turn. */
+  /** True for a multiplexed stream, which needs no write batching because its connection already batches. */
   readonly #isShared: boolean;
-  /** Waits in the batch, and must precede anything else that is sent. */
+  /** A request head that waits in the write batch. It must be sent before any other bytes. */
   #deferredHead = "";
 
   constructor(
@@ -151,7 +157,7 @@ export class EndpointConnection implements RequestCarrier {
       ? readFrom(stream, received)
       : openEndpointSocket(target, { tls, isTunnel, localPort, received });
     if (target.sourceAddress !== undefined) SOURCE_PORTS.follow(target.sourceAddress, this.socket);
-    // A stream is accepted by the other agent, and not by its kernel.
+    // A stream gets a longer timeout, because the remote agent accepts it rather than the kernel.
     this.#cancelTimeout = this.startOpenTimeout(
       connectTimeoutMs * (stream ? HANDSHAKE_FACTOR : 1),
       "no connection",
@@ -189,17 +195,17 @@ export class EndpointConnection implements RequestCarrier {
     return this.socket;
   }
 
-  /** Whether it can carry a request, as far as this side knows. */
+  /** Whether the connection can carry a request, as far as this side knows. */
   get isUsable(): boolean {
     const { destroyed, readableEnded, isDeaf } = this.socket;
     return !destroyed && !readableEnded && !isDeaf;
   }
 
   write(head: string, body: Buffer): boolean {
-    // The endpoint may still send a response.
+    // Discard writes after a write failure, because the endpoint may still send a response.
     if (this.socket.isDeaf) return true;
     this.flush();
-    // A body is borrowed, so it cannot wait.
+    // The body's buffer is only valid during this call, so the write cannot be deferred.
     if (body.length > 0 || this.#isShared) writeLent(this.socket, head, body);
     else {
       this.#deferredHead = head;
@@ -224,7 +230,7 @@ export class EndpointConnection implements RequestCarrier {
     this.socket.resume();
   }
 
-  /** Nothing to do: no other request uses the connection, and it is closed after the timeout. */
+  /** Does nothing, because no other request uses this connection, and it is closed after the timeout. */
   doubt(): void {}
 
   streamBegan(isEventStream: boolean): void {
@@ -259,7 +265,8 @@ export class EndpointConnection implements RequestCarrier {
   startOpenTimeout(timeoutMs: number, problem: string): () => void {
     const { readCount, openedCount } = this.#owner;
     return peerTimeout(systemClock, timeoutMs, () => {
-      // The machine has accepted the connection, so a process that responded earlier may only be slow. Waiting requests keep their own timeouts.
+      // If TCP is connected and the endpoint has responded before, it may only be slow. Waiting requests have their own
+      // timeouts.
       const awaitsKnownProcess = !this.socket.connecting && Boolean(readCount);
       const hasMoved =
         this.#owner.readCount !== readCount || this.#owner.openedCount !== openedCount;

@@ -9,7 +9,7 @@ import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 import { READ_BYTES, readTunnel } from "./socket-reader.ts";
 
-/** TCP keep-alive detects dead machines, because streams may be silent for hours. */
+/** The delay before TCP keep-alive probes, which detect dead machines while a stream is silent for hours. */
 export const KEEP_ALIVE_DELAY_MS = 30_000;
 
 /** Shared by all connections, because bytes are forwarded before the next read. */
@@ -18,13 +18,13 @@ const READ_BUFFER = new SharedBuffer(READ_BYTES);
 /** What a pool needs for TLS. */
 export interface PoolTls {
   readonly dialer: TlsDialer;
-  /** Has new requests to this process use new connections. */
+  /** Retires an endpoint's connections, so that new requests open new connections. */
   retire(key: string): void;
 }
 
 interface SocketOptions {
   readonly tls: PoolTls | undefined;
-  /** It carries one client's TCP connection. */
+  /** Whether the socket tunnels one client's TCP connection. */
   readonly isTunnel: boolean;
   /** For a target with a source address; 0 lets the system choose. */
   readonly localPort: number;
@@ -70,14 +70,14 @@ export function openEndpointSocket(
     // Node's TLS sockets ignore these two options.
     return socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_DELAY_MS);
   }
-  // On a socket of its own, which `resetSocket` needs.
+  // TLS runs over a separate TCP socket, which `resetSocket` needs for a reset.
   const protocols = isOpaque ? [TUNNEL_STATUS_PROTOCOL] : [];
   const socket = pool.dialer.connect({ ...dial, protocols, options: { socket: connect(options) } });
   readTunnel(socket, received);
   return socket;
 }
 
-/** How long to wait for a response after writing failed. It has arrived already, or never will. */
+/** How long to wait for a response after a write error. Short, because any response has already arrived. */
 const ANSWER_MS = 1_000;
 
 /**

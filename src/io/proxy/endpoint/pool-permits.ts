@@ -3,7 +3,7 @@ import type { AttemptLimits } from "../../../ports/exchange.ts";
 
 const NO_PERMIT_NEEDED = (): void => undefined;
 
-/** One pool's part in a connection limit that the processes of an agent share. Without workers, it permits everything. */
+/** One pool's access to the connection limit that an agent's processes share. Without workers, nothing is limited. */
 export class PoolPermits {
   /** Whether the last request for a permit was not granted at once. */
   isLacking = false;

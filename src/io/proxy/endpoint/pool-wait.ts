@@ -1,7 +1,7 @@
-/** What an attempt does after it has waited one connect timeout for a connection of a pool. */
+/** Decides what an attempt does after it has waited one connect timeout for a pooled connection. */
 import type { AttemptLimits, AttemptListener } from "../../../ports/exchange.ts";
 
-/** A pool, as a waiting attempt sees it. */
+/** The view of a pool that a waiting attempt needs. */
 export interface WaitedPool {
   /** Why the pool allows fewer requests than its settings do. */
   readonly whyLimited?: string | undefined;
@@ -12,8 +12,7 @@ export interface WaitedPool {
 }
 
 /**
- * An attempt that waits behind other requests may wait on. Otherwise, its endpoint accepts no connections.
- *
+ * Decides whether an attempt keeps waiting for a connection. It may only while the pool is full or making progress.
  * @param openedBefore the pool's `openedCount` when this wait began
  * @param hasTime whether the attempt's own timeout is still running
  */

@@ -10,7 +10,7 @@ export const SWEEP_INTERVAL_MS = 1_000;
 export interface ConnectionPool {
   readonly target: AttemptTarget;
   readonly connections: Iterable<EndpointConnection>;
-  /** Whether it has no connections and no waiting requests. */
+  /** Whether the pool has no connections and no waiting requests. */
   readonly isUnused: boolean;
   /** Closes connections that were idle for too long. Called every `SWEEP_INTERVAL_MS`, even after `retire`. */
   sweep(): void;
@@ -22,7 +22,7 @@ export interface ConnectionPool {
 
 /** The pools of one protocol, by process. */
 export class PoolsByProcess<Pool extends ConnectionPool> {
-  /** By key. Most processes use one port, and so one pool. */
+  /** Pools by endpoint key. Most processes use one port, and so have one pool. */
   readonly #pools = new Map<string, Pool[]>();
   /** Pools of endpoints that have left, until their last request ends. */
   readonly #retired = new Set<Pool>();
@@ -67,7 +67,7 @@ export class PoolsByProcess<Pool extends ConnectionPool> {
     }
   }
 
-  /** Retires the pools of an endpoint, and breaks off their upgraded connections at once, and the others after `graceMs`. */
+  /** Retires an endpoint's pools. Aborts upgraded connections at once, and other connections after `graceMs`. */
   cut(key: string, why: string, graceMs: number): void {
     this.retire(key);
     for (const pool of this.#retired) {

@@ -16,7 +16,7 @@ function aGatherer(goesOn = true) {
   };
 }
 
-test("full records wait for the short one that ends their run", () => {
+test("full TLS records are buffered until a short record follows", () => {
   const { pieces, add } = aGatherer();
   add("a");
   add("b");
@@ -25,7 +25,7 @@ test("full records wait for the short one that ends their run", () => {
   expect(pieces).toEqual([`${"a".repeat(FULL)}${"b".repeat(FULL)}c`]);
 });
 
-test("connections get only their own bytes, by the end of the turn, and can still pause", async () => {
+test("gathered TLS records reach only their own connection by the end of the turn, and respect backpressure", async () => {
   const [one, other] = [aGatherer(false), aGatherer()];
   one.add("a");
   for (let i = 0; i < 9; i++) other.add("b");

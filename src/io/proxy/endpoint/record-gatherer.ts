@@ -1,10 +1,10 @@
-/** The most that one TLS record holds. Source: RFC 8446, 5.1. */
+/** The maximum plaintext size of a TLS record. Source: RFC 8446, 5.1. */
 const RECORD_BYTES = 16 * 1024;
 
-/** Leaves room for a head in the buffer of `writeLent`. */
+/** The shared buffer for joined records. Its size leaves room for a head in the buffer of `writeBorrowedBytes`. */
 const GATHERED = Buffer.allocUnsafeSlow(7 * RECORD_BYTES);
 
-/** The one connection that has bytes in `GATHERED`, and how many. */
+/** The only connection with bytes in `GATHERED`. `length` is the number of those bytes. */
 let holder: RecordGatherer | undefined;
 let length = 0;
 let isFlushDue = false;
@@ -15,8 +15,8 @@ function flushAtEndOfTurn(): void {
 }
 
 /**
- * Joins the records that Node decrypts from one read. It reports each by itself, and each would become a system call
- * towards the client, which costs more than the decryption.
+ * Joins the TLS records that Node decrypts from one read. Node reports each record separately, and forwarding each with
+ * its own system call would cost more than the decryption.
  */
 export class RecordGatherer {
   readonly #received: (bytes: Buffer) => boolean;
@@ -31,7 +31,7 @@ export class RecordGatherer {
   /** @param record is borrowed. @returns `false` to pause */
   add(record: Buffer): boolean {
     if (holder !== this || record.length > RECORD_BYTES) holder?.flush();
-    // A full record is mostly followed by another one.
+    // A full record is usually followed by another record.
     const isLast = record.length < RECORD_BYTES;
     if (holder === undefined && (isLast || record.length > RECORD_BYTES))
       return this.#received(record);
@@ -44,7 +44,7 @@ export class RecordGatherer {
     return true;
   }
 
-  /** Call it before the end or the failure of the connection is passed on. */
+  /** Delivers buffered records. Call it before forwarding the connection's end or error. */
   flush(): void {
     if (holder === this && !this.#deliver()) this.#pause();
   }

@@ -9,7 +9,7 @@ export function resetSocket(socket: Socket): void {
   if (tcp !== socket || socket.remoteFamily === undefined) socket.destroy();
 }
 
-/** The socket under TLS, where there is one. Node's peers take an end without close_notify for an orderly one. */
+/** Returns the TCP socket under TLS, if any. A reset needs it, because Node peers treat a plain close as orderly. */
 function carrierOf(socket: Socket): Socket | undefined {
   if ("_parent" in socket) return socket._parent instanceof Socket ? socket._parent : undefined;
   if (!hasWarned)

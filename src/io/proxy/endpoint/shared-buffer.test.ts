@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-test("a view has the requested length and shows the current bytes", () => {
+test("a SharedBuffer view has the requested length and shows the current bytes", () => {
   const buffer = new SharedBuffer(1_024);
   for (const [turn, length] of [3, 3, 259, 3, 0, 1_024].entries()) {
     buffer.whole.fill(turn);

@@ -1,4 +1,4 @@
-/** A view takes about 100 bytes. */
+/** The number of cached views. Each uses about 100 bytes. */
 const KEPT_VIEWS = 256;
 
 /** Memory that many connections use in turn. Each user must be done with its bytes before the next use. */

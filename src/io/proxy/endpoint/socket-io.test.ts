@@ -28,7 +28,7 @@ test.each(
     { headBytes: 0, partBytes: 100_001 },
   ].flatMap((size) => [0, 37, 250].map((from) => ({ ...size, from }))),
 )(
-  "heads of $headBytes and parts of $partBytes bytes from offset $from stay whole beyond the kernel's buffer",
+  "heads of $headBytes and parts of $partBytes bytes from offset $from arrive intact when the kernel's buffer is full",
   async (size) => {
     const { client, accepted } = await connected();
     const lent = Buffer.alloc(size.from + size.partBytes);
@@ -44,7 +44,7 @@ test.each(
   },
 );
 
-test("an idle socket is written past its stream, which reports a failure", async () => {
+test("writes to an idle socket bypass its stream, but errors are still emitted", async () => {
   const { client, accepted } = await connected();
   expect(writeOut(accepted, Buffer.from("hello"))).toBe(true);
   expect(String(await once(client, "data"))).toBe("hello");
@@ -56,7 +56,7 @@ test("an idle socket is written past its stream, which reports a failure", async
   ]);
 });
 
-test("this Node reads accepted sockets into one buffer", async () => {
+test("this Node version lets accepted sockets read into one shared buffer", async () => {
   const { client, accepted } = await connected();
   const buffers: ArrayBufferLike[] = [];
   readLent(accepted, (bytes) => buffers.push(bytes.buffer));
@@ -67,7 +67,7 @@ test("this Node reads accepted sockets into one buffer", async () => {
   expect(buffers[0]).toBe(buffers[1]);
 });
 
-test("bytes keep their order through a pause and a change of reader, and a paused socket sees a reset", async () => {
+test("bytes stay in order across a pause and a change of reader, and a paused socket detects a reset", async () => {
   const { client, accepted } = await connected();
   let text = "";
   const stop = readLent(accepted, (bytes) => {

@@ -4,13 +4,13 @@ import { MuxStream } from "../mux/mux-stream.ts";
 import { RecordGatherer } from "./record-gatherer.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-/** One read takes a body of 64 KiB together with its head. */
+/** The read buffer's size. It fits a 64 KiB body together with its head. */
 export const READ_BYTES = 112 * 1024;
 
 /** Shared by all clients, because bytes are forwarded before the next read. */
 const READ_BUFFER = new SharedBuffer(READ_BYTES);
 
-/** Where a socket keeps its option `onread`, which Node does not offer for accepted ones. */
+/** Node's internal symbols for the `onread` option, which has no public API for accepted sockets. */
 const [BUFFER, CALLBACK] = ["kBuffer", "kBufferCb"].map((name) =>
   Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name),
 );
@@ -19,10 +19,9 @@ type Internals = Socket &
   Record<symbol, unknown> & { readonly _handle?: { useUserBuffer?(buffer: Buffer): void } | null };
 
 /**
- * Reads a client's connection. Where it can, it spares the buffer that Node allocates for each read.
- *
+ * Reads a client's connection into a shared buffer where possible, which avoids an allocation per read.
  * @param received gets bytes that may be overwritten after the call.
- * @returns stops that, and leaves the socket to listeners of `data`.
+ * @returns a function that stops reading and leaves the socket to `data` listeners.
  */
 export function readLent(socket: Socket, received: (bytes: Buffer) => void): () => void {
   let reader: typeof received | undefined = received;

@@ -4,7 +4,7 @@ import { writeLatin1 } from "../../http1/latin1.ts";
 import { BlockPool, blocks } from "../block-pool.ts";
 import { SharedBuffer } from "./shared-buffer.ts";
 
-/** Up to this size head and body are joined before they are written. Size: that of Node's own stack buffer. */
+/** The size up to which head and body are joined before writing. Equals Node's own stack buffer. */
 const MAX_TEXT_BYTES = 16 * 1024;
 
 /** Fits the bytes of one read, with a head before them. */
@@ -20,7 +20,7 @@ interface Handle {
   [DESCRIPTOR]?: number;
 }
 
-/** By size. The spare block is reused as soon as the kernel has taken its bytes, which is usually at once. */
+/** Block pools by ascending size. `spare` is reused once the kernel has copied its bytes, usually at once. */
 const SOURCES: readonly { readonly pool: BlockPool; spare?: Buffer | undefined }[] = [
   { pool: blocks },
   { pool: new BlockPool(BUFFER_BYTES) },
@@ -40,28 +40,28 @@ export function writeLent(socket: Socket, head: string, part: Buffer, from = 0):
     writeCopy(socket, head.slice(sent), part.subarray(from + Math.max(0, sent - head.length)));
 }
 
-/** @returns whether the bytes may be overwritten at once, because the kernel or TLS has copied them. */
+/** Writes bytes. @returns whether they may be overwritten at once, because the kernel or TLS has copied them. */
 export function writeOut(socket: Socket, bytes: Buffer): boolean {
   const sent = sendNow(socket, "", bytes, 0);
   return sent === bytes.length || writeToStream(socket, sent === 0 ? bytes : bytes.subarray(sent));
 }
 
 /**
- * Whether to wait for `drain` before writing more. The result of `write` does not tell: it is `false` for every
- * large piece, even if the kernel took all of it.
+ * Whether to wait for `drain` before writing more. The result of `write` is unsuitable: it is `false` for every large
+ * write, even if the kernel accepted all of it.
  */
 export function isFull(socket: Socket): boolean {
   const { writableLength } = socket;
   if (writableLength === 0) return false;
   const { writableHighWaterMark } = socket;
   if (writableLength < writableHighWaterMark) return false;
-  // TLS counts its last write until the next turn of the event loop.
+  // A TLS socket counts its last write in `writableLength` until the next event loop turn.
   return !("encrypted" in socket) || writableLength >= writableHighWaterMark + BUFFER_BYTES;
 }
 
 /**
- * Writes past the stream, which makes a native object and a tick for each write.
- * @returns how many bytes the kernel took. The stream queues the rest, or reports the error.
+ * Writes directly to the descriptor, because the stream allocates a native object and a tick for each write.
+ * @returns the number of bytes written; 0 after an error, which the fallback write then reports.
  */
 function sendNow(socket: Socket, head: string, part: Buffer, from: number): number {
   const file = idleDescriptor(socket);
@@ -83,7 +83,7 @@ function join(head: string, part: Buffer, from: number): number {
   return head.length + part.length - from;
 }
 
-/** -1 unless the socket is plain, open and has nothing queued. Node has no descriptors of sockets on Windows. */
+/** Returns the descriptor of an open plaintext socket with nothing queued; otherwise -1, as always on Windows. */
 function idleDescriptor(socket: Socket & { readonly _handle?: Handle | null }): number {
   const isIdle = socket.writableLength === 0 && socket.writable && !socket.connecting;
   // Only the stream's own writes restart its timeout.
@@ -120,7 +120,7 @@ function writeToStream(socket: Socket, bytes: Buffer, written?: () => void): boo
   return isEncryptedNow || socket.writableLength === 0;
 }
 
-/** TLS encrypts within the call unless the write is queued, but reports its end only in the next turn of the event loop. */
+/** Whether TLS would encrypt a write synchronously. Node still reports completion only in the next turn. */
 function encryptsNow(socket: Socket): boolean {
   const isIdle = socket.writableLength === 0 && socket.writableCorked === 0;
   return "encrypted" in socket && isIdle && !socket.connecting;

@@ -7,7 +7,7 @@ import { errorParts } from "../../error-text.ts";
  * at once, so the number of ports in use follows the open connections instead of the rate of new ones.
  */
 export class SourcePorts {
-  /** By source address. The oldest port goes first, because its peer has had the most time to close its side. */
+  /** Free ports by source address. The oldest is reused first, because its peer has had the most time to close. */
   readonly #free = new Map<string, Set<number>>();
 
   /** @returns 0 if the system must choose a port */

@@ -1,4 +1,4 @@
-/** Holds bytes until its batch is sent. */
+/** A write that is deferred until its batch is flushed. */
 export interface DeferredWrite {
   flush(): void;
 }
@@ -6,7 +6,7 @@ export interface DeferredWrite {
 /** A full batch is sent at once, so that the endpoints work while this process reads further requests. */
 const FULL = 32;
 
-/** A smaller batch shows that traffic is light. The next writes then skip the batch. */
+/** The minimum useful batch size. After a smaller batch, the next writes skip batching. */
 const WORTHWHILE = 4;
 const SKIPPED_WRITES = 64;
 
