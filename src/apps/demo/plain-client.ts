@@ -10,7 +10,7 @@ export class PlainClient {
     this.#proxy = new URL(proxy);
   }
 
-  /** @returns the body of the answer. Rejects when its status is not 200. */
+  /** Sends a GET request to a service. @returns the response body. Rejects unless the status is 200. */
   ask(service: string): Promise<string> {
     const { hostname, port } = this.#proxy;
     const host = `${service}.weir`;

@@ -1,6 +1,6 @@
 /**
- * One process of the demo's services: a plain HTTP server that calls other services for its answers. Arguments: its
- * name, the URL of its agent, and the services that it calls.
+ * A process of a demo service: a plain HTTP server that calls other services to build its response. Arguments: the
+ * process name, the agent's URL, and the services to call.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

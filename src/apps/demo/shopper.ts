@@ -5,7 +5,7 @@ import { PlainClient } from "./plain-client.ts";
 const CUSTOMERS = 8;
 const PAUSE_MS = 20;
 
-/** Counts requests, failures, and how many answers each process contributed to. */
+/** Counts requests, failures, and how many responses each process contributed to. */
 export interface Tally {
   requests: number;
   failed: number;
@@ -52,7 +52,7 @@ export class Shopper {
   }
 }
 
-/** @param answer the names of the processes that contributed; `undefined` when the request failed. */
+/** Records one request. @param answer the names of the processes that handled it; `undefined` if it failed */
 function count(tally: Tally, answer: string | undefined): void {
   tally.requests++;
   if (answer === undefined) {

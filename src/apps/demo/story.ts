@@ -5,25 +5,28 @@ import { Shopper, type Tally } from "./shopper.ts";
 /** A running process of a service, registered with the mesh. */
 export interface ServiceProcess {
   readonly name: string;
-  /** Ends it at once, as a crash would. */
+  /** Kills the process immediately, simulating a crash. */
   kill(): void;
-  /** Drains it, then ends it. @returns how the drain went. */
+  /** Drains the process, then kills it. @returns the drain report */
   retire(): Promise<DrainReport | undefined>;
 }
 
-/** What the demo needs from outside. */
+/** The mesh that the demo runs on. */
 export interface DemoMesh {
   /** URL of the agent, which programs use as `http_proxy`. */
   readonly agentUrl: string;
-  /** Duration of each scene: time to read the text and to collect figures. */
+  /** The duration of each demo scene: long enough to read the text and collect statistics. */
   readonly sceneMs: number;
-  /** Starts a process of a service, which calls the services in `asks` for each answer. Resolves when it is registered. */
+  /** Starts a service process that calls the services in `asks` on each request. Resolves once it is registered. */
   start(service: string, name: string, asks?: readonly string[]): Promise<ServiceProcess>;
 }
 
 const OTHERS = ["prices", "stock"];
 
-/** Shows load, a crash and a deploy while they happen. @param tell prints a paragraph. @returns the number of failed requests. */
+/**
+ * Demonstrates load balancing, a crash and a deployment. @param tell prints a paragraph. @returns the number of failed
+ * requests.
+ */
 export async function tellStory(mesh: DemoMesh, tell: (text: string) => void): Promise<number> {
   for (const service of OTHERS)
     for (const number of [1, 2]) await mesh.start(service, `${service}-${number}`);

@@ -19,16 +19,16 @@ export interface DevConfig {
 export interface DevConfigInput {
   readonly flags: Readonly<Record<string, unknown>>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The agent's settings. */
+  /** The agent's settings file. */
   readonly file?: { readonly path: string; readonly text: string };
 }
 
 const DEFAULT_STATE_DIR = ".weir";
 
-/** Short, because the only agent connects within a moment. */
+/** A short settling period, because the only agent connects immediately. */
 const SETTLE_AFTER = "2s";
 
-/** For the settings that are not only the agent's. */
+/** Environment variables for the settings that apply to the server, or to both server and agent. */
 const VARIABLES = {
   stateDir: "WEIR_STATE_DIR",
   serverListen: "WEIR_SERVER_LISTEN",
@@ -46,7 +46,7 @@ const VARIABLES = {
 const { shape: ofServer } = serverSchema;
 const { shape: ofAgent } = SCHEMAS.agent[1];
 
-/** Only for the flags of `weir dev`: the two programs check the values. */
+/** Declares the flags of `weir dev`. The server and the agent validate the values. */
 export const devSchema = z.object({
   stateDir: setting(
     ofServer.stateDir,

@@ -17,7 +17,7 @@ export interface RunningDev {
     readonly adminAddress: string;
     readonly isTls: boolean;
   };
-  /** Reads tokens and certificates again, and takes the agent's new settings. @throws MeshError when a file is invalid. */
+  /** Rereads tokens and certificates, and applies the agent's new settings. @throws MeshError if a file is invalid */
   reload(wanted: DevConfig): Promise<Reloaded>;
   /** Stops the agent first, so that it can deregister. */
   stop(): Promise<void>;
@@ -30,7 +30,7 @@ export async function runDev(
   signal?: AbortSignal,
 ): Promise<RunningDev> {
   const server = await runServer(config.server, softwareVersion, signal).catch((error: unknown) => {
-    // Here those two flags are the agent's.
+    // // In `weir dev`, --listen and --admin belong to the agent, so name the server's flags instead.
     if (error instanceof Error)
       error.message = error.message.replace(/ with --(listen|admin)/, " with --server-$1");
     throw error;

@@ -11,10 +11,10 @@ import type { Haproxy } from "./ports/haproxy.ts";
 const A: HaproxyServer = { name: "weir:a", address: "10.0.0.1", port: 80, weight: 100 };
 const B: HaproxyServer = { ...A, name: "weir:b", address: "10.0.0.2" };
 
-/** Long enough for some looks. */
+/** Long enough for several polls. */
 const SOON_MS = 500;
 
-/** HAProxy's rules for servers, in memory. */
+/** An in-memory HAProxy that follows the real rules for changing servers. */
 class FakeHaproxy implements Haproxy {
   readonly name = "fake";
   readonly list = new Map<string, PresentServer>();
@@ -40,7 +40,7 @@ class FakeHaproxy implements Haproxy {
     return undefined;
   }
 
-  /** Its requests, from now on. */
+  /** Sets the number of requests in flight at a server. */
   busy(name: string, requests: number): void {
     const server = this.list.get(name);
     if (server !== undefined) this.list.set(name, { ...server, requests });
@@ -74,7 +74,7 @@ async function aReconciler() {
   return { haproxy, reconciler, pass, want };
 }
 
-test("a server that leaves has requests until HAProxy has deleted it", async () => {
+test("a removed server's requests count as in flight until HAProxy deletes the server", async () => {
   const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.busy(B.name, 3);
   want(A);
@@ -85,7 +85,7 @@ test("a server that leaves has requests until HAProxy has deleted it", async () 
   expect([haproxy.list.has(B.name), reconciler.requestsTo(B.name)]).toEqual([false, 0]);
 });
 
-test("the former process of a reloaded HAProxy may still send, for as long as a lost agent", async () => {
+test("after an HAProxy reload, removed servers count as busy for the lost-agent timeout", async () => {
   const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.list.clear();
   await pass(SOON_MS);
@@ -97,7 +97,7 @@ test("the former process of a reloaded HAProxy may still send, for as long as a 
   expect(reconciler.requestsTo(B.name)).toBe(0);
 });
 
-test("a HAProxy that does not answer holds acknowledgements up for as long as a lost agent", async () => {
+test("an unreachable HAProxy delays acknowledgements for the lost-agent timeout", async () => {
   const { haproxy, reconciler, pass, want } = await aReconciler();
   haproxy.isAway = true;
   want(A);

@@ -6,16 +6,16 @@ import { planChanges, type ServerChange } from "./core/plan-changes.ts";
 import { type HaproxyServer, isOwnServer, type PresentServer } from "./core/server.ts";
 import type { Haproxy } from "./ports/haproxy.ts";
 
-/** How often a backend is looked at: a HAProxy that has restarted is without servers for as long. */
+/** The backend polling interval. A restarted HAProxy has no servers for up to this long. */
 const POLL_MS = 100;
 
-/** After a change, to see what it led to: a drain is over when the server is idle. */
+/** The shorter polling interval after a change, so that a completed drain is detected quickly. */
 const POLL_AGAIN_MS = 20;
 
-/** What a backend should have. */
+/** The desired servers of a backend. */
 export interface WantedServers {
   readonly servers: readonly HaproxyServer[];
-  /** Whether another server of Weir's may be removed. */
+  /** Whether a Weir-managed server that is not in `servers` may be removed. */
   mayRemove(name: string): boolean;
 }
 
@@ -29,19 +29,19 @@ export interface BackendReconcilerOptions {
   readonly onPoll: () => void;
 }
 
-/** Keeps the servers of one backend of one HAProxy equal to those that it should have. */
+/** Keeps the servers of one HAProxy backend in sync with the desired servers. */
 export class BackendReconciler {
   readonly #options: BackendReconcilerOptions;
-  /** By name, as last seen; `undefined` before the first answer. */
+  /** The servers from the last poll, by name; `undefined` before the first response. */
   #present: Map<string, PresentServer> | undefined;
   #answeredAtMs: number;
-  /** Until then, a former process of a reloaded HAProxy may still complete requests. */
+  /** Until this time, the old process of a reloaded HAProxy may still be completing requests. */
   #formerUntilMs = Number.NEGATIVE_INFINITY;
   #waiting: (() => void)[] = [];
   #wake: () => void = () => undefined;
   #isWoken = false;
   #isStopped = false;
-  /** What the log has already said. */
+  /** The last problem that was logged. */
   #problem = "";
 
   constructor(options: BackendReconcilerOptions) {
@@ -49,7 +49,7 @@ export class BackendReconciler {
     this.#answeredAtMs = options.clock.nowMs();
   }
 
-  /** Runs until `stop`. HAProxy keeps its servers after that. */
+  /** Polls until `stop` is called. HAProxy keeps its servers afterwards. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       this.#isWoken = false;
@@ -64,19 +64,19 @@ export class BackendReconciler {
     this.changed();
   }
 
-  /** Call it when the backend should have other servers. */
+  /** Triggers an immediate poll. Call this method when the desired servers change. */
   changed(): void {
     this.#isWoken = true;
     this.#wake();
   }
 
-  /** Resolves when HAProxy has all that is wanted now, or has not answered for as long as a lost agent counts. */
+  /** Resolves when HAProxy has the currently desired servers, or has been unreachable for `LOST_AGENT_MS`. */
   applied(): Promise<void> {
     this.changed();
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** The requests that HAProxy may be sending to a server; at least 1 while it has the server. */
+  /** The number of requests that HAProxy may have in flight to a server; at least 1 while the server exists. */
   requestsTo(name: string): number {
     if (this.#present === undefined) return 1;
     const server = this.#present.get(name);
@@ -84,7 +84,7 @@ export class BackendReconciler {
     return this.#options.clock.nowMs() < this.#formerUntilMs ? 1 : 0;
   }
 
-  /** @returns when to look again, in milliseconds. */
+  /** Reconciles the backend once. @returns the delay until the next poll, in milliseconds */
   async #poll(): Promise<number> {
     const { haproxy, backend, wanted } = this.#options;
     const waiting = this.#waiting;
@@ -109,7 +109,7 @@ export class BackendReconciler {
     }
   }
 
-  /** @returns why HAProxy refuses one of them. */
+  /** Applies the changes. @returns HAProxy's reason for the first rejected change, if any */
   async #apply(changes: readonly ServerChange[]): Promise<string | undefined> {
     const { haproxy, backend } = this.#options;
     const refusals = new Map<string, string>();
@@ -144,7 +144,7 @@ export class BackendReconciler {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Once for each problem, and once when it is over. */
+  /** Logs each problem once, and logs the recovery. */
   #report(problem: string): void {
     if (problem === this.#problem) return;
     this.#problem = problem;
@@ -166,7 +166,7 @@ export class BackendReconciler {
   }
 }
 
-/** From now on requests may go there, before the next poll shows it. */
+/** Represents a newly ready server, which can receive requests before the next poll lists it. */
 function asAdded(server: HaproxyServer): PresentServer {
   return { ...server, state: "ready", isUp: true, requests: 0, sinceSeconds: 0 };
 }

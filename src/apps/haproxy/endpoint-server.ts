@@ -8,7 +8,7 @@ import type { HaproxyServer } from "./core/server.ts";
 import { serverName } from "./core/server.ts";
 import type { ServingEndpoint } from "./core/serving-endpoints.ts";
 
-/** A name server that is slower must not hold up the other servers; a later look has its answer. */
+/** The DNS lookup timeout, so that a slow lookup does not delay other servers. A later poll gets the result. */
 const LOOKUP_MS = 200;
 
 export interface ServerDependencies {
@@ -31,7 +31,7 @@ export function whyNoServer(
   return undefined;
 }
 
-/** The server that an endpoint becomes. */
+/** Converts an endpoint to an HAProxy server. */
 export async function serverOf(
   { endpoint, weight }: ServingEndpoint,
   port: string | undefined,
@@ -45,10 +45,13 @@ export async function serverOf(
   };
 }
 
-/** HAProxy does not resolve the names of added servers. IPv6 addresses have many forms, and a lookup returns HAProxy's. */
+/**
+ * Resolves a host name, which HAProxy does not do for added servers. A lookup also normalises an IPv6 address to
+ * HAProxy's form.
+ */
 async function resolve({ kind, value }: Address, { clock, nameResolver }: ServerDependencies) {
   if (kind === "ip" && !value.includes(":")) return value;
-  // The same one each time, whatever order a name server returns.
+  // // Sort, so that the chosen address does not depend on the order of the DNS response.
   const lookup = nameResolver.addresses(value).then(
     (addresses) => addresses.toSorted()[0],
     () => undefined,

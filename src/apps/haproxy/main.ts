@@ -15,14 +15,15 @@ export interface HaproxySettings extends HaproxyOptions {
   readonly access: ControlPlaneAccessSettings;
   /** The `stats socket` of each HAProxy: a path, or `host:port`. */
   readonly sockets: readonly string[];
-  /** What each server gets, as on a `server` line. */
+  /** Options for each added server, in the syntax of a `server` line. */
   readonly serverOptions: string;
   readonly logFormat: "auto" | "text" | "json" | "ecs";
 }
 
 /**
- * Gives HAProxies the instances of services as servers. @returns a function that stops it; HAProxy keeps its servers
- * @throws MeshError when haproxy.cfg does not allow it. A HAProxy that is not running yet is waited for.
+ * Syncs service instances to HAProxy backends, and waits for any HAProxy that is not running yet.
+ * @returns a function that stops the sync; HAProxy keeps its servers
+ * @throws MeshError if haproxy.cfg does not allow adding servers
  */
 export async function runHaproxy(
   settings: HaproxySettings,

@@ -18,7 +18,7 @@ export interface ServedBackend {
 }
 
 export interface ServedServiceOptions extends ServedBackend {
-  /** Name of the port of the instances. Default: the one that fits HTTP best. */
+  /** The name of the instance port to use. Defaults to the port best suited to HTTP. */
   readonly port: string | undefined;
   /** Called after each poll of a backend. */
   readonly onPoll: () => void;
@@ -29,7 +29,7 @@ export interface ServedServiceDependencies extends ServerDependencies {
   readonly log: Log;
 }
 
-/** The endpoints of one service, and what keeps them in the backend of each HAProxy. */
+/** Syncs the endpoints of one service to a backend in each HAProxy. */
 export class ServedService {
   readonly namespace: string;
   readonly service: string;
@@ -56,12 +56,12 @@ export class ServedService {
     for (const reconciler of this.#reconcilers) void reconciler.run();
   }
 
-  /** HAProxy keeps its servers. */
+  /** Stops syncing. HAProxy keeps its servers. */
   stop(): void {
     for (const reconciler of this.#reconcilers) reconciler.stop();
   }
 
-  /** @returns those of the updated endpoints that HAProxy cannot take */
+  /** Handles an endpoint update. @returns the updated endpoints that HAProxy cannot use */
   changed(cached: CachedService, updated: readonly Endpoint[]): RejectedEndpoint[] {
     this.#cached = cached;
     for (const reconciler of this.#reconcilers) reconciler.changed();
@@ -71,7 +71,7 @@ export class ServedService {
     });
   }
 
-  /** Follows the service's rollout. HAProxy has rules of its own in place of a Route. */
+  /** Applies the service's rollout. Routes are ignored, because HAProxy has its own routing rules. */
   resourcesChanged(cached: CachedService): void {
     const rules = readRollout(cached.key, cached.resources);
     if (typeof rules !== "string") this.#rules = rules;
@@ -85,7 +85,7 @@ export class ServedService {
     await Promise.all(this.#reconcilers.map((reconciler) => reconciler.applied()));
   }
 
-  /** The requests that HAProxy may be sending to an endpoint. */
+  /** The number of requests that the HAProxy processes may have in flight to an endpoint. */
   requestsTo(endpoint: Endpoint): number {
     const name = serverName(endpoint);
     return this.#reconcilers.reduce((sum, reconciler) => sum + reconciler.requestsTo(name), 0);

@@ -14,19 +14,19 @@ export interface HaproxyOptions {
   /** `host:port` of replicas of the control plane. */
   readonly controlPlane: readonly string[];
   readonly backends: readonly ServedBackend[];
-  /** Name of the port of the instances. Default: the one that fits HTTP best. */
+  /** The name of the instance port to use. Defaults to the port best suited to HTTP. */
   readonly port: string | undefined;
 }
 
 export type HaproxyDependencies = ServedServiceDependencies &
   StreamDependencies & {
-    /** Stays the same after a restart. */
+    /** The id reported to the control plane, which is stable across restarts. */
     readonly agentId: string;
   };
 
-/** Keeps the servers of all backends equal to the instances of their services. @returns a function that stops it */
+/** Keeps all backends in sync with the instances of their services. @returns a function that stops the sync */
 export function followServices(options: HaproxyOptions, deps: HaproxyDependencies): () => void {
-  /** Draining endpoints that were reported with requests, by registration id. They stay here after they have left. */
+  /** Draining endpoints that were reported as busy, by registration id. Entries outlive the endpoint's removal. */
   const busy = new Map<string, { readonly key: ServiceKey; readonly endpoint: Endpoint }>();
   const reportIdle = (): void => {
     for (const [id, { key, endpoint }] of busy) {

@@ -51,7 +51,7 @@ export const controllerSchema = z.strictObject({
   ...controlPlaneAccessShape,
 });
 
-/** The flags that `weir inject` shares with it. */
+/** The flags that `weir inject` shares with the controller. */
 export const agentFlagsSchema = z.object(agentShape);
 
 /** The configuration of `weir kubernetes`. */

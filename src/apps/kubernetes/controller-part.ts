@@ -4,19 +4,19 @@ import type { KubernetesApi } from "../../ports/kubernetes-api.ts";
 import type { CertificateCheck } from "./gateways/core/listeners.ts";
 import type { ControlPlaneOfPods } from "./injection/core/pod-access.ts";
 
-/** What the controller needs from outside. */
+/** The controller's external dependencies. */
 export interface ControllerDependencies extends ClientDependencies {
   readonly kubernetes: KubernetesApi;
-  /** The pin changes with each rotation of the root; former ones stay usable. */
+  /** Returns how pods reach the control plane. The pin changes with each root rotation, and older pins stay valid. */
   readonly ofPods: () => ControlPlaneOfPods;
   readonly checkCertificate: CertificateCheck;
 }
 
 /** One running job of the controller. */
 export interface ControllerPart {
-  /** What it still waits for; empty when it is ready. */
+  /** Returns why this part is not ready; empty when it is ready. */
   whyNotReady(): readonly string[];
   writeMetrics(text: MetricsText): void;
-  /** Leaves everything as it is, for the next controller. */
+  /** Stops the part, and leaves its objects in place for the next controller. */
   stop(): void | Promise<void>;
 }

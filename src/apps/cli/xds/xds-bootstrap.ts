@@ -23,7 +23,7 @@ export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
     xds_servers: servers.map((server) => ({
       server_uri: server,
       channel_creds: [grpcCredentials(access)],
-      // Calls go on when a control plane loses what it knew.
+      // // Clients keep their resources if the control plane loses its state.
       server_features: ["xds_v3", "ignore_resource_deletion"],
     })),
     // Node's library fails every call when the locality is missing.
@@ -31,10 +31,13 @@ export function grpcBootstrap({ servers, access, id }: XdsBootstrap): object {
   };
 }
 
-/** How soon a library uses a renewed certificate, or a new root. */
+/** How often gRPC libraries reload the certificate and root files. */
 const REFRESH_INTERVAL = "5s";
 
-/** The same for a program with an identity. Node's library has no TLS to a control plane, so the agent relays xDS. */
+/**
+ * Builds the gRPC bootstrap for a program with an identity. The agent relays xDS, because Node's library cannot use TLS
+ * to a control plane.
+ */
 export function grpcIdentityBootstrap(folder: string, id: string): object {
   const servers = [`unix://${folder}/${WORKLOAD_FILES.xds}`];
   const config = {
@@ -61,22 +64,22 @@ function grpcCredentials({ ca, cert, key }: ControlPlaneAccessSettings): object 
 
 const WEIR = "weir";
 
-/** Envoy refuses a path without a folder. */
+/** Prefixes a bare file name with `./`, because Envoy rejects a path without a directory. */
 function withFolder(path: string): string {
   return path.includes("/") ? path : `./${path}`;
 }
 
-/** No reason for a limit but the warning that Envoy logs without one. */
+/** This limit exists only to silence the warning that Envoy logs when no limit is set. */
 const MAX_CONNECTIONS = 50_000;
 
 interface EnvoyBootstrap extends XdsBootstrap {
-  /** `""` for none. */
+  /** The bearer token, or `""` for none. */
   readonly token: string;
-  /** A file with Envoy's listeners, which it watches. */
+  /** The path of a listener file that Envoy watches. */
   readonly listeners: string | undefined;
 }
 
-/** A file for `envoy -c`: Envoy gets its clusters and endpoints from Weir, and reports its load. */
+/** Builds a bootstrap file for `envoy -c`. Envoy gets its clusters and endpoints from Weir, and reports its load. */
 export function envoyBootstrap(options: EnvoyBootstrap): object {
   const { servers, access, id, token, listeners } = options;
   const metadata = token === "" ? [] : [{ key: "authorization", value: `Bearer ${token}` }];
@@ -114,7 +117,7 @@ export function envoyBootstrap(options: EnvoyBootstrap): object {
   };
 }
 
-/** The same for an Envoy with an identity, which gets its certificates and xDS from an agent's sockets. */
+/** Builds the bootstrap for an Envoy with an identity, which gets certificates and xDS from an agent's sockets. */
 export function envoyIdentityBootstrap(folder: string, id: string, listeners?: string): object {
   const atSocket = (name: string, file: string): object =>
     grpcCluster(name, "STATIC", [{ pipe: { path: `${folder}/${file}` } }]);

@@ -4,8 +4,8 @@ import { coversHost, inPrecedence, prefixMatch } from "../../../core/routing/req
 const TYPE = "type.googleapis.com/envoy";
 
 /**
- * A file of listeners that Envoy watches: it takes a new one, moved to the same place, without losing a connection. Their
- * clusters and session filters come from Weir, so a policy changes nothing in the file.
+ * Builds the listener file that Envoy watches. Envoy reloads the file without dropping connections when a new file is
+ * moved into place. Clusters and session filters come from xDS, so policy changes do not affect the file.
  */
 export function envoyListeners(gateways: readonly Gateway[]): object {
   return { resources: gateways.map(listenerOf) };
@@ -95,7 +95,7 @@ function ownRoutes(name: string, routes: readonly GatewayRoute[]): object {
     ],
     route_config: {
       name,
-      // Clusters come later, and from elsewhere.
+      // // The clusters arrive later through xDS.
       validate_clusters: false,
       virtual_hosts: hosts.map((host) => ({
         name: host,
@@ -119,7 +119,7 @@ function routesFromWeir(cluster: string): object {
 
 const SESSIONS = `${TYPE}.extensions.filters.http.stateful_session.v3.StatefulSession`;
 
-/** One for each service, which only its routes turn on. */
+/** The session filter for one service. It is disabled by default, and only that service's routes enable it. */
 function sessionFilter(cluster: string): object {
   return {
     name: cluster,
@@ -127,13 +127,16 @@ function sessionFilter(cluster: string): object {
     config_discovery: {
       config_source: { resource_api_version: "V3", ads: {}, initial_fetch_timeout: "5s" },
       type_urls: [SESSIONS],
-      // No sessions, for a control plane that is away or serves no filters.
+      // // Default to no sessions if the control plane is unreachable or serves no filters.
       default_config: { "@type": SESSIONS },
     },
   };
 }
 
-/** Envoy looks at one host only, the one that fits best: it needs the routes of the wider ones, too. */
+/**
+ * Returns a host's routes plus those of wider wildcard hosts, because Envoy consults only the best-matching virtual
+ * host.
+ */
 function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[] {
   const own = routes.filter((route) => route.host === host);
   const others = routes.filter((route) => route.host !== host && coversHost(route.host, host));
@@ -142,10 +145,10 @@ function routesFor(host: string, routes: readonly GatewayRoute[]): GatewayRoute[
   );
 }
 
-/** Failures after which nothing was processed. */
+/** Retry conditions in which the upstream has not processed the request. */
 const UNPROCESSED = "connect-failure,refused-stream,reset-before-request";
 
-/** Source: RFC 9110, 9.2.2. */
+/** Matches idempotent HTTP methods. Source: RFC 9110, 9.2.2. */
 const IDEMPOTENT = {
   name: ":method",
   string_match: { safe_regex: { regex: "GET|HEAD|OPTIONS|TRACE|PUT|DELETE" } },
@@ -165,9 +168,9 @@ function routeOf(
     match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), headers },
     route: {
       cluster,
-      // For services that send a client always to the same instance.
+      // // Used by services whose policy pins each client to one instance.
       hash_policy: [{ connection_properties: { source_ip: true } }],
-      // Envoy would end every request and stream after 15 s.
+      // // Disable Envoy's default timeout, which ends every request and stream after 15 s.
       timeout: "0s",
       retry_policy: { retry_on: retryOn, ...AT_ANOTHER_INSTANCE },
       ...(stripsPath && path !== "" && { regex_rewrite: withoutPath(path) }),
@@ -188,7 +191,7 @@ const AT_ANOTHER_INSTANCE = {
       },
     },
   ],
-  // Envoy picks until it finds another one, and a dead instance wins most picks: it has the fewest requests.
+  // // Allow many attempts to pick another host: a dead instance has the fewest requests, so it wins most picks.
   host_selection_retry_max_attempts: 200,
   // The last attempt goes to a backup, if there is one.
   retry_priority: {
@@ -200,7 +203,7 @@ const AT_ANOTHER_INSTANCE = {
   },
 };
 
-/** `/orders/7` becomes `/7`, and `/orders` becomes `/`. */
+/** Builds a rewrite that strips a path prefix: for `/orders`, `/orders/7` becomes `/7` and `/orders` becomes `/`. */
 function withoutPath(path: string): object {
   const regex = `^${path.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}/?`;
   return { pattern: { regex }, substitution: "/" };

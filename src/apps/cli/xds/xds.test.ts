@@ -11,7 +11,7 @@ beforeEach(() => {
 
 const printed = (): unknown => JSON.parse(cli.out);
 
-test("a bootstrap names all replicas, the one that was asked first", async () => {
+test("`weir xds bootstrap` lists all replicas, the queried replica first", async () => {
   const [self] = aCluster().members;
   const others = ["10.0.0.2:7400", ""].map((address) => aMember({ id: address, address }));
   cli.api.cluster = aCluster({ members: [...(self ? [self] : []), ...others] });
@@ -26,14 +26,14 @@ test("a bootstrap names all replicas, the one that was asked first", async () =>
   });
 });
 
-test("without a control plane that answers, it names the one that was given, and says so", async () => {
+test("if the control plane is unreachable, `weir xds bootstrap` warns and lists only the given address", async () => {
   cli.api.failure = new MeshError("UNREACHABLE", "nothing answers there");
   expect(await cli.run("xds bootstrap")).toBe(0);
   expect(printed()).toMatchObject({ xds_servers: [{ server_uri: "127.0.0.1:7400" }] });
   expect(cli.said).toContain("was not asked for other replicas: nothing answers there");
 });
 
-test("certificates are passed on; a token is, to Envoy, and gRPC's libraries cannot send one", async () => {
+test("`weir xds bootstrap` includes certificates, and includes a token only for Envoy", async () => {
   const files = "--ca ca.pem --cert me.pem --key me.key";
   cli.env["WEIR_TOKEN"] = "secret";
   expect(await cli.run(`xds bootstrap ${files}`)).toBe(0);

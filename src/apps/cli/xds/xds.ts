@@ -28,7 +28,7 @@ interface BootstrapOptions extends ConnectionOptions {
   readonly workload?: string;
 }
 
-/** `weir xds ...`: for programs that reach the mesh by xDS. */
+/** `weir xds ...`: generates configuration for xDS clients. */
 export function defineXds(xds: Command, context: CliContext): void {
   withConnection(xds.command("bootstrap"))
     .description(
@@ -75,7 +75,7 @@ export function defineXds(xds: Command, context: CliContext): void {
     )
     .argument("<file>", "YAML or JSON file that defines hosts, routes and certificates")
     .action(async (file: string) => {
-      // Loaded here, because only this verb needs YAML.
+      // // Imported on demand, because only this command needs YAML.
       const { parseGateways } = await import("../../../config/gateway-document.ts");
       print(context, envoyListeners(parseGateways(file, await context.readText(file))));
     });
@@ -94,12 +94,12 @@ async function withIdentity(
   return envoy ? envoyIdentityBootstrap(folder, id, listeners) : grpcIdentityBootstrap(folder, id);
 }
 
-/** Without the fields that other answers have: Envoy refuses a file with unknown ones. */
+/** Prints JSON without the usual `apiVersion` field, because Envoy rejects unknown fields. */
 function print({ terminal }: CliContext, bootstrap: object): void {
   terminal.out(`${JSON.stringify(bootstrap, undefined, 2)}\n`);
 }
 
-/** The replicas that were named, and the others that they know: clients go to those when they are away. */
+/** Returns the configured replicas, followed by the other cluster members as fallbacks. */
 async function replicas(
   context: CliContext,
   options: ConnectionOptions,

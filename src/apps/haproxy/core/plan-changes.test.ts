@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { planChanges } from "./plan-changes.ts";
 import type { HaproxyServer, PresentServer } from "./server.ts";
 
-/** `NAME[:PORT][*WEIGHT]`; port 0 stands for a host name without an address. */
+/** Parses `NAME[:PORT][*WEIGHT]`. Port 0 stands for an unresolved host name. */
 function wanted(text: string): HaproxyServer {
   const [, name = "", port = "80", weight = "100"] =
     /^(\w+)(?::(\d+))?(?:\*(\d+))?$/.exec(text) ?? [];
@@ -10,7 +10,7 @@ function wanted(text: string): HaproxyServer {
   return { name, address, port: Number(port), weight: Number(weight) };
 }
 
-/** The same, and `=STATE[,REQUESTS[,SECONDS]]`; `down` is ready, but fails HAProxy's checks. */
+/** Parses `NAME[:PORT][*WEIGHT][=STATE[,REQUESTS[,SECONDS]]]`. `down` means ready but failing HAProxy's checks. */
 function present(text: string): PresentServer {
   const [server = "", how = "ready"] = text.split("=");
   const [state = "", requests = "0", seconds = "0"] = how.split(",");
@@ -43,7 +43,7 @@ test.each([
   ["a", "old", "add a, ready a", "none leaves before another one takes requests"],
   ["a", "a=down old", "", "nor while HAProxy's checks of it fail"],
   ["", "old", "drain old", "unless none is wanted"],
-])("for %j, a backend with %j gets %j: %s", (wants, has, changes) => {
+])("with desired servers %j and present servers %j, the plan is %j: %s", (wants, has, changes) => {
   const plan = planChanges(listOf(wants).map(wanted), listOf(has).map(present));
   expect(plan.map(({ action, server }) => `${action} ${server.name}`).join(", ")).toBe(changes);
 });

@@ -1,23 +1,23 @@
 import type { HaproxyServer, PresentServer } from "./server.ts";
 
 /**
- * - `add`: a new server, which is in maintenance first.
- * - `move`, `weigh`: gives it another address or weight.
- * - `ready`, `drain`, `maint`: sets its state.
- * - `delete`: HAProxy refuses it while the server has requests.
+ * - `add`: creates a server, which starts in maintenance.
+ * - `move`, `weigh`: changes the server's address or weight.
+ * - `ready`, `drain`, `maint`: sets the server's state.
+ * - `delete`: removes the server. HAProxy rejects this action while the server has requests.
  */
 export interface ServerChange {
   readonly action: "add" | "move" | "weigh" | "ready" | "drain" | "maint" | "delete";
   readonly server: HaproxyServer;
 }
 
-/** Sticky clients stay at a draining server, so that it may never be idle. After this time they move to others. */
+/** The time after which a draining server enters maintenance. Sticky clients could otherwise keep it busy forever. */
 const LONGEST_DRAIN_S = 10;
 
 /**
- * What leads from the servers of a backend to those that it should have, in order. Servers come before others leave, and none
- * leaves until one of those that should be there takes requests. Leaving takes several plans: a server drains, and is deleted
- * when a later look finds it idle.
+ * Returns the ordered changes that turn the present servers into the wanted servers. Additions come first, and no
+ * server is removed until a wanted server is serving. Removal spans several plans: a server is drained, then deleted
+ * once a later poll finds it idle.
  */
 export function planChanges(
   wanted: readonly HaproxyServer[],

@@ -2,7 +2,7 @@ import type { Endpoint } from "../../../core/model/endpoint.ts";
 
 /** A server of an HAProxy backend. */
 export interface HaproxyServer {
-  /** Unique in its backend. */
+  /** The server's name, unique within its backend. */
   readonly name: string;
   /** An IP address without brackets; `undefined` while its host name cannot be resolved. */
   readonly address: string | undefined;
@@ -11,22 +11,22 @@ export interface HaproxyServer {
   readonly weight: number;
 }
 
-/** A server as HAProxy has it. */
+/** A server with its current state in HAProxy. */
 export interface PresentServer extends HaproxyServer {
-  /** What was decided for it: `drain` takes no new requests, `maint` not even those of sticky clients. */
+  /** The administrative state. `drain` accepts only sticky clients' requests, and `maint` accepts no requests. */
   readonly state: "ready" | "drain" | "maint";
-  /** False while HAProxy's own checks of it fail. */
+  /** False while the server fails HAProxy's own health checks. */
   readonly isUp: boolean;
-  /** Requests in flight or in its queue; in TCP mode connections. */
+  /** The number of requests in flight or queued. Counts connections in TCP mode. */
   readonly requests: number;
-  /** Since its state last changed. */
+  /** Seconds since the server's state last changed. */
   readonly sinceSeconds: number;
 }
 
-/** Servers with other names belong to haproxy.cfg, and are never touched. */
+/** The name prefix of servers that Weir manages. Other servers come from haproxy.cfg and are never modified. */
 const PREFIX = "weir";
 
-/** Every id that Weir accepts, but for those with `@`, which HAProxy does not allow in names. */
+/** Matches instance ids that need no escaping: all valid ids without `@`, which HAProxy forbids in names. */
 const PLAIN_ID = /^[A-Za-z0-9][-\w.:]*$/;
 
 /** Whether Weir added the server. */
@@ -34,14 +34,17 @@ export function isOwnServer(name: string): boolean {
   return name.startsWith(`${PREFIX}:`) || name.startsWith(`${PREFIX}-backup:`);
 }
 
-/** A backup gets another name, because HAProxy cannot turn one of its servers into a backup. */
+/**
+ * Whether the name is a backup server's. Backups have their own prefix, because HAProxy cannot convert a server to a
+ * backup.
+ */
 export function isBackup(name: string): boolean {
   return name.startsWith(`${PREFIX}-backup:`);
 }
 
-/** The name of an endpoint's server: its id, so that it is found in HAProxy's logs. No two ids have the same name. */
+/** Derives a unique server name from an endpoint's id, so that the id appears in HAProxy's logs. */
 export function serverName({ id, priority }: Pick<Endpoint, "id" | "priority">): string {
-  // No plain id begins with an underscore.
+  // // Escaped ids start with an underscore, so they cannot collide with plain ids.
   const text = PLAIN_ID.test(id)
     ? id
     : `_${id.replaceAll(/[^A-Za-z0-9.:-]/gu, (character) => `_${character.codePointAt(0)?.toString(16)}_`)}`;

@@ -6,7 +6,7 @@ import { compileRules } from "../../../core/routing/service-rules.ts";
 import { isOwnServer, serverName } from "./server.ts";
 import { servingEndpoints } from "./serving-endpoints.ts";
 
-/** `ID[*WEIGHT][=STATE]` */
+/** Parses `ID[*WEIGHT][=STATE]`. */
 function endpoint(text: string): Endpoint {
   const [, id = "", weight = "100", state = "healthy"] =
     /^(\w+)(?:\*(\d+))?(?:=(\w+))?$/.exec(text) ?? [];
@@ -34,7 +34,7 @@ test.each([
   ["b=draining c*0", "c*1", "weight 0 comes before a drain"],
   ["a=unhealthy", "", "all unhealthy: none"],
   ["", "", "none at all"],
-])("of %j, HAProxy gets %j: %s", (endpoints, servers) => {
+])("the endpoints %j become the HAProxy servers %j: %s", (endpoints, servers) => {
   const words = endpoints.split(" ").filter((word) => word !== "");
   const serving = servingEndpoints(words.map(endpoint));
   expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
@@ -45,7 +45,7 @@ test.each([
   ["a n1 n2 n3 n4 n5 n6", { percent: 1 }, "a*256 n1*1 n4*1 n6*1"],
   ["a n1", { retired: [{ new: "yes" }] }, "a*256"],
   ["a=unhealthy n1", { retired: [{ new: "yes" }] }, "n1*100"],
-])("of %j in the rollout %j, HAProxy gets %j", (endpoints, state, servers) => {
+])("the endpoints %j in the rollout %j become the HAProxy servers %j", (endpoints, state, servers) => {
   const labelled = endpoints.split(" ").map((word) => {
     const metadata = new Map([["new", word.startsWith("n") ? "yes" : "no"]]);
     return { ...endpoint(word), metadata };
@@ -56,7 +56,7 @@ test.each([
   expect(serving.map((one) => `${one.endpoint.id}*${one.weight}`).join(" ")).toBe(servers);
 });
 
-test("each id has a server name of its own, of characters that HAProxy allows", () => {
+test("each instance id gets a unique server name that HAProxy accepts", () => {
   const ids = ["a", "a:80", "A.b_c-1", "a@1", "a_40_1", "_a_40_1", "a@@1", "é", "a b;c"];
   const names = ids.flatMap((id) =>
     [0, 1].map((priority) => serverName({ id: id as InstanceId, priority })),

@@ -8,18 +8,18 @@ import { type Share, sharesOf } from "../../../core/discovery/split-shares.ts";
 import type { Endpoint } from "../../../core/model/endpoint.ts";
 import type { ServiceRules } from "../../../core/routing/service-rules.ts";
 
-/** The largest weight of a server. */
+/** HAProxy's maximum server weight. */
 const MAX_WEIGHT = 256;
 
-/** An endpoint that takes requests, and the weight of its server, 1..256. */
+/** An endpoint that receives requests, and its HAProxy weight, 1..256. */
 export interface ServingEndpoint {
   readonly endpoint: Endpoint;
   readonly weight: number;
 }
 
 /**
- * The endpoints that HAProxy sends requests to: the same that an agent chooses from. Those that drain or have weight 0 are
- * among them only while there are no others, and unhealthy ones never.
+ * Selects the endpoints for HAProxy, which are the same that an agent chooses from. Draining and zero-weight endpoints
+ * are included only if there are no others, and unhealthy endpoints never.
  */
 export function servingEndpoints(
   endpoints: readonly Endpoint[],
@@ -40,7 +40,7 @@ export function servingEndpoints(
   }));
 }
 
-/** Weights are coarse, so a small share goes to some of its instances only. */
+/** Converts traffic shares to HAProxy weights. Weights are coarse, so a small share uses only some of its instances. */
 function byShares(shares: ReadonlyMap<Endpoint, Share>): ServingEndpoint[] {
   const healthy = [...shares].filter(([endpoint]) => endpointClass(endpoint) === ORDINARY);
   const largest = healthy.reduce((most, [, { weight }]) => Math.max(most, weight), 0);

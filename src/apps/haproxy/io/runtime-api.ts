@@ -6,18 +6,17 @@ import type { Haproxy } from "../ports/haproxy.ts";
 import { readServers } from "./server-list.ts";
 import { askHaproxy } from "./stats-socket.ts";
 
-/** No instance's server has this name. */
+/** The name of the temporary server that `check` adds. No instance can have this name. */
 const TRIAL = "weir:-";
 
-/** What HAProxy says when it has done something, or when another `weir haproxy` was faster; to most it says nothing. */
+/** Matches HAProxy's responses to a change that succeeded, or that another `weir haproxy` already made. Most are empty. */
 const DONE =
   /^(New server registered\.|Server deleted\.|Already exists .*|No such server\.|.* by 'stats socket command')?$/;
 
 /**
- * The runtime API behind a `stats socket`. Source: HAProxy management guide, "Unix Socket commands".
- *
- * @param socket a path, or `host:port`
- * @param serverOptions what each added server gets, as on a `server` line: those of `default-server` do not apply to it
+ * Creates a client for HAProxy's runtime API. Source: HAProxy management guide, "Unix Socket commands".
+ * @param socket the `stats socket`: a path, or `host:port`
+ * @param serverOptions `server` line options for each added server; `default-server` options do not apply
  */
 export function haproxyAt(socket: string, serverOptions: string): Haproxy {
   const ask = async (commands: string): Promise<string | undefined> => {
@@ -59,7 +58,7 @@ function commandOf(
     case "add": {
       const backup = isBackup(name) ? " backup" : "";
       const add = `add server ${path} ${joinHostPort(address, port)} weight ${weight}${backup} ${serverOptions}`;
-      // HAProxy does not begin to check it by itself.
+      // // HAProxy does not start health checks for an added server automatically.
       return / check( |$)/.test(add) ? `${add}; enable health ${path}` : add;
     }
     case "move":
@@ -73,7 +72,7 @@ function commandOf(
   }
 }
 
-/** HAProxy's words, and the line of haproxy.cfg that has to change. */
+/** Builds an error from HAProxy's response, with the haproxy.cfg change that fixes it. */
 function refusal(socket: string, backend: string, answer: string): MeshError {
   const fix = FIXES.find(([said]) => said.test(answer))?.[1](socket, backend);
   const words = answer.split("\n")[0]?.replace(/\.$/, "");
@@ -81,7 +80,7 @@ function refusal(socket: string, backend: string, answer: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", fix === undefined ? why : `${why}; ${fix}`);
 }
 
-/** By what HAProxy says. */
+/** Suggested fixes, by HAProxy error message. */
 const FIXES: readonly [RegExp, (socket: string, backend: string) => string][] = [
   [
     /^Permission denied/,

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { readServers } from "./server-list.ts";
 
-/** As HAProxy 2.6.12 prints it; most columns of the statistics are left out. */
+/** Output of HAProxy 2.6.12, without most statistics columns. */
 const ANSWER = `1
 # be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port
 3 orders 1 fixed 127.0.0.1 0 5 1 1 268 1 0 0 14 0 0 0 - 18999 - 0 0 - - 0
@@ -13,7 +13,7 @@ orders,fixed,0,0,0,0,,0
 orders,weir:a,0,0,0,0,,0
 orders,weir:b,1,0,2,3,,9`;
 
-test("reads what HAProxy says about the servers of a backend", () => {
+test("readServers parses HAProxy's server states and statistics", () => {
   expect(readServers(ANSWER)).toEqual([
     ...[
       { name: "fixed", address: "127.0.0.1", port: 18_999, weight: 1, state: "maint" },

@@ -1,6 +1,6 @@
 import type { PresentServer } from "../core/server.ts";
 
-/** Bits of `srv_admin_state` that keep a server from requests. Source: HAProxy management guide, "show servers state". */
+/** The maintenance bits of `srv_admin_state`. Source: HAProxy management guide, "show servers state". */
 const MAINTENANCE = 0x01 | 0x02 | 0x04 | 0x20;
 const DRAIN = 0x08 | 0x10;
 
@@ -9,7 +9,7 @@ const STOPPED = 0;
 
 type Row = (column: string) => string;
 
-/** Reads the answers to `show servers state BACKEND; show stat BACKEND 4 -1`. */
+/** Parses the output of `show servers state BACKEND; show stat BACKEND 4 -1`. */
 export function readServers(answer: string): PresentServer[] {
   const [states = "", statistics = ""] = answer.split("\n\n");
   const stats = new Map(rowsOf(statistics, ",").map((row) => [row("svname"), row]));
@@ -34,13 +34,13 @@ function stateOf(admin: number): PresentServer["state"] {
   return (admin & DRAIN) === 0 ? "ready" : "drain";
 }
 
-/** The rows below the line with the names of the columns, which begins with `# `. Newer versions add columns. */
+/** Parses the rows below the `# ` header line. Columns are looked up by name, because newer versions add columns. */
 function rowsOf(text: string, separator: string): Row[] {
   const lines = text.split("\n");
   const head = lines.findIndex((line) => line.startsWith("# "));
   const columns = (lines[head] ?? "").slice(2).split(separator);
   return lines.slice(head + 1).map((line) => {
-    // Only later columns than those that are read here may hold quoted separators.
+    // // A plain split is safe: quoted separators occur only after the columns that are read here.
     const cells = line.split(separator);
     return (column) => cells[columns.indexOf(column)] ?? "";
   });

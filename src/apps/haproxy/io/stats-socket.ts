@@ -1,16 +1,15 @@
 import { MeshError, type MeshErrorCode } from "../../../core/model/mesh-error.ts";
 import { dial } from "../../../io/listener/dial.ts";
 
-/** HAProxy answers within milliseconds; a process that takes this long hangs. */
+/** HAProxy responds within milliseconds, so a process that exceeds this timeout is hung. */
 const ANSWER_TIMEOUT_MS = 5_000;
 
-/** Far above the figures of the largest backend (1 kB a server). */
+/** Far larger than the statistics of the largest backend (1 kB per server). */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 
 /**
- * Sends commands, separated by semicolons, to a `stats socket` and returns the answers. Each call has a connection of its
- * own: after a reload, the former process would go on answering on an old one.
- *
+ * Sends semicolon-separated commands to a `stats socket` and returns the output. Each call opens a new connection,
+ * because after a reload an existing connection would still reach the old process.
  * @param socket a path, or `host:port`
  * @throws MeshError UNREACHABLE, TIMEOUT or PERMISSION_DENIED
  */

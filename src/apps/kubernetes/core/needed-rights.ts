@@ -9,7 +9,7 @@ export interface KubernetesRight {
 
 interface Need {
   readonly command: string;
-  /** The flag that brings the need; without one the command always has it. */
+  /** The flag that requires these permissions. If omitted, the command always requires them. */
   readonly flag?: string;
   readonly group: string;
   readonly resources: readonly string[];
@@ -23,7 +23,7 @@ const WITH_STATUS = ["gatewayclasses", "gateways", "httproutes", "grpcroutes"];
 const CONTROLLER = { command: "kubernetes", group: "" };
 const GATEWAYS = { ...CONTROLLER, flag: "gateway-api" };
 
-/** The chart's ClusterRoles grant these. */
+/** The permissions that the chart's ClusterRoles grant. */
 const NEEDS: readonly Need[] = [
   { ...CONTROLLER, resources: ["services", "pods"], verbs: READ },
   {
@@ -67,7 +67,7 @@ const NEEDS: readonly Need[] = [
   },
 ];
 
-/** The rights that `weir ARGS` needs, each once. Settings from a file or the environment are not seen. */
+/** The distinct Kubernetes permissions that `weir ARGS` needs. Ignores settings from files and the environment. */
 export function neededRights([command, ...args]: readonly string[]): KubernetesRight[] {
   const flags = args.map((arg) => arg.split("=")[0]);
   const rights = NEEDS.filter((need) => need.command === command)

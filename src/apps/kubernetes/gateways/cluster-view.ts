@@ -18,13 +18,16 @@ import {
 } from "./core/objects.ts";
 import { WORKLOAD_LABEL, type WorkloadKind } from "./core/workload.ts";
 
-/** The objects of one moment. */
+/** The cluster's objects at one point in time. */
 export interface Snapshot extends Cluster {
-  /** Has those that were made for Gateways, by `NAMESPACE/NAME`. */
+  /** Includes the objects created for Gateways, by kind and `NAMESPACE/NAME`. */
   readonly workloads: Readonly<Record<WorkloadKind, ReadonlyMap<string, KubernetesObject>>>;
 }
 
-/** Follows what the translation reads. Without the Gateway API's CRDs it only asks for GatewayClasses, again and again. */
+/**
+ * Watches the objects needed to translate Gateway API resources. Until the CRDs exist, only retries listing
+ * GatewayClasses.
+ */
 export class ClusterView {
   readonly #api: KubernetesApi;
   readonly #changed: () => void;
@@ -52,7 +55,7 @@ export class ClusterView {
     );
   }
 
-  /** @returns `undefined` while any kind may be out of date: a controller that is cut off must not undo the work of another */
+  /** @returns `undefined` while any kind may be stale, so that a disconnected controller cannot undo another's work */
   snapshot(): Snapshot | undefined {
     const isCurrent = (one: FollowedObjects<unknown>) =>
       one.problem === undefined || (one.isUnknownKind && one.objects.size === 0);
@@ -109,7 +112,7 @@ export class ClusterView {
   }
 }
 
-/** The record of which client set which field is often larger than the object. */
+/** Drops `managedFields`, which is often larger than the rest of the object. */
 function whole<T extends KubernetesObject>(object: T): T {
   return { ...object, metadata: { ...object.metadata, managedFields: undefined } };
 }

@@ -17,10 +17,10 @@ import type { TranslatedRoute } from "./rules.ts";
 /** A Gateway of one of this controller's classes. */
 export interface GatewayPlan {
   readonly gateway: Gateway;
-  /** Why it is not accepted, whatever its listeners are. */
+  /** Why the whole Gateway is rejected, regardless of its listeners. */
   readonly refusal: Problem | undefined;
   readonly listeners: readonly Listener[];
-  /** For each port with a listener that is served. */
+  /** The Route document of each port that has a served listener. */
   readonly documents: ReadonlyMap<number, RouteDocument>;
 }
 
@@ -29,7 +29,7 @@ export const TOO_LARGE = unsupported(
   "its rules, once for each hostname, exceed what older routes left of the 256 KiB of a Weir Route",
 );
 
-/** Adds a route to the listeners that a parent reference selects. @returns why none takes it, if so */
+/** Attaches a route to the listeners that a parent reference selects. @returns the problem if no listener accepts it */
 export function attachToGateway(
   cluster: Cluster,
   plan: GatewayPlan,
@@ -85,7 +85,10 @@ function takersOf(
   return { reason: "HostnameConflict", message };
 }
 
-/** The specification lets an HTTPRoute and a GRPCRoute of one listener name no hostname in common. */
+/**
+ * Finds a conflicting route. The specification forbids an HTTPRoute and a GRPCRoute to share a hostname on one
+ * listener.
+ */
 function rivalOf(
   { routes }: Listener,
   { kind, spec: { hostnames = [] } }: Route,
@@ -101,7 +104,7 @@ function hostsOf({ spec }: Route): readonly string[] {
   return spec.hostnames?.length ? spec.hostnames : ["*"];
 }
 
-/** The narrower of each pair that overlaps. */
+/** Intersects `own` with each of `hosts`, and returns the narrower hostname of each overlapping pair. */
 function sharedHosts(own: string, hosts: readonly string[]): string[] {
   return hosts.flatMap((host) => {
     if (coversHost(own, host)) return host;
@@ -109,7 +112,7 @@ function sharedHosts(own: string, hosts: readonly string[]): string[] {
   });
 }
 
-/** A request belongs to the narrowest listener of its port, so a wider one cannot route it. */
+/** The route's hostnames that a listener serves. Excludes hostnames covered by a narrower listener on the same port. */
 function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route): string[] {
   const narrower = listeners.filter(
     ({ spec, host }) =>
@@ -120,7 +123,7 @@ function ownHosts({ listeners }: GatewayPlan, listener: Listener, route: Route):
   );
 }
 
-/** Why a route cannot have a Service as its parent, if so. Weir's rules hold for all callers and ports of a service. */
+/** Returns why a Service cannot be a route's parent, if any. Weir's rules apply to all callers and ports of a service. */
 export function meshRefusal(
   route: Route,
   service: Service | undefined,

@@ -16,35 +16,35 @@ import {
 } from "./objects.ts";
 import { isCoreKind, whyNotGranted } from "./references.ts";
 
-/** Of a gateway's pods, for probes and metrics. */
+/** The port for probes and metrics on a gateway's pods. */
 export const PROBE_PORT = 15_003;
 
 const ADMIN_PORT = 15_002;
 
-/** On a Gateway: the type of its Service. */
+/** The Gateway annotation that sets the type of the Gateway's Service. */
 export const SERVICE_TYPE = "weir.mesh/service-type";
 
-/** A listener of a Gateway, judged. */
+/** A Gateway listener with its validation result. */
 export interface Listener {
   readonly spec: ListenerSpec;
   /** A name, `*.example.com` or `*`. */
   readonly host: string;
-  /** The kinds of routes that it takes. */
+  /** The route kinds that the listener accepts. */
   readonly kinds: readonly string[];
-  /** Why it is not accepted. */
+  /** Why the listener is rejected, if it is. */
   readonly refusal: Problem | undefined;
   readonly unresolved: Problem | undefined;
-  /** The usable ones. */
+  /** The Secrets with valid certificates. */
   readonly certificates: readonly Secret[];
   readonly isServed: boolean;
-  /** Filled as routes attach. */
+  /** The attached routes, filled in by `attachToGateway`. */
   readonly routes: Set<Route>;
 }
 
 /** @returns why a Secret's certificate and key cannot be used, if so */
 export type CertificateCheck = (secret: Secret) => string | undefined;
 
-/** Why a class of this controller is not accepted, if so. */
+/** Returns why one of this controller's GatewayClasses is rejected, or `undefined`. */
 export function classRefusal({ spec, metadata }: GatewayClass): Problem | undefined {
   const message = `the GatewayClass ${metadata.name} has a parametersRef, which Weir does not take`;
   return spec.parametersRef && { reason: "InvalidParameters", message };
@@ -58,7 +58,7 @@ const GATEWAY_FIELDS = [
   "infrastructure",
 ];
 
-/** Why a Gateway is not accepted whatever its listeners are, if so. */
+/** Returns why a Gateway is rejected regardless of its listeners, or `undefined`. */
 export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined {
   if (spec.addresses?.length)
     return { reason: "UnsupportedAddress", message: "spec.addresses is not supported" };
@@ -76,7 +76,7 @@ export function gatewayRefusal({ spec, metadata }: Gateway): Problem | undefined
     : { reason: "Invalid", message: `spec.${field} is not supported` };
 }
 
-/** @param refusal of the whole Gateway */
+/** Validates a Gateway's listeners. @param refusal why the whole Gateway is rejected, if it is */
 export function listenersOf(
   cluster: Cluster,
   gateway: Gateway,
@@ -153,7 +153,7 @@ function resolveSecret(
   return fault === undefined ? secret : invalid(fault);
 }
 
-/** Whether a listener takes a route, by its kind and namespace. */
+/** Whether a listener accepts a route's kind and namespace. */
 export function allows(
   cluster: Cluster,
   gateway: Gateway,

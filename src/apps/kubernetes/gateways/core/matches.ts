@@ -1,7 +1,7 @@
 import type { MatchSpec, TextSpec } from "../../../../core/routing/route-spec.ts";
 import type { NamedValue, RouteMatch } from "./objects.ts";
 
-/** A match of an HTTPRoute or a GRPCRoute, without its host. */
+/** Converts an HTTPRoute or GRPCRoute match to a Weir match without a host. */
 export function matchOf({ path, method, headers, queryParams }: RouteMatch): MatchSpec {
   return defined({
     ...(typeof method === "object" ? callOf(method) : { method, path: path && pathOf(path) }),
@@ -20,7 +20,7 @@ function callOf({ type, service, method }: Extract<RouteMatch["method"], object>
   return { path: { regex: `/(?:${unanchored(service)})/(?:${unanchored(method)})` } };
 }
 
-/** Each expression must match its whole segment anyway, and anchors would not hold within the path. */
+/** Strips `^` and `$`, which cannot match inside the path. Each expression must match its whole segment anyway. */
 function unanchored(source: string | undefined): string {
   return source?.replace(/^\^|\$$/g, "") || "[^/]+";
 }
@@ -29,7 +29,7 @@ function textOf({ type, value }: NamedValue): string | TextSpec {
   return type === "RegularExpression" ? { regex: value } : value;
 }
 
-/** Of entries with equivalent names, the first counts. @returns `undefined` for none */
+/** Converts entries to a record; the first of equivalent names wins. @returns `undefined` if there are no entries */
 export function byName<Value>(
   entries: readonly NamedValue[] | undefined,
   nameOf: (name: string) => string,
@@ -39,7 +39,7 @@ export function byName<Value>(
   return Object.fromEntries(entries.toReversed().map((one) => [nameOf(one.name), toValue(one)]));
 }
 
-/** Without its fields that are `undefined`, which a schema would count. */
+/** Removes `undefined` fields, which a schema would treat as present. */
 export function defined<Fields extends object>(fields: Fields): Fields {
   return Object.fromEntries(
     Object.entries(fields).filter(([, one]) => one !== undefined),

@@ -1,14 +1,17 @@
 import { hash32 } from "../../../../core/model/hash.ts";
 import type { Gateway } from "./objects.ts";
 
-/** `text` if it is a DNS label of at most `length` that begins with a letter; otherwise such a label that stands for it. */
+/**
+ * Returns `text` if it is a DNS label that starts with a letter and fits `length`; otherwise derives such a label with
+ * a hash.
+ */
 export function labelFor(text: string, length: number): string {
   if (text.length <= length && /^[a-z][-a-z0-9]*$/.test(text)) return text;
   const plain = text.replace(/[^a-z0-9]/g, "-").replace(/^(?![a-z])/, "x");
   return `${plain.slice(0, length - 8)}-${hash32(text).toString(36)}`;
 }
 
-/** Of a Gateway's Deployment, Service, ServiceAccount and Secret. It leaves room for a port. */
+/** The name of a Gateway's Deployment, Service, ServiceAccount and Secret. Leaves room for a port suffix. */
 export function workloadName({ metadata }: Gateway): string {
   return `${labelFor(metadata.name, 50)}-weir`;
 }

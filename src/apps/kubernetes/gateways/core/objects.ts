@@ -5,7 +5,7 @@ import type { Labels } from "../../../../core/routing/route-spec.ts";
 
 export const GROUP = "gateway.networking.k8s.io";
 
-/** `NAMESPACE/NAME`. */
+/** Returns an object's `NAMESPACE/NAME`. */
 export function keyOf({ metadata }: KubernetesObject): string {
   return objectKey(metadata);
 }
@@ -19,7 +19,7 @@ export interface Condition {
   readonly lastTransitionTime?: string;
 }
 
-/** Why a condition is not as it should be. */
+/** The reason and message of a failed status condition. */
 export type Problem = Pick<Condition, "reason" | "message">;
 
 export interface Reference {
@@ -123,7 +123,7 @@ export interface RouteMatch {
   readonly path?: { readonly type?: string; readonly value?: string };
   readonly headers?: readonly NamedValue[];
   readonly queryParams?: readonly NamedValue[];
-  /** Text in an HTTPRoute. */
+  /** An HTTP method in an HTTPRoute, or a service and method in a GRPCRoute. */
   readonly method?:
     | string
     | { readonly type?: string; readonly service?: string; readonly method?: string };
@@ -188,7 +188,7 @@ export interface Service extends KubernetesObject {
 }
 
 export interface Secret extends KubernetesObject {
-  /** In base64. */
+  /** Base64-encoded values. */
   readonly data?: Labels;
 }
 
@@ -202,24 +202,24 @@ export interface Deployment extends KubernetesObject {
   };
 }
 
-/** All that is translated. The maps are by `keyOf`, and that of namespaces by name. */
+/** The Kubernetes objects to translate. Maps are keyed by `NAMESPACE/NAME`, except `namespaces`, which is keyed by name. */
 export interface Cluster {
   readonly classes: readonly GatewayClass[];
   readonly gateways: readonly Gateway[];
   readonly routes: readonly Route[];
   readonly grants: readonly ReferenceGrant[];
   readonly services: ReadonlyMap<string, Service>;
-  /** Of the type `kubernetes.io/tls`. */
+  /** The Secrets of type `kubernetes.io/tls`. */
   readonly secrets: ReadonlyMap<string, Secret>;
   readonly namespaces: ReadonlyMap<string, KubernetesObject>;
 }
 
-/** The fields of an object that are not among `known`: those of the experimental channel, or of a later release. */
+/** Returns the fields not in `known`, such as fields of the experimental channel or of a later release. */
 export function unknownFields(object: object, known: readonly string[]): string[] {
   return Object.keys(object).filter((field) => !known.includes(field));
 }
 
-/** The problem of a value that Weir cannot serve. */
+/** Creates an `UnsupportedValue` problem. */
 export function unsupported(message: string): Problem {
   return { reason: "UnsupportedValue", message };
 }

@@ -14,12 +14,12 @@ interface Referrer {
   readonly namespace: string | undefined;
 }
 
-/** Whether a reference is to this kind of Kubernetes' core group. Without a kind, it is. */
+/** Whether a reference points to the given kind in the core API group. A reference without a kind matches. */
 export function isCoreKind({ group = "", kind: given }: Reference, kind: string): boolean {
   return group === "" && (given ?? kind) === kind;
 }
 
-/** A reference into another namespace needs a ReferenceGrant there. @param to with its namespace, of the core group */
+/** Returns a problem if a cross-namespace reference lacks a ReferenceGrant. @param to an object of the core group */
 export function whyNotGranted(
   { grants }: Pick<Cluster, "grants">,
   from: Referrer,
@@ -43,7 +43,7 @@ export function whyNotGranted(
   return { reason: "RefNotPermitted", message };
 }
 
-/** Weir imports no others. */
+/** Returns a Service's TCP ports, which are the only ports that Weir imports. */
 export function tcpPorts({ spec }: Service): ServicePort[] {
   return (spec.ports ?? []).filter(({ protocol = "TCP" }) => protocol === "TCP");
 }
@@ -54,7 +54,7 @@ export interface ResolvedBackend {
   readonly port?: string;
 }
 
-/** These would get plaintext. */
+/** Unsupported `appProtocol` values: these backends expect TLS, but would receive plaintext. */
 const TLS_PROTOCOLS = ["https", "tls", "kubernetes.io/wss"];
 
 /** Finds the Service that a route names as a backend or mirror. */
@@ -83,6 +83,6 @@ export function resolveBackend(
     const message = `the appProtocol ${port.appProtocol} of the Service ${key} is not supported`;
     return { reason: "UnsupportedProtocol", message };
   }
-  // Instances that register themselves may call their only port by another name.
+  // // Omit the name of a single port, because self-registered instances may name that port differently.
   return ports.length > 1 && port.name ? { service: key, port: port.name } : { service: key };
 }

@@ -1,10 +1,10 @@
 import type { RouteSpec, RuleSpec } from "../../../../core/routing/route-spec.ts";
 import type { TranslatedRoute } from "./rules.ts";
 
-/** A resource holds 256 KiB. The rest is for the last rule, which has the hosts of up to 64 listeners. */
+/** A resource holds 256 KiB. The remainder is reserved for the final 404 rule, with the hosts of up to 64 listeners. */
 const MAX_BYTES = 236 * 1_024;
 
-/** For a comma, and a number that makes a name unique. */
+/** Bytes reserved per rule for a comma and a numeric name suffix. */
 const SPARE_BYTES = 8;
 
 interface Part {
@@ -19,7 +19,7 @@ export class RouteDocument {
   readonly #closedHosts: readonly string[];
   #bytes = 0;
 
-  /** @param closedHosts requests for these that no rule of theirs takes get 404, rather than the rules of a wider host */
+  /** @param closedHosts hosts whose unmatched requests get 404 instead of falling through to a wider host's rules */
   constructor(closedHosts: readonly string[] = []) {
     this.#closedHosts = [...new Set([...closedHosts, "*"])];
   }
@@ -28,7 +28,7 @@ export class RouteDocument {
     return this.#parts.keys();
   }
 
-  /** @returns the step that adds a route for these hosts; `undefined` if there is no room */
+  /** @returns a function that adds the route for these hosts; `undefined` if the document would be too large */
   prepare(route: TranslatedRoute, added: readonly string[]): (() => void) | undefined {
     const former = this.#parts.get(route);
     const hosts = [...new Set([...(former?.hosts ?? []), ...added])];
@@ -51,7 +51,7 @@ export class RouteDocument {
       taken.add(name);
       return { ...rule, name };
     });
-    // The specification gives the share of a backend without endpoints to no other.
+    // // The specification forbids moving the share of a backend without endpoints to other backends.
     return { managedBy, whenEmpty: "fail", rules };
   }
 }
@@ -64,7 +64,7 @@ function forHosts(rule: RuleSpec, hosts: readonly string[]): RuleSpec {
   return { ...rule, matches: each };
 }
 
-/** At least that in UTF-8. */
+/** An upper bound of the text's UTF-8 length. */
 function byteCount(text: string): number {
   return text.length + 2 * text.replace(/[ -~]/g, "").length;
 }

@@ -7,7 +7,7 @@ function ruleOf(rule: RouteRule, kind: Route["kind"] = "HTTPRoute") {
   return translated({ routes }).documents.get("shop/edge-weir-80")?.rules?.[0];
 }
 
-test("matches, filters and timeouts become Weir's", () => {
+test("HTTPRoute matches, filters and timeouts translate to a Weir rule", () => {
   const twice = [
     { name: "X-A", value: "1" },
     { name: "x-a", value: "2" },
@@ -61,12 +61,12 @@ test.each([
   [{ service: "shop.Orders", method: "Get" }, { grpc: { service: "shop.Orders", method: "Get" } }],
   [{ method: "Get" }, { path: { regex: "/(?:[^/]+)/(?:Get)" } }],
   [{ type: "RegularExpression", service: "^a|b$" }, { path: { regex: "/(?:a|b)/(?:[^/]+)" } }],
-])("the gRPC match %o is %o, and an invalid backend is unavailable", (method, match) => {
+])("the gRPC match %o translates to %o, and an invalid backend responds with 503", (method, match) => {
   const rule = ruleOf({ matches: [{ method }], ...to("none") }, "GRPCRoute");
   expect(rule).toMatchObject({ matches: [match], backends: [{ status: 503 }] });
 });
 
-test("a CORS filter keeps its fields, also beside a redirect", () => {
+test("a CORS filter keeps its fields, also when combined with a redirect", () => {
   const cors = { allowOrigins: ["https://*.example.com"], allowMethods: ["*"], maxAge: 5 };
   const redirect = { type: "RequestRedirect", requestRedirect: { hostname: "other" } };
   expect(ruleOf({ ...to("a"), filters: [{ type: "CORS", cors }] })?.cors).toEqual(cors);

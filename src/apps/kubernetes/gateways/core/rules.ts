@@ -21,26 +21,29 @@ import {
 } from "./objects.ts";
 import { type ResolvedBackend, resolveBackend } from "./references.ts";
 
-/** @returns why Weir would refuse the rule, if so */
+/** @returns why Weir would reject the rule, or `undefined` if the rule is valid */
 export type RuleCheck = (rule: RuleSpec) => string | undefined;
 
-/** A route's rules as Weir's, for any parent. */
+/** A Gateway API route translated to Weir rules, independent of its parents. */
 export interface TranslatedRoute {
   readonly route: Route;
-  /** Their matches have no host yet. */
+  /** The translated rules. Their matches have no host yet. */
   readonly rules: readonly RuleSpec[];
-  /** The Services that they name. */
+  /** The Services that the rules reference. */
   readonly services: ReadonlySet<string>;
   readonly unresolved: Problem | undefined;
   /** Set if no rule is valid. */
   readonly refusal: Problem | undefined;
-  /** Set if some are not. */
+  /** Set if only some of the rules are invalid. */
   readonly dropped: Problem | undefined;
 }
 
 const RULE_FIELDS = ["name", "matches", "filters", "backendRefs", "timeouts"];
 
-/** A rule that cannot be served keeps its requests and fails them: a wider rule must not get them without its filters. */
+/**
+ * Translates a route. An unsupported rule fails its requests, so that a wider rule cannot serve them without the
+ * filters.
+ */
 export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck): TranslatedRoute {
   const references = new References(cluster, route);
   const given = route.spec.rules ?? [];
