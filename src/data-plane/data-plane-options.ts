@@ -10,23 +10,23 @@ import type { DataPlaneConfig } from "./settings.ts";
 import type { AccessLog } from "./telemetry/access-log.ts";
 import type { Tracer } from "./telemetry/request-trace.ts";
 
-/** What a program tells its data plane. */
+/** The options with which the agent, gateway or library configures its data plane. */
 export interface DataPlaneOptions {
-  /** Unique among agents. */
+  /** Returns an id that is unique among agents. */
   readonly id: () => string;
   readonly config: DataPlaneConfig;
   readonly routes: readonly PathRoute[];
-  /** Names under which the routes answer, besides addresses and `localhost`; `*` for all. Default: none. */
+  /** The host names that the routes accept, besides IP addresses and `localhost`; `*` for all. Default: none. */
   readonly routeHosts?: readonly string[];
-  /** Addresses that stand for services. Default: none. */
+  /** Addresses that map to services. Default: none. */
   readonly upstreams?: readonly Upstream[];
-  /** Whether the DNS names of Kubernetes stand for services too. Default: `false`. */
+  /** Whether Kubernetes DNS names also map to services. Default: `false`. */
   readonly isInPod?: boolean;
   /** Default: requests are not logged. */
   readonly accessLog?: AccessLog;
-  /** Where its metrics are. Default: nowhere. */
+  /** Returns the addresses of this process's metrics endpoints. Default: none. */
   readonly metrics?: () => Pick<AgentHello, "metricsAddress" | "meshMetricsAddress">;
-  /** For a gateway: its first Route. */
+  /** For a gateway: the Route that is applied to its requests first. */
   readonly gatewayRoute?: ServiceKey | undefined;
   /** Networks of proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustForwardedFor?: readonly string[];
@@ -34,11 +34,11 @@ export interface DataPlaneOptions {
   readonly passesOutside?: boolean;
   /** Writes spans of requests. Default: none are written. */
   readonly tracing?: Tracer | undefined;
-  /** What local instances served since the last call. Default: it is not known. */
+  /** Returns the traffic that local instances served since the last call. Default: served traffic is not reported. */
   readonly takeServed?: () => readonly ServiceTraffic[];
   /** Answers the control plane's taps. Default: this program cannot be tapped. */
   readonly taps?: {
-    /** The services of its inbound listeners. */
+    /** Returns the services behind this process's inbound listeners. */
     readonly served: () => readonly string[];
     readonly answer: (question: TapQuestion) => Promise<TapAnswer>;
   };

@@ -18,7 +18,7 @@ import { instanceSchema } from "./settings-schema.ts";
 const EARLIER = { replicaId: "r1", epoch: 1, sequence: 10 };
 const LATER = { replicaId: "r2", epoch: 1, sequence: 20 };
 
-/** A data plane that watches `orders`, with a disk. */
+/** Starts a data plane that watches `orders` and saves its state to a fake disk. */
 function started(disk: { saved: SavedKnowledge | undefined }) {
   const clock = new FakeClock();
   const watchSource = new FakeWatchSource();
@@ -65,7 +65,7 @@ test("the positions that an agent has seen are saved with its endpoints, and sen
   expect(started(disk).watchSource.hellos).toMatchObject([{ seen: positions }]);
 });
 
-test("a unix socket is used once this process registers an instance there, and reported once before", () => {
+test("a unix socket endpoint is skipped with one warning until this process registers an instance on it", () => {
   const { watchSource, plane, log } = started({ saved: undefined });
   watchSource.last.welcome();
   const address = { kind: "unix", value: "/run/orders.sock" } as const;

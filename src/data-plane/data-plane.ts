@@ -44,23 +44,23 @@ import { type CutPool, LongConnections } from "./upstream/long-connections.ts";
 import { ServiceTable } from "./upstream/service-table.ts";
 import { SessionDrains } from "./upstream/session-drains.ts";
 
-/** How often the control plane is told what requests were sent. */
+/** The interval between traffic reports to the control plane. */
 const TRAFFIC_MS = 1_000;
 
-/** Everything outside the data plane that it uses. */
+/** The data plane's external dependencies. */
 export interface DataPlaneDependencies extends StreamDependencies {
-  /** Without it, addresses that settings leave open are 127.0.0.1. */
+  /** Finds the machine's addresses. Without it, unspecified addresses default to 127.0.0.1. */
   readonly network?: LocalNetwork;
-  /** Default: the program has not joined, and speaks no mutual TLS. */
+  /** Default: the process has not joined the mesh, and uses no mutual TLS. */
   readonly identity?: MeshIdentity | undefined;
-  /** Default: a Watch of its own. */
+  /** Opens the link to the control plane. Default: this process opens its own Watch stream. */
   readonly openUplink?: OpenUplink | undefined;
-  /** The service that requests come from, where the instances are another process's. */
+  /** Returns the calling service, for cases in which another process registers the instances. */
   readonly source?: (() => string) | undefined;
   readonly prober: Prober;
   readonly tunnelProber?: TunnelProber;
   readonly lastKnownGood: LastKnownGood;
-  /** Makes the tokens of sessions. Default: there are no sessions. */
+  /** Signs session tokens. Default: sessions are disabled. */
   readonly signer?: Signer;
   /** Default: no filters are applied, and guarded rules fail. */
   readonly filters?: FilterDependencies;
@@ -74,8 +74,8 @@ type Hello = Omit<AgentHello, "softwareVersion">;
 const NOT_STARTED = { isConnected: false, address: "", replicaId: "", problem: "not started" };
 
 /**
- * What the agent and the library have in common: watches services, registers and probes local instances, and
- * routes requests. Only the sockets that carry requests are elsewhere.
+ * The core that the agent and the library share: it watches services, registers and probes local instances, and routes
+ * requests. It does not own the sockets that carry requests.
  */
 export class DataPlane {
   readonly table: ServiceTable;
@@ -83,12 +83,12 @@ export class DataPlane {
   /** `undefined` without an identity. */
   readonly security: MeshSecurity | undefined;
   #options: DataPlaneOptions;
-  /** Of the services in `subscribe`. */
+  /** The keys of the services that the `subscribe` setting lists. */
   #configured: ReadonlySet<ServiceKey> = new Set();
-  /** Newer than those that the instances were added with. */
+  /** Label updates that override the labels with which the instances were added. */
   readonly #labels = new Map<string, InstanceLabels>();
   readonly #probes = new Map<string, ProbePlan>();
-  /** The instances with the addresses at which they were found. */
+  /** The local instances, with their resolved addresses. */
   readonly #located = new Map<string, LocalInstance>();
   #announced: { readonly hello: Hello; readonly watch: EndpointWatch } | undefined;
   readonly #deps: DataPlaneDependencies;
@@ -106,10 +106,10 @@ export class DataPlane {
   readonly #traffic = new TrafficReporter();
   #cancelTraffic: () => void = () => undefined;
 
-  /** Cached, because rules may ask for it with every request. */
+  /** The cached result of `caller`, which rules may need for every request. */
   #caller: string | undefined;
 
-  /** The service that this process calls others as, `NAMESPACE/SERVICE`; `""` when it is not known. */
+  /** Returns this process's own service as a caller, `NAMESPACE/SERVICE`; `""` if it is unknown. */
   readonly caller = (): string => {
     const id = this.#caller === undefined ? this.#deps.identity?.svids()[0].id : undefined;
     const own = id === undefined ? undefined : parseSpiffeId(id);
@@ -178,7 +178,6 @@ export class DataPlane {
     return this.#registrations?.views() ?? [];
   }
 
-  /** See `RegistrationClient`. */
   /** The addresses of all known replicas. */
   get replicas(): readonly string[] {
     return this.#client.addresses;

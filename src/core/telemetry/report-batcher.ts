@@ -28,8 +28,8 @@ export function reportSecondsFor(agentCount: number): number {
 }
 
 /**
- * Merges the reports of several seconds for a busy replica, whose cost depends on the number of messages and rows rather than
- * on the counts. Traffic that passes routing rules is not delayed, because a rollout may be judging its instances.
+ * Merges the reports of several seconds for a busy replica, whose cost grows with the number of messages and rows.
+ * Traffic that passes routing rules is not delayed, because a rollout may be evaluating its instances.
  */
 export class ReportBatcher {
   readonly #held = new TrafficTally();
@@ -37,7 +37,7 @@ export class ReportBatcher {
   #seconds = 1;
   #batch: { readonly seconds: number; readonly dueAtMs: number } | undefined;
 
-  /** The interval applies from the next batch on. */
+  /** Sets the report interval, which applies from the next batch. */
   setSeconds(seconds: number): void {
     this.#seconds = validReportSeconds(seconds);
   }
@@ -66,7 +66,10 @@ export class ReportBatcher {
     return this.#held.take().map((sum) => ({ ...sum, seconds }));
   }
 
-  /** A batch that lacks some seconds of a service would understate its gauges, so the quiet seconds are urgent too. */
+  /**
+   * Whether a report skips batching. Once a service has routed traffic, all its reports do, because a partial batch
+   * would understate its gauges.
+   */
   #isUrgent(report: ServiceTraffic, nowMs: number): boolean {
     if (report.isServed) return false;
     const name = `${report.namespace}/${report.service}`;

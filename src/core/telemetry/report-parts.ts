@@ -2,7 +2,7 @@ import { combineConnections } from "./connection-counts.ts";
 import type { Latencies } from "./latency-histogram.ts";
 import type { OutboundTraffic } from "./traffic-report.ts";
 
-/** Divides a report into one part for each second that it covers. The parts have whole counts that add up to the report's. */
+/** Splits a report into one part per second. The parts have integer counts that add up to the report's counts. */
 export function partsBySecond(report: OutboundTraffic): OutboundTraffic[] {
   return Array.from({ length: report.seconds }, (_, index) => partOf(report, index));
 }

@@ -4,19 +4,19 @@ import { OperationNames } from "./operation-names.ts";
 import { RequestRows } from "./request-rows.ts";
 import type { RequestCount } from "./traffic-report.ts";
 
-/** Reports come once a second. */
+/** Idle operation names are removed after this many reports, which are sent once a second. */
 const REPORTS_UNTIL_IDLE = 600;
 
-/** Counts the requests to one service in one process, each once and at its end. */
+/** Counts one process's requests to one service. Each request is counted once, when it ends. */
 export class RequestCounter {
-  /** Since the start. */
+  /** The counts by outcome since the process started. */
   readonly totals = noOutcomes();
-  /** Both are made on demand, because most services of a large mesh are never called. */
+  /** `#names` and `#rows` are created on demand, because most services of a large mesh are never called. */
   #names: OperationNames | undefined;
   #rows: RequestRows | undefined;
   #reportCount = 0;
 
-  /** @param endpoint that had the last attempt; `""` without one */
+  /** @param endpoint the endpoint of the last attempt; `""` if there was no attempt */
   add(operation: string, endpoint: string, result: RequestResult, latencyMs: number): void {
     this.#names ??= new OperationNames();
     this.#rows ??= new RequestRows();
@@ -26,7 +26,7 @@ export class RequestCounter {
     if (result.outcome === "success") recordLatency(row, latencyMs);
   }
 
-  /** @returns what ended since the last call */
+  /** @returns the requests that ended since the last call */
   take(): readonly RequestCount[] {
     const rows = this.#rows?.all ?? [];
     this.#rows = undefined;

@@ -9,7 +9,7 @@ import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import { addLatencies, type LatencySum } from "./latency-histogram.ts";
 import type { EndpointTraffic, RequestCount, ServiceTraffic } from "./traffic-report.ts";
 
-/** Of one service in one report, so that it fits a message. Further requests lose their endpoint, and then all detail. */
+/** Row limits per service keep a report within one message. Further requests lose their endpoint, and then all detail. */
 const MAX_ROWS_BY_ENDPOINT = 1_500;
 const MAX_ROWS = 2_000;
 
@@ -73,7 +73,7 @@ export function findsNoInstance(traffic: ServiceTraffic): boolean {
   return traffic.requests.some(({ cause }) => cause === NO_INSTANCE.cause);
 }
 
-/** Requests in the form of attempts, with the latencies of the successes. */
+/** Converts request rows to attempt counts. The latencies cover only successful requests. */
 export function countsOfRequests(rows: readonly RequestCount[]): AttemptCounts {
   const counts = new AttemptCounter();
   for (const row of rows) {
@@ -84,7 +84,7 @@ export function countsOfRequests(rows: readonly RequestCount[]): AttemptCounts {
   return counts;
 }
 
-/** Whole counts whose running sum follows that of `counts` times `share`. */
+/** Multiplies counts by `share`, and rounds them to integers without accumulating rounding errors. */
 export function scaled(counts: ArrayLike<number>, share: number): number[] {
   let sum = 0;
   return Array.from(counts, (count) => {

@@ -20,7 +20,7 @@ function report(...rows: [operation: string, RequestResult, count: number][]): S
   return aReport({ requests: counter.take() });
 }
 
-test("failing operations come first, and quick failures make nothing look fast", () => {
+test("failing operations are listed first, and fast failures do not lower the latency percentiles", () => {
   const statsStore = new TrafficStore();
   statsStore.record(
     report(["Get", SUCCESS, 6], ["Put", SUCCESS, 1], ["Put", INTERNAL, 13]),
@@ -46,7 +46,7 @@ test("failing operations come first, and quick failures make nothing look fast",
   expect(statsStore.of(KEY, 0)?.badRequests(["refused"], 6_000)).toBeUndefined();
 });
 
-test("a pause is no recovery, and successes are", () => {
+test("a failing service counts as recovered after a success, but not after a pause in traffic", () => {
   const statsStore = new TrafficStore();
   statsStore.record(report(["Put", INTERNAL, 5]), "all", 0);
   expect(statsStore.of(KEY, 0)?.badRequests(["server_error"], 100_000)?.count).toBe(5);
@@ -62,7 +62,7 @@ test("metrics count only what this replica's agents report", () => {
   expect(statsStore.of(KEY, 0)?.totals.refusals).toEqual([{ ...REFUSED, count: 2 }]);
 });
 
-test("too many rows lose their detail, and no request", () => {
+test("rows beyond the limit lose their detail, but every request is counted", () => {
   const rows = new RequestRows();
   const row = { ...INTERNAL, count: 1, latency: [], latencySumMs: 0 };
   for (let i = 0; i < 5_000; i++) rows.add({ ...row, operation: `o${i}`, endpoint: `e${i}` });
@@ -70,9 +70,9 @@ test("too many rows lose their detail, and no request", () => {
   expect(rows.all.reduce((sum, { count }) => sum + count, 0)).toBe(5_000);
 });
 
-test("of what instances count, only the requests of other callers are left", () => {
+test("unreported traffic contains only the served requests that no caller reported", () => {
   const unreported = new UnreportedTraffic();
-  // A request that succeeded with its retry, and two refusals.
+  // // One request that succeeded on a retry, and two rejected requests.
   const sent = report(["Get", SUCCESS, 1], ["Get", REFUSED, 2]);
   unreported.add(aReport({ ...sent, endpoints: [{ succeeded: 1, failed: 3 }] }), 0);
   const served = report(["Get", SUCCESS, 4], ["Get", INTERNAL, 1], ["Get", REFUSED, 2]);

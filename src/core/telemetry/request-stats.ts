@@ -6,7 +6,7 @@ import {
   percentilesOf,
 } from "./latency-histogram.ts";
 
-/** Agents choose the causes. Further ones count without theirs. */
+/** Limits the distinct results, because agents control the causes. Further results are counted without their cause. */
 const MAX_RESULTS = 30;
 
 const MAX_CAUSES_SHOWN = 5;
@@ -15,7 +15,7 @@ export interface ResultCount extends RequestResult {
   count: number;
 }
 
-/** What callers saw during the last 10 to 20 seconds. The six shares add up to 1, or are 0 without requests. */
+/** Request statistics of the last 10 to 20 seconds, as callers saw them. The six shares sum to 1, or are 0 if idle. */
 export interface RequestStats extends Percentiles {
   readonly perSecond: number;
   readonly successShare: number;

@@ -3,7 +3,7 @@ import { RouteStatsStore } from "./route-stats-store.ts";
 
 const ROUTE = { rule: "api", backend: "v2", succeeded: 45, failed: 5, latencySumMs: 200 };
 
-test("figures are of all replicas, and totals of this one's agents", () => {
+test("route statistics cover all replicas, while totals cover only this replica's agents", () => {
   const statsStore = new RouteStatsStore();
   for (let second = 0; second < 30; second++)
     for (const isOwn of [true, false]) statsStore.record([ROUTE], isOwn, second * 1_000);
@@ -17,7 +17,7 @@ test("figures are of all replicas, and totals of this one's agents", () => {
   expect(statsStore.totals()).toMatchObject([{ succeeded: 30 * 45, failed: 30 * 5 }]);
 });
 
-test("agents cannot fill it, and silent rules are forgotten", () => {
+test("the route statistics store limits its rows, and forgets idle rules", () => {
   const statsStore = new RouteStatsStore();
   const many = Array.from({ length: 5_000 }, (_, i) => ({ ...ROUTE, rule: `r${i}` }));
   statsStore.record([{ ...ROUTE, rule: "x".repeat(600) }, ...many], true, 0);

@@ -3,7 +3,7 @@ import { SlidingWindow } from "./sliding-window.ts";
 import { STATS_WINDOW } from "./stats-windows.ts";
 import type { RouteTraffic } from "./traffic-report.ts";
 
-/** Of one service: agents choose the names. A thousand rules with four backends each fit. */
+/** The maximum rule-backend pairs per service, since agents control the names. Fits 1,000 rules with four backends. */
 export const MAX_ROUTES = 4_000;
 
 /** A rule without requests for this long is forgotten, with its metric series. */
@@ -12,7 +12,7 @@ const FORGET_AFTER_MS = 600_000;
 /** The counts of one rule and backend, to which more can be added. */
 export type RouteSum = { -readonly [Name in keyof RouteTraffic]: RouteTraffic[Name] };
 
-/** What one rule sends to one backend now. */
+/** The current traffic from one rule to one backend. */
 export interface RouteTrafficStats extends Pick<RouteTraffic, "rule" | "backend"> {
   readonly perSecond: number;
   readonly failedShare: number;
@@ -47,7 +47,7 @@ interface Entry {
 export class RouteStatsStore {
   readonly #entries = new BoundedTable<Entry>(MAX_ROUTES);
 
-  /** @param isOwn the agents of this replica reported it */
+  /** @param isOwn whether this replica's agents reported the traffic */
   record(routes: readonly RouteTraffic[], isOwn: boolean, nowMs: number): void {
     for (const route of routes) {
       const entry = this.#entries.use(routeName(route), () => newEntry(route, nowMs), nowMs);
@@ -84,6 +84,6 @@ export class RouteStatsStore {
 function newEntry(route: RouteTraffic, nowMs: number): Entry {
   const total = newRouteSum(route);
   const recent = new SlidingWindow({ ...STATS_WINDOW, newSlice: () => newRouteSum(total) });
-  // The first report covers the second before it.
+  // // The first report covers the preceding second.
   return { total, recent, sinceMs: nowMs - 1_000 };
 }

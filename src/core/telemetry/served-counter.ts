@@ -7,14 +7,14 @@ import type { EndpointTraffic } from "./traffic-report.ts";
 
 /** Counts the requests that one instance serves, for all of its callers. */
 export class ServedCounter {
-  /** Also those that the mesh refused. Their rows name no endpoint. */
+  /** Includes requests that the mesh rejected. The rows have no endpoint. */
   readonly requests = new RequestCounter();
   readonly connections = new ConnectionTracker();
   #reportedConnections: ConnectionCounts | undefined;
   #inFlight = 0;
   #counts = new AttemptCounter();
 
-  /** Exactly one `end` must follow. */
+  /** Counts the start of a request. Exactly one call of `end` must follow. */
   begin(): void {
     this.#inFlight += 1;
   }
@@ -24,7 +24,7 @@ export class ServedCounter {
     this.#counts.end(outcome, latencyMs);
   }
 
-  /** @returns what ended since the last call; `undefined` when nothing did, and nothing is in flight */
+  /** @returns the traffic since the last call; `undefined` if no request ended and none is in flight */
   take(id: string): EndpointTraffic | undefined {
     const counts = this.#counts;
     const inFlight = this.#inFlight;

@@ -21,13 +21,13 @@ import { TrafficTotals } from "./traffic-totals.ts";
 /** An operation is forgotten after one to two of these periods without a request. */
 const IDLE_OPERATION_MS = 600_000;
 
-/** A caller or an instance leaves the current statistics after this time without traffic. */
+/** A caller or an instance is dropped from the current statistics after this long without traffic. */
 const SILENT_MS = 60_000;
 
-/** A service that has recovered has no failures in its last seconds, but many in its last minutes. */
+/** A service counts as recovered if it has had other traffic, and no failure for this long. */
 const STILL_FAILS_MS = 5_000;
 
-/** The first report covers the second before it. */
+/** The period that the first report covers before its arrival. */
 const REPORT_MS = 1_000;
 
 /** Which metrics a report adds to. Each replica exports only the traffic that its own agents reported. */
@@ -38,12 +38,12 @@ export interface OperationStats {
   readonly requests: RequestStats;
 }
 
-/** Requests of the last two minutes that had one of some outcomes. */
+/** A summary of the requests in the last two minutes that ended with one of the queried outcomes. */
 export interface BadRequests {
   readonly count: number;
-  /** All requests of that time. */
+  /** The number of all requests that ended in those two minutes. */
   readonly ended: number;
-  /** The operation with most of them, or `""`, and its most frequent result. */
+  /** The operation with the most such requests (`""` if unknown), and its most frequent result. */
   readonly worst: RequestResult & { readonly operation: string };
 }
 
@@ -110,7 +110,7 @@ export class ServiceTrafficStats {
     return { ...figures, requests: figures.requests ?? this.#all.requestStats(nowMs) };
   }
 
-  /** An instance's requests are those whose last attempt went to the instance. */
+  /** Returns the statistics of each instance. A request is attributed to the instance of its last attempt. */
   endpoints(nowMs: number): (Figures & { readonly id: string })[] {
     return this.#endpoints.entries().map(([id, recent]) => ({ id, ...recent.figures(nowMs) }));
   }
@@ -139,8 +139,9 @@ export class ServiceTrafficStats {
   }
 
   /**
-   * @returns `undefined` without such requests, and once the service has recovered. A pause is no recovery: a service that is
-   *   rarely called may fail every time.
+   * Summarises recent requests with the given outcomes.
+   * @returns `undefined` if there are none, or if the service has recovered. A pause in traffic is not a recovery,
+   * because a rarely called service may fail every time.
    */
   badRequests(outcomes: readonly RequestOutcome[], nowMs: number): BadRequests | undefined {
     const badAtMs = Math.max(
@@ -178,7 +179,7 @@ export class ServiceTrafficStats {
     }
   }
 
-  /** Returns the sum of the attempts at all instances. */
+  /** Records a report's attempts, and returns their sum over all instances. */
   #addAttempts(
     traffic: OutboundTraffic,
     caller: RecentTraffic | undefined,
@@ -193,14 +194,14 @@ export class ServiceTrafficStats {
         .use(endpoint.id, this.#newPart, nowMs)
         ?.addAttempts(endpoint, endpoint, nowMs);
     }
-    // No endpoint took these requests, and their clients saw a failure.
+    // // Requests that found no endpoint count as failures, because their clients saw an error.
     sum.failed += traffic.unavailable;
     this.#all.addAttempts(sum, gauges, nowMs);
     caller?.addAttempts(sum, gauges, nowMs);
     return sum;
   }
 
-  /** Returns the sum of the connections to all instances. */
+  /** Records a report's connections, and returns their sum over all instances. */
   #addConnections(
     traffic: OutboundTraffic,
     caller: RecentTraffic | undefined,

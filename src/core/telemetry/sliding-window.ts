@@ -7,8 +7,8 @@ export interface WindowOptions<Slice> {
 }
 
 /**
- * Divides recent time into slices of equal length, each with its own counters. Slices expire by the time of the read, so a
- * window that receives nothing becomes empty. A slice that was never written uses no memory.
+ * Divides recent time into equal slices, each with its own counters. Expiry is evaluated on each read, so an idle
+ * window becomes empty. A slice that was never written uses no memory.
  */
 export class SlidingWindow<Slice> {
   readonly #options: WindowOptions<Slice>;
@@ -44,7 +44,7 @@ export class SlidingWindow<Slice> {
     return this.#originMs + (this.#indexAt(nowMs) - pastSlices) * sliceMs;
   }
 
-  /** Returns the divisor for rates: the length of that period after `sinceMs`, and at least one second. */
+  /** Returns the divisor for rates: the window's length in seconds, excluding time before `sinceMs`, and at least 1. */
   seconds(nowMs: number, sinceMs: number): number {
     return Math.max(1, (nowMs - Math.max(sinceMs, this.startMs(nowMs))) / 1_000);
   }

@@ -4,7 +4,7 @@ import { readTraceparent, traceparentOf } from "./traceparent.ts";
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const SPAN = "b7ad6b7169203331";
 
-test("a traceparent names the caller, and whether it records the trace", () => {
+test("a traceparent header yields the caller's ids and the sampled flag", () => {
   const caller = { traceId: TRACE, spanId: SPAN };
   expect(readTraceparent(`00-${TRACE}-${SPAN}-01`)).toEqual({
     ...caller,
@@ -15,11 +15,11 @@ test("a traceparent names the caller, and whether it records the trace", () => {
   expect(traceparentOf(TRACE, SPAN, "01")).toBe(`00-${TRACE}-${SPAN}-01`);
 });
 
-test("flags that are not defined yet end here", () => {
+test("undefined trace flags are not propagated", () => {
   expect(readTraceparent(`00-${TRACE}-${SPAN}-ff`)?.flags).toBe("03");
 });
 
-test("a later version is read like the first one, whatever it adds", () => {
+test("a traceparent of a future version is parsed like version 00, ignoring extra fields", () => {
   const later = readTraceparent(`cc-${TRACE}-${SPAN}-01-what-the-future-will-be`);
   expect(later).toMatchObject({ traceId: TRACE, spanId: SPAN, isSampled: true });
   expect(readTraceparent(`cc-${TRACE}-${SPAN}-01.more`)).toBeUndefined();
@@ -35,6 +35,6 @@ test.each([
   ["a span id of zeros", `00-${TRACE}-${"0".repeat(16)}-01`],
   ["a short id", `00-${TRACE}-${SPAN.slice(1)}-01`],
   ["two headers", `00-${TRACE}-${SPAN}-01, 00-${TRACE}-${SPAN}-01`],
-])("%s is invalid", (_, value) => {
+])("a traceparent with %s is invalid", (_, value) => {
   expect(readTraceparent(value)).toBeUndefined();
 });

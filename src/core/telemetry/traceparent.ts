@@ -1,4 +1,4 @@
-/** The caller of a request, as its header `traceparent` names it. Source: W3C Trace Context, 3.2. */
+/** A parsed `traceparent` header, which identifies the caller's span. Source: W3C Trace Context, 3.2. */
 export interface TraceParent {
   /** 32 hexadecimal digits. */
   readonly traceId: string;
@@ -35,7 +35,7 @@ export function readTraceparent(value: string): TraceParent | undefined {
   return { traceId, spanId, flags: known, isSampled: (bits & SAMPLED) !== 0 };
 }
 
-/** The header for requests that this span sends. */
+/** Formats the `traceparent` header for the outgoing requests of a span. */
 export function traceparentOf(traceId: string, spanId: string, flags: string): string {
   return `00-${traceId}-${spanId}-${flags}`;
 }

@@ -1,43 +1,43 @@
-/** What agents tell of the requests that they sent; the sums of several agents have the same form. */
+/** The traffic reports that agents send. Sums over several agents use the same types. */
 
 import type { RequestResult } from "../model/request-outcome.ts";
 import type { AttemptCounts } from "./attempt-counter.ts";
 import type { ConnectionCounts } from "./connection-counts.ts";
 import type { Latencies } from "./latency-histogram.ts";
 
-/** Requests with the same result. Each counts once, whatever its attempts. Only successes have latencies. */
+/** A count of requests with the same result. Retries are not counted, and only successes have latencies. */
 export interface RequestCount extends RequestResult, Latencies {
-  /** `""` when it is not known. */
+  /** The operation name; `""` if it is unknown. */
   readonly operation: string;
-  /** That had their last attempt; `""` without one. */
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
   readonly endpoint: string;
   readonly count: number;
 }
 
-/** What one endpoint got. */
+/** The traffic that one endpoint received. */
 export interface EndpointTraffic extends AttemptCounts {
   readonly id: string;
-  /** Now. */
+  /** The number of attempts in flight at the time of the report. */
   readonly inFlight: number;
-  /** How many agents leave it out now, because they cannot connect to it, or because it fails. */
+  /** The number of agents that currently eject the endpoint, because of connect errors or failed requests. */
   readonly ejectedBy: number;
-  /** It is missing if the endpoint had no TCP connection or upgraded connection. */
+  /** Absent if the endpoint had no TCP connection or upgraded connection. */
   readonly connections?: ConnectionCounts | undefined;
 }
 
-/** One caller of a service, as counted beside its instances. A TCP connection counts as one request. */
+/** The requests of one caller, as counted at a service's instances. A TCP connection counts as one request. */
 export interface CallerTraffic {
-  /** Its SPIFFE ID; `""` without one. */
+  /** The caller's SPIFFE ID; `""` for an anonymous caller. */
   readonly id: string;
-  /** The IP address of a caller without an identity; `""` for further ones when there are too many. */
+  /** The IP address of an anonymous caller; `""` for the combined callers beyond the limit. */
   readonly address: string;
   readonly allowed: number;
   readonly refused: number;
-  /** Of those that were allowed, the ones that only audit mode let pass. */
+  /** The allowed requests that would have been rejected without audit mode. */
   readonly audited: number;
 }
 
-/** The ended attempts of one rule of a service's routes, at one of its backends. */
+/** The completed attempts for one routing rule and one of its backends. */
 export interface RouteTraffic {
   readonly rule: string;
   readonly backend: string;
@@ -46,10 +46,10 @@ export interface RouteTraffic {
   readonly latencySumMs: number;
 }
 
-/** The endpoints of one service that a sum or a store keeps. No service is larger in practice. */
+/** The maximum number of endpoints tracked per service. No service is larger in practice. */
 export const MAX_ENDPOINTS = 10_000;
 
-/** The callers, or the open ports, of one service that a sum or a store keeps. */
+/** The maximum number of callers, and of open ports, tracked per service. */
 export const MAX_CALLERS = 1_000;
 
 interface CommonTraffic {
@@ -67,7 +67,7 @@ export interface OutboundTraffic extends CommonTraffic {
   /** The calling service, as `NAMESPACE/SERVICE`. It is `""` if the agent serves no service or several. */
   readonly source: string;
   readonly retries: number;
-  /** Requests that no endpoint could take. */
+  /** The number of requests for which no endpoint was available. */
   readonly unavailable: number;
   /** The caller has reached instances of the service before, so the name is not a typo. */
   readonly hadInstances: boolean;
@@ -81,7 +81,7 @@ export interface OutboundTraffic extends CommonTraffic {
 /** The traffic that instances received from all callers. Callers with an agent also report it as outbound traffic. */
 export interface InboundTraffic extends CommonTraffic {
   readonly isServed: true;
-  /** Only programs with an identity report callers. A row without counts has open connections. */
+  /** Reported only by processes with an identity. A caller with zero counts has open connections. */
   readonly callers: readonly CallerTraffic[];
   /** Programs that other machines can reach without passing the inbound listener, as `ID at HOST:PORT`. */
   readonly openPorts: readonly string[];
@@ -89,7 +89,7 @@ export interface InboundTraffic extends CommonTraffic {
 
 export type ServiceTraffic = OutboundTraffic | InboundTraffic;
 
-/** Whether a report counts calls to a name that no service has. */
+/** Whether a report counts calls to a service name that does not exist. */
 export function isToUnknown(
   traffic: ServiceTraffic,
 ): traffic is OutboundTraffic & { isUnknown: true } {

@@ -14,7 +14,7 @@ function counts(succeeded: number, failed: number, latencyMs: number): AttemptCo
   };
 }
 
-test("a step is complete when the next one begins", () => {
+test("a time series publishes a step only after the next step begins", () => {
   const series = new TrafficSeries(1_000, 10);
   series.add(counts(3, 1, 8), 5_200);
   series.add(counts(4, 0, 8), 5_900);
@@ -28,7 +28,7 @@ test("a step is complete when the next one begins", () => {
   });
 });
 
-test("what was counted is in exactly one step, until it is too old", () => {
+test("each count appears in exactly one step of the series until it expires", () => {
   const gaps = fc.array(fc.integer({ min: 0, max: 4_000 }), { maxLength: 40 });
   fc.assert(
     fc.property(gaps, (times) => {

@@ -1,22 +1,22 @@
 import { AttemptCounter, type AttemptCounts } from "./attempt-counter.ts";
 import { percentilesOf } from "./latency-histogram.ts";
 
-/** Requests within one step. */
+/** The request statistics of one step of a time series. */
 export interface TrafficPoint {
-  /** When the step began, in the time of `add`. */
+  /** The start of the step, on the clock that is passed to `add`. */
   readonly atMs: number;
   readonly perSecond: number;
-  /** 0 to 1; 0 without requests. */
+  /** The share of failed requests, from 0 to 1; 0 without requests. */
   readonly failedShare: number;
   /** `undefined` without requests; infinite beyond the last bucket. */
   readonly p50Ms: number | undefined;
   readonly p99Ms: number | undefined;
 }
 
-/** Numbers of a step: ended requests, failed ones, p50, p99. */
+/** The values stored per step: ended requests, failed requests, p50 and p99. */
 const FIELDS = 4;
 
-/** The last steps of a fixed length. Steps without requests cost nothing but their place. */
+/** A time series of recent traffic in fixed-length steps. Idle steps cost only their slot in the ring buffer. */
 export class TrafficSeries {
   readonly stepMs: number;
   readonly #length: number;
@@ -32,7 +32,7 @@ export class TrafficSeries {
     this.#steps = new Float32Array(length * FIELDS);
   }
 
-  /** @param nowMs never less than before */
+  /** @param nowMs must not decrease between calls */
   add(counts: AttemptCounts, nowMs: number): void {
     this.#moveTo(nowMs);
     this.#open.add(counts);

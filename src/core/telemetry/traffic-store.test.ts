@@ -33,12 +33,12 @@ function report(source: string, ...endpoints: EndpointTraffic[]): ServiceTraffic
   });
 }
 
-/** Ten seconds of it, once a second, as agents tell. */
+/** Records the report once a second for ten seconds, as an agent would send it. */
 function record(statsStore: TrafficStore, one: ServiceTraffic): void {
   for (let second = 0; second < 10; second++) statsStore.record(one, "all", second * 1_000);
 }
 
-test("a service's figures are the sum of its endpoints, whatever asked them", () => {
+test("a service's statistics are the sum over its endpoints and callers", () => {
   const statsStore = new TrafficStore();
   record(
     statsStore,
@@ -58,7 +58,7 @@ test("a service's figures are the sum of its endpoints, whatever asked them", ()
   ]);
 });
 
-test("requests that no endpoint could take are failures of the service", () => {
+test("requests that found no endpoint count as failures of the service", () => {
   const statsStore = new TrafficStore();
   record(statsStore, aReport({ ...report("", endpoint("a")), unavailable: 10 }));
   expect(statsStore.of(ORDERS, 0)?.figures(10_000).traffic).toMatchObject({
@@ -67,7 +67,7 @@ test("requests that no endpoint could take are failures of the service", () => {
   });
 });
 
-test("what is silent is forgotten: endpoints after a minute, services after an hour", () => {
+test("idle endpoints are forgotten after a minute, and idle services after an hour", () => {
   const statsStore = new TrafficStore();
   record(statsStore, report("", endpoint("a")));
   statsStore.forgetSilent(69_000, () => true, 0);
@@ -79,7 +79,7 @@ test("what is silent is forgotten: endpoints after a minute, services after an h
   expect(statsStore.of(ORDERS, 3_700_000)).toBeUndefined();
 });
 
-test("many reports and their sum say the same", () => {
+test("recording reports individually or as a sum gives the same statistics", () => {
   const reports = [
     report("default/web", endpoint("a"), endpoint("b")),
     report("default/web", endpoint("a", { failed: 3, latency: [3, 0, 10] })),

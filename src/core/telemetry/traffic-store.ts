@@ -5,10 +5,10 @@ import { type Exported, ServiceTrafficStats } from "./service-traffic-stats.ts";
 import type { ServiceTraffic } from "./traffic-report.ts";
 import { UnknownServices } from "./unknown-services.ts";
 
-/** A service has no statistics once its history is empty. Its metrics remain. */
+/** A service's statistics expire after this long without traffic. Its metrics remain. */
 const HISTORY_MS = 3_610_000;
 
-/** The longest time for which a silent service stays after it has left the registry. */
+/** The longest time for which an idle service is retained after it has left the registry. */
 const MAX_RETENTION_MS = 600_000;
 
 /** The traffic statistics of all services at one replica. */
@@ -17,10 +17,10 @@ export class TrafficStore {
   readonly callers = new CallerStatsStore();
   readonly unknown = new UnknownServices();
   readonly #services = new Map<ServiceKey, ServiceTrafficStats>();
-  /** The parts of longer reports that belong to each of the next seconds. */
+  /** The parts of multi-second reports that are still to be recorded, by upcoming second. */
   readonly #upcoming: (readonly [ServiceTraffic, Exported])[][] = [];
 
-  /** @param nowMs never less than before */
+  /** @param nowMs must not decrease between calls */
   record(traffic: ServiceTraffic, exported: Exported, nowMs: number): void {
     if (traffic.isServed) {
       this.callers.record(traffic, nowMs);
@@ -55,7 +55,10 @@ export class TrafficStore {
     return [...this.#services];
   }
 
-  /** Call it about once a minute. @param retentionMs how long a silent service stays after it has left the registry */
+  /**
+   * Removes idle entries. Call this about once a minute.
+   * @param retentionMs how long an idle service is retained after it has left the registry
+   */
   forgetSilent(nowMs: number, exists: (key: ServiceKey) => boolean, retentionMs: number): void {
     this.callers.forgetSilent(nowMs, exists);
     this.unknown.forgetSilent(nowMs);

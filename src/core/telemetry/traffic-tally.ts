@@ -19,7 +19,7 @@ import {
   type ServiceTraffic,
 } from "./traffic-report.ts";
 
-/** Adds the reports of many agents up, so that later work does not grow with their number. */
+/** Sums the reports of many agents, so that later processing does not grow with the number of agents. */
 export class TrafficTally {
   #services = new Map<string, ServiceSum>();
 

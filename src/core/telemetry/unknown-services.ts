@@ -10,7 +10,7 @@ const MAX_NAMES = 20;
 /** A name without calls for this long makes room for another name. */
 const FORGET_AFTER_MS = 600_000;
 
-/** Stands for all names beyond the limit. */
+/** The label under which all names beyond the limit are counted. */
 export const OTHER_NAMES = "(other)";
 
 /** The calls to one name that is not a service. */
@@ -20,7 +20,7 @@ export interface UnknownCalls {
   readonly total: number;
   /** The calls in the whole mesh during the last two minutes. */
   readonly recentCount: number;
-  /** The latest caller that has a name, or `""`. */
+  /** The most recent calling service with a valid name, or `""`. */
   readonly source: string;
 }
 
@@ -47,7 +47,7 @@ export class UnknownServices {
     const row = this.#rowOf(traffic, nowMs);
     row.recent.current(nowMs).count += traffic.unavailable;
     if (isOwn) row.total += traffic.unavailable;
-    // The source appears in notifications.
+    // // Validate the source, because it appears in notifications.
     const parts = traffic.source.split("/");
     if (parts.length === 2 && parts.every(isName)) row.source = traffic.source;
   }

@@ -11,7 +11,7 @@ import {
   type ServiceTraffic,
 } from "./traffic-report.ts";
 
-/** Both reports of a request wait up to a second in an agent, and another one in a replica. */
+/** The maximum skew between a request's two reports. Each waits up to a second in an agent and another in a replica. */
 const MAX_SKEW_MS = 3_000;
 
 interface Heard {
@@ -20,7 +20,7 @@ interface Heard {
   readonly isOwn: boolean;
 }
 
-/** With whether an agent of this replica counted it. */
+/** Traffic that no caller reported. `isOwn`: an agent of this replica counted it. */
 type Unreported = OutboundTraffic & { readonly isOwn: boolean };
 
 const NOTHING = {
@@ -31,17 +31,17 @@ const NOTHING = {
 /** Requests that callers reported, and that are not matched with an instance's report yet. */
 interface Unmatched {
   succeeded: number;
-  /** A caller's timeout is a failure there, and a cancelled request at the instance. */
+  /** Failed plus cancelled requests, because a timeout is a failure at the caller but a cancellation at the instance. */
   others: number;
   inFlight: number;
 }
 
 /**
- * Finds the requests of callers that report nothing: those that instances served beyond what callers reported at about
- * the same time. So a request that both sides report counts once.
+ * Finds the traffic of callers that send no reports, by subtracting callers' reports from instances' reports of about
+ * the same time. A request that both sides report is therefore counted once.
  */
 export class UnreportedTraffic {
-  /** By service, oldest first. */
+  /** The callers' reports by service, oldest first. */
   readonly #sent = new Map<string, Heard[]>();
   #served: Heard[] = [];
   readonly #unmatched = new WeakMap<EndpointTraffic, Unmatched>();
@@ -57,7 +57,7 @@ export class UnreportedTraffic {
       this.#sent.set(keyOf(traffic), [heard]);
   }
 
-  /** Call it each second. @returns the unreported part of what instances served some seconds ago */
+  /** Call this every second. @returns the traffic that instances served a few seconds ago and no caller reported */
   take(nowMs: number): Unreported[] {
     const longest = Math.max(1, ...this.#intervals.slices(nowMs).map(({ seconds }) => seconds));
     const skewMs = MAX_SKEW_MS + (longest - 1) * 1_000;
@@ -93,7 +93,7 @@ export class UnreportedTraffic {
     });
   }
 
-  /** Which requests are left is not known: they get the latencies of all. */
+  /** Subtracts callers' reports from an instance's report. The remainder keeps the latency distribution of the whole. */
   #rest(served: EndpointTraffic, sent: readonly EndpointTraffic[]): EndpointTraffic | undefined {
     const all = countsOf(served);
     const left = { ...all };
@@ -107,7 +107,7 @@ export class UnreportedTraffic {
       }
     }
     const { succeeded, others, inFlight } = left;
-    // The two sides look at different moments: alone, a difference in flight proves no other caller.
+    // // The two sides sample at different times, so an in-flight difference alone does not prove another caller.
     if (succeeded + others === 0 && (sent.length > 0 || inFlight === 0)) return undefined;
     const failed = Math.round((served.failed * others) / Math.max(1, all.others));
     const share = (succeeded + failed) / Math.max(1, served.succeeded + served.failed);
@@ -130,13 +130,13 @@ function countsOf({ succeeded, failed, cancelled, inFlight }: EndpointTraffic): 
   return { succeeded, others: failed + cancelled, inFlight };
 }
 
-/** The program never saw them, and for their callers they are failed attempts. */
+/** Adds rejected requests to an instance's failures: the application never saw them, but callers count them as failed. */
 function withRefusals(served: EndpointTraffic, rows: readonly RequestCount[]): EndpointTraffic {
   const refused = countOf(rows.filter(({ outcome }) => outcome === "refused"));
   return { ...served, failed: served.failed + refused };
 }
 
-/** Which operations are left is not known: each gets its share. */
+/** Distributes the unreported requests proportionally over the rows, because their operations are unknown. */
 function restOf(rows: readonly RequestCount[], all: Unmatched, left: Unmatched): RequestCount[] {
   return (["succeeded", "others"] as const).flatMap((kind) => {
     const own = rows.filter(({ outcome }) => isAnswered(outcome) === (kind === "succeeded"));

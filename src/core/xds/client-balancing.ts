@@ -1,20 +1,20 @@
 import { type Balancing, readBalancing } from "../balancing/balancing.ts";
 import { isEnvoy, type XdsClientKind } from "./client-kind.ts";
 
-/** A parameter of a policy that a kind of client does not follow. */
+/** A balancing parameter that a kind of xDS client does not support. */
 interface Unsupported {
   readonly parameter: "hashOn" | "maxLoad" | "session";
   /** What the client does instead. */
   readonly instead: string;
 }
 
-/** A service without a policy, or with one that this version cannot read, gets the default, as in agents. */
+/** Parses a balancing policy. A missing or unreadable policy yields the default, as in agents. */
 function balancingOf(text: string): Balancing {
   const read = readBalancing(text);
   return "policy" in read ? read : { policy: "adaptive" };
 }
 
-/** Sources: gRFC A42 for hashing, and A55 for sessions, which only the C core implements. */
+/** Lists the parameters that a client does not support. Sources: gRFC A42 (hashing), A55 (sessions, C core only). */
 function unsupportedBy(client: XdsClientKind, text: string): Unsupported[] {
   if (isEnvoy(client)) return [];
   const { hashOn = "ip", maxLoad, session } = balancingOf(text);
@@ -32,7 +32,7 @@ function unsupportedBy(client: XdsClientKind, text: string): Unsupported[] {
   return found;
 }
 
-/** The part of a service's policy that the client follows. It is sent nothing else. */
+/** Returns the part of a service's balancing policy that the client supports. Only this part is sent to the client. */
 export function balancingFor(client: XdsClientKind, text: string): Balancing {
   const followed = { ...balancingOf(text) };
   for (const { parameter } of unsupportedBy(client, text)) delete followed[parameter];
@@ -45,18 +45,18 @@ export function detectsOutliers(client: XdsClientKind): boolean {
   return client !== "java";
 }
 
-/** Where a client departs from a policy. */
+/** One way in which an xDS client deviates from a balancing policy. */
 export interface Departure {
-  /** `maxLoad is ignored: a key stays at its instance under any load` */
+  /** A description, such as `maxLoad is ignored: a key stays at its instance under any load`. */
   readonly text: string;
-  /** A parameter has no effect; false where the client does something similar. */
+  /** True if a parameter has no effect; false if the client behaves similarly. */
   readonly isIgnored: boolean;
 }
 
-/** The first version of Envoy that takes a hash key from a cluster. */
+/** The first minor version of Envoy that reads the hash policy from the cluster. */
 export const ENVOY_HASHES_SINCE = 37;
 
-/** Everything in which a client departs from a policy, for people. @param envoyMinor 40 for Envoy 1.40 */
+/** Lists a client's deviations from a balancing policy, for display. @param envoyMinor 40 for Envoy 1.40 */
 export function departuresOf(
   client: XdsClientKind,
   text: string,

@@ -1,8 +1,7 @@
 /**
- * What a client of xDS understands. `grpc`: every gRPC library but three. `c-core`: as those, and it keeps sessions
- * (Python, C++, Ruby). `node`: a process with load reports never ends by itself.
- * `java`: goes on calling the last endpoints when there are none. `envoy`: a proxy.
- * `envoy-delta`: one that takes changes of single endpoints.
+ * The kinds of xDS client, by their quirks. `grpc`: any other gRPC library. `c-core` (Python, C++, Ruby): also supports
+ * sessions. `node`: load reporting keeps the process from exiting. `java`: keeps calling the last endpoints when the
+ * list becomes empty. `envoy`: the Envoy proxy. `envoy-delta`: Envoy with per-endpoint delta updates.
  */
 export type XdsClientKind = "grpc" | "c-core" | "node" | "java" | "envoy" | "envoy-delta";
 
@@ -10,7 +9,10 @@ export function isEnvoy(client: XdsClientKind): boolean {
   return client === "envoy" || client === "envoy-delta";
 }
 
-/** @param userAgent `user_agent_name` of the client's node @param isDelta it asked for changes and not for lists */
+/**
+ * @param userAgent `user_agent_name` of the client's node
+ * @param isDelta whether the client uses delta xDS
+ */
 export function clientKindOf(userAgent: string, isDelta: boolean): XdsClientKind {
   if (userAgent === "envoy") return isDelta ? "envoy-delta" : "envoy";
   if (userAgent.startsWith("gRPC C-core")) return "c-core";

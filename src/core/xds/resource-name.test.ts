@@ -9,7 +9,7 @@ test.each([
   ["shop/orders:admin", "shop/orders:admin"],
   ["orders.weir", "default/orders"],
   ["orders.shop.weir:443", "shop/orders"],
-])("%s is %s, which names itself", (name, cluster) => {
+])("the resource name %s resolves to the cluster %s, which resolves to itself", (name, cluster) => {
   for (const text of [name, cluster]) {
     const parsed = parseResourceName(text);
     expect(typeof parsed === "string" ? parsed : clusterName(parsed)).toBe(cluster);
@@ -25,6 +25,6 @@ test.each([
   "orders:Admin",
   "/orders",
   "x".repeat(64),
-])('"%s" names no service, and the answer says what does', (name) => {
+])("the resource name \"%s\" is rejected with a message that shows the valid forms", (name) => {
   expect(parseResourceName(name)).toContain("names no service: it is SERVICE");
 });

@@ -9,26 +9,24 @@ import { echo } from "../model/text.ts";
 import { matchHost, routeTable } from "../routing/match.ts";
 import { DEFAULT_RULE } from "../routing/route-spec.ts";
 
-/** What a name means to Weir. */
+/** The service, port and rule to which an xDS resource name refers. */
 export interface NamedPort {
   readonly key: ServiceKey;
-  /** `undefined` leaves it to the protocol. */
+  /** The port's name; `undefined` chooses the port by protocol. */
   readonly port: string | undefined;
-  /** The rule whose backends a cluster holds. Default: those of the whole service. */
+  /** The rule whose backends the cluster contains. Default: the service's top-level backends. */
   readonly split?: string | undefined;
 }
 
-/** Names without a namespace mean the default one, whatever the client. */
+/** A name without a namespace refers to the default namespace, for every client. */
 const ROUTES = routeTable(DEFAULT_NAMESPACE, []);
 
 const SERVICE = /^(?:([^/:]+)\/)?([^/:]+)(?::([^/:]+))?$/;
 
 /**
- * The service that a client asks for, in `xds:///NAME` or by the name of its cluster: `orders`, `shop/orders`,
- * `orders.weir` or `orders.shop.weir`. After a colon a port's name selects that port; a number says nothing, as in
- * the URLs of agents. After a tilde follows the name of a rule.
- *
- * @returns a sentence for a name that no service can have
+ * Parses an `xds:///NAME` target or a cluster name: `orders`, `shop/orders`, `orders.weir` or `orders.shop.weir`. The
+ * suffix `:PORT_NAME` selects a port; a port number is ignored, as in agents' URLs. The suffix `~RULE` selects a rule.
+ * @returns an error message if the name is invalid
  */
 export function parseResourceName(name: string): NamedPort | string {
   const [plain = "", split = "", more] = name.split("~");
@@ -47,7 +45,7 @@ export function parseResourceName(name: string): NamedPort | string {
   return `${echo(name)} names no service: it is SERVICE or NAMESPACE/SERVICE, of lower-case letters, digits and hyphens`;
 }
 
-/** One name for all of the above: `shop/orders`, `shop/orders:admin` or `shop/orders~beta`. */
+/** Returns the canonical cluster name: `shop/orders`, `shop/orders:admin` or `shop/orders~beta`. */
 export function clusterName({ key, port, split = DEFAULT_RULE }: NamedPort): string {
   const { namespace, service } = splitServiceKey(key);
   const name = port === undefined ? `${namespace}/${service}` : `${namespace}/${service}:${port}`;

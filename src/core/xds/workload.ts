@@ -1,19 +1,19 @@
-/** What agent, control plane and bootstraps must agree on for clients with an identity of their own. */
+/** Names shared by the agent, the control plane and the bootstrap files, for xDS clients with their own identity. */
 
-/** In the folder of one identity, which its agent keeps. */
+/** The file names in an identity's directory, which the agent maintains. */
 export const WORKLOAD_FILES = {
   cert: "svid.pem",
   key: "svid-key.pem",
   roots: "bundle.pem",
   /** The SPIFFE Workload API and Envoy's SDS. */
   api: "api.sock",
-  /** Leads to a replica of the control plane, as this identity. */
+  /** A socket that forwards to a control plane replica, authenticated as this identity. */
   xds: "xds.sock",
 } as const;
 
 /**
- * The certificate provider of gRPC's bootstrap, and Envoy's cluster for SDS. A client that has it also gives this as the
- * cluster of its node: one that lacks it would reject every cluster with TLS.
+ * The name of the certificate provider in gRPC's bootstrap, and of Envoy's SDS cluster. A client signals that it has
+ * this source by using the name as its node's cluster; a client without it would reject every TLS cluster.
  */
 export const IDENTITY_SOURCE = "weir-identity";
 
