@@ -18,7 +18,7 @@ function ack(service: string, version: number): ResourceAck {
   return { nonce, rejected: [], digestMismatch: false, held: false };
 }
 
-test("updates within the delay are acknowledged together, only the latest of each resource", () => {
+test("updates within the delay are acknowledged in one batch, with only the latest version of each resource", () => {
   acks.add(ack("a", 1), false);
   acks.add(ack("b", 2), false);
   acks.add(ack("a", 3), false);
@@ -27,7 +27,7 @@ test("updates within the delay are acknowledged together, only the latest of eac
   expect(sent).toEqual([[ack("a", 3), ack("b", 2)]]);
 });
 
-test("an urgent acknowledgement flushes the pending ones", () => {
+test("an urgent acknowledgement flushes all pending acknowledgements", () => {
   acks.add(ack("a", 1), false);
   acks.add(ack("b", 2), true);
   expect(sent).toEqual([[ack("a", 1), ack("b", 2)]]);
@@ -35,14 +35,14 @@ test("an urgent acknowledgement flushes the pending ones", () => {
   expect(sent).toHaveLength(1);
 });
 
-test("many updates are acknowledged before the delay ends", () => {
+test("acknowledgements are sent before the delay ends once enough updates have accumulated", () => {
   for (let version = 1; version <= 2 * ACK_AFTER_UPDATES; version++) {
     acks.add(ack("a", version), false);
   }
   expect(sent).toEqual([[ack("a", ACK_AFTER_UPDATES)], [ack("a", 2 * ACK_AFTER_UPDATES)]]);
 });
 
-test("the next stream starts with a new count", () => {
+test("clearing the acknowledger resets its update count", () => {
   for (let version = 1; version < ACK_AFTER_UPDATES; version++) acks.add(ack("a", version), false);
   acks.clear();
   acks.add(ack("a", 1), false);

@@ -2,18 +2,18 @@ import { MAX_UNACKED_UPDATES } from "../core/discovery/subscription.ts";
 import type { ResourceAck } from "../core/discovery/update.ts";
 import type { Clock } from "../ports/clock.ts";
 
-/** Acknowledging every update at once was measured to cost a third of the server's fan-out. */
+/** Acknowledgements are batched: sending each immediately was measured at a third of the server's fan-out cost. */
 export const ACK_DELAY_MS = 100;
 
-/** Half of what a server sends without an acknowledgement, so that it never has to wait for one. */
+/** Half of the server's limit of unacknowledged updates, so that the server never has to wait. */
 export const ACK_AFTER_UPDATES = MAX_UNACKED_UPDATES / 2;
 
-/** Batches acknowledgements: the latest one of each resource replaces the earlier ones. */
+/** Batches acknowledgements, and keeps only the latest for each resource. */
 export class Acknowledger {
   readonly #clock: Clock;
   readonly #send: (acks: readonly ResourceAck[]) => void;
   #pending = new Map<string, ResourceAck>();
-  /** Updates since the last flush. Exceeds the number of resources when one of them changes often. */
+  /** The number of updates since the last flush, including repeated updates of the same resource. */
   #updateCount = 0;
   #cancelTimer: (() => void) | undefined;
 

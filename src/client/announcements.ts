@@ -1,23 +1,23 @@
 import type { Clock } from "../ports/clock.ts";
 import type { LocalRegistration } from "./local-registration.ts";
 
-/** Replicas confirm changes once a second. */
+/** The interval of extra heartbeats while awaiting an announcement. Replicas confirm changes once a second. */
 const ASK_EVERY_MS = 200;
 
-/** In an outage the session's own beats are enough. */
+/** The maximum number of extra heartbeats. During an outage, the regular heartbeats are enough. */
 const QUICK_ASKS = 15;
 
 export interface AnnouncementsOptions {
   readonly clock: Clock;
-  /** Sends a beat, which is reported by `beatSent` as any other. */
+  /** Sends an extra heartbeat, which must be reported through `beatSent` like any other. */
   readonly beat: () => void;
   readonly onAnnounced: (entry: LocalRegistration) => void;
 }
 
-/** Finds out when the other replicas have a session's healthy instances: the server says so in its response to each beat. */
+/** Detects when a session's healthy instances have reached the other replicas, from heartbeat responses. */
 export class Announcements {
   readonly #options: AnnouncementsOptions;
-  /** With the number of beats that were sent before its last change: responses to those say nothing about it. */
+  /** Unannounced instances, each with the heartbeat count at its last change. Only later heartbeats count. */
   readonly #waiting = new Map<LocalRegistration, number>();
   #sent = 0;
   #answered = 0;
@@ -28,14 +28,14 @@ export class Announcements {
     this.#options = options;
   }
 
-  /** The session has been sent that the instance is healthy. */
+  /** Starts waiting for an announcement, after the instance was reported as healthy on the session. */
   expect(entry: LocalRegistration): void {
     this.#waiting.set(entry, this.#sent);
     this.#asksLeft = QUICK_ASKS;
     this.#askIn(0);
   }
 
-  /** A server has accepted it. One that waits already has become healthy since it was sent. */
+  /** Handles an accepted registration. An entry that is already waiting became healthy after it was sent. */
   registered(entry: LocalRegistration, isUnannounced: boolean): void {
     if (entry.isAnnounced || entry.health !== "healthy" || this.#waiting.has(entry)) return;
     if (isUnannounced) this.expect(entry);

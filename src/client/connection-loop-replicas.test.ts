@@ -21,7 +21,7 @@ class TestResolver implements NameResolver {
   }
 }
 
-/** Runs the callbacks of settled promises. */
+/** Waits until the callbacks of settled promises have run. */
 const heard = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 test("each address of a name is tried, and the name is resolved for each attempt", async () => {
@@ -41,7 +41,7 @@ test("each address of a name is tried, and the name is resolved for each attempt
   expect(resolver.asked).toHaveLength(3);
 });
 
-test("logs and states show the name, not the address", async () => {
+test("the connection state shows the control plane's host name, not its resolved address", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
   const { last, loop } = startedLoop(["weir.example:7400"], longest, resolver);
   await heard();
@@ -49,7 +49,7 @@ test("logs and states show the name, not the address", async () => {
   expect(loop.state.address).toBe("weir.example:7400");
 });
 
-test("a name that does not resolve is reported; later its last known address is used", async () => {
+test("a DNS failure is reported, and the last known address is used if there is one", async () => {
   const resolver = new TestResolver({});
   const { clock, opened, loop } = startedLoop(["weir.example:7400"], longest, resolver);
   await heard();
@@ -64,7 +64,7 @@ test("a name that does not resolve is reported; later its last known address is 
   expect(opened.map(({ address }) => address)).toEqual(["10.0.0.1:7400", "10.0.0.1:7400"]);
 });
 
-test("a resolver that never answers is given up as quickly as such a server", async () => {
+test("an unresponsive DNS resolver times out after the same delay as an unresponsive server", async () => {
   const resolver: NameResolver = { addresses: () => new Promise(() => undefined) };
   const { clock, opened } = startedLoop(["weir.example:1", "10.0.0.9:1"], () => 0, resolver);
   await heard();
@@ -73,7 +73,7 @@ test("a resolver that never answers is given up as quickly as such a server", as
   expect(opened.map(({ address }) => address)).toEqual(["10.0.0.9:1"]);
 });
 
-test("a late answer of the resolver opens no connection after a stop", async () => {
+test("a DNS response that arrives after stop opens no connection", async () => {
   const resolver = new TestResolver({ "weir.example": ["10.0.0.1"] });
   const { opened, loop } = startedLoop(["weir.example:7400"], longest, resolver);
   loop.stop();
@@ -81,7 +81,7 @@ test("a late answer of the resolver opens no connection after a stop", async () 
   expect(opened).toEqual([]);
 });
 
-test("a replica that the first one listed is tried when the first one is lost", () => {
+test("the client fails over to a replica that the first replica listed", () => {
   const { clock, opened, last } = startedLoop(["one:1"]);
   last().events.welcomed("r1", 10_000, [
     { replicaId: "r1", address: "one:1" },
@@ -92,7 +92,7 @@ test("a replica that the first one listed is tried when the first one is lost", 
   expect(opened.map(({ address }) => address)).toEqual(["one:1", "two:1"]);
 });
 
-test("one refusing replica does not keep an agent from another one", () => {
+test("a rejection by one replica does not stop the agent from trying another", () => {
   const { clock, opened, last, log } = startedLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(16));
   expect(log.saying("error:")).toEqual([]);
@@ -104,7 +104,7 @@ test("one refusing replica does not keep an agent from another one", () => {
   expect(opened).toHaveLength(2);
 });
 
-test("a full replica's RetryInfo does not delay the attempt at the next one", () => {
+test("an overloaded replica's RetryInfo does not delay the attempt at the next replica", () => {
   const { clock, opened, last } = startedLoop(["one:1", "two:2"]);
   last().events.ended(streamEnd(8, { retryAfterMs: 3_000 }));
   clock.advance(200);

@@ -9,7 +9,7 @@ import {
   REFUSED_RETRY_MS,
 } from "./connection-loop.ts";
 
-test("a server that never answers is given up after 5 s, and the next address is tried", () => {
+test("an unresponsive server times out after 5 s, and the next address is tried", () => {
   const { clock, opened } = startedLoop(["one:1", "two:2"]);
   clock.advance(CONNECT_WATCHDOG_MS - 1);
   expect(opened).toHaveLength(1);
@@ -21,7 +21,7 @@ test("a server that never answers is given up after 5 s, and the next address is
   expect(new Set(opened.map(({ address }) => address))).toEqual(new Set(["one:1", "two:2"]));
 });
 
-test("silence for two and a half heartbeats ends a connection, and any message prevents it", () => {
+test("a connection is closed after 2.5 heartbeat intervals without any message", () => {
   const { clock, last, opened, lostCount } = startedLoop();
   last().events.welcomed("r1", 10_000, []);
   clock.advance(24_999);
@@ -33,7 +33,7 @@ test("silence for two and a half heartbeats ends a connection, and any message p
   expect(opened[0]?.isClosed).toBe(true);
 });
 
-test("waits double from 0.2 s to 10 s, with full jitter", () => {
+test("the reconnect delay doubles from 0.2 s to 10 s, with full jitter", () => {
   const { clock, opened, last } = startedLoop();
   const waits: number[] = [];
   for (let i = 0; i < 9; i++) {
@@ -53,7 +53,7 @@ test.each([
   { heldMs: HEALTHY_AFTER_MS, nextWaitMs: 200, because: "it held for 60 s" },
   { heldMs: HEALTHY_AFTER_MS - 1, nextWaitMs: 1_600, because: "it was flapping" },
 ])(
-  "after three failures and a connection of $heldMs ms the wait is $nextWaitMs ms: $because",
+  "after three failures and a connection that lasted $heldMs ms, the reconnect delay is $nextWaitMs ms: $because",
   ({ heldMs, nextWaitMs }) => {
     const { clock, opened, last } = startedLoop();
     for (let i = 0; i < 3; i++) {
@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-test.each([1, 2, 8, 13, 14])("status %i is retried at once", (code) => {
+test.each([1, 2, 8, 13, 14])("a stream that ends with status %i is reopened promptly", (code) => {
   const { clock, opened, last, log } = startedLoop();
   last().events.ended(streamEnd(code));
   clock.advance(200);
@@ -79,7 +79,7 @@ test.each([1, 2, 8, 13, 14])("status %i is retried at once", (code) => {
   expect(log.saying("error:")).toEqual([]);
 });
 
-test.each([3, 5, 7, 16])("status %i is retried slowly, loudly and for ever", (code) => {
+test.each([3, 5, 7, 16])("a stream rejected with status %i is retried indefinitely, with a long delay and an error log", (code) => {
   const { clock, opened, last, log } = startedLoop();
   for (let attempt = 1; attempt <= 3; attempt++) {
     last().events.ended(streamEnd(code));
@@ -93,7 +93,7 @@ test.each([3, 5, 7, 16])("status %i is retried slowly, loudly and for ever", (co
   }
 });
 
-test("a removed token ends an open connection, and the next one may show a new token at once", () => {
+test("an open connection that ends as UNAUTHENTICATED is retried promptly once, to allow for a new token", () => {
   const { clock, opened, last, log } = startedLoop();
   last().events.welcomed("r1", 10_000, []);
   last().events.ended(streamEnd(16));
@@ -105,7 +105,7 @@ test("a removed token ends an open connection, and the next one may show a new t
   expect(opened).toHaveLength(2);
 });
 
-test("a server's RetryInfo is the minimum wait", () => {
+test("a server's RetryInfo sets the minimum reconnect delay", () => {
   const { clock, opened, last } = startedLoop();
   last().events.ended(streamEnd(8, { retryAfterMs: 3_000 }));
   clock.advance(2_999);
@@ -118,7 +118,7 @@ test.each([
   { addresses: ["one:1"], latestMs: 4_000 + DRAIN_SPREAD_MS, because: "there is nowhere else" },
   { addresses: ["one:1", "two:2"], latestMs: DRAIN_SPREAD_MS, because: "another one is there" },
 ])(
-  "a drain with 4 s to wait is followed within $latestMs ms: $because",
+  "after a server drain with a 4 s retry delay, the client reconnects within $latestMs ms: $because",
   ({ addresses, latestMs }) => {
     const { clock, opened, last } = startedLoop(addresses);
     const first = last();
@@ -155,7 +155,7 @@ test("a lost server is logged once a minute, not at each attempt", () => {
   expect(log.saying("warn:")).toHaveLength(2);
 });
 
-test("agents start at different addresses", () => {
+test("agents choose their first replica at random", () => {
   const addresses = ["one:1", "two:2", "three:3"];
   const firsts = Array.from({ length: 40 }, (_, seed) => {
     return startedLoop(addresses, seededRandom(seed)).last().address;
@@ -172,7 +172,7 @@ test("no connection is opened after a stop", () => {
   expect(opened[0]?.isClosed).toBe(true);
 });
 
-test("a client that is sent to a replica goes there, though it lost that one last, and elsewhere if it fails", () => {
+test("a redirected client tries the named replica even if it failed last, and then falls back to another", () => {
   const told = ["one", "two", "three"].map((replicaId) => ({
     replicaId,
     address: `${replicaId}:1`,

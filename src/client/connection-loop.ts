@@ -10,7 +10,7 @@ import type { NameResolver } from "../ports/name-resolver.ts";
 import type { StreamEnd } from "../ports/stream-end.ts";
 import { hostToResolve, placeOf, type ReplicaList } from "./replica-list.ts";
 
-/** A frozen server accepts connections and never answers. 5 s is ample for an answer and bearable for a person. */
+/** The connect timeout, for frozen servers that accept connections but never respond. */
 export const CONNECT_WATCHDOG_MS = 5_000;
 
 /** A connection that lasted this long resets the backoff. */
@@ -19,7 +19,7 @@ export const HEALTHY_AFTER_MS = 60_000;
 /** Delay after a failure that retries cannot fix, such as a wrong token or address. */
 export const REFUSED_RETRY_MS = 60_000;
 
-/** A draining server sends all its agents away at once; their reconnects spread over this time. */
+/** The jitter for reconnects after a server drain, which disconnects all of the server's agents at once. */
 export const DRAIN_SPREAD_MS = 500;
 
 /** Limits warnings, so that an outage of hours does not fill a disk with logs. */
@@ -36,11 +36,14 @@ const PASSED_OVER =
 
 /** Events that a connection reports to its loop. */
 export interface ConnectionEvents {
-  /** The server answered. It will send something at least every `lifeEveryMs`, and lists all replicas. */
+  /** The server accepted the stream. It lists all replicas, and sends a message at least every `lifeEveryMs`. */
   welcomed(replicaId: string, lifeEveryMs: number, replicas: readonly ReplicaAddress[]): void;
   /** Any message arrived. */
   alive(): void;
-  /** The server asks its client to move to another replica, and lists them. @param moveTo the id of the one to try first */
+  /**
+   * The server asks the client to move to another replica.
+   * @param moveTo the id of the replica to try first
+   */
   drained(
     retryAfterMs: number,
     reason: string,
@@ -50,11 +53,11 @@ export interface ConnectionEvents {
   ended(end: StreamEnd): void;
 }
 
-/** What all loops of a program share. */
+/** The dependencies shared by all connection loops of a program. */
 export interface LoopDependencies {
-  /** Shared, so that each loop profits from the failures that another one saw. */
+  /** Shared, so that each loop avoids replicas that failed for another loop. */
   readonly replicas: ReplicaList;
-  /** Without it, `open` receives host names and resolves them itself. */
+  /** If omitted, `open` receives host names and resolves them itself. */
   readonly resolver?: NameResolver | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -77,20 +80,20 @@ export interface ConnectionLoopOptions extends LoopDependencies {
 /** State of a connection, for display. */
 export interface ConnectionState {
   readonly isConnected: boolean;
-  /** As configured, or as listed by a server. */
+  /** The replica's address, as configured or as listed by a server. */
   readonly address: string;
   readonly replicaId: string;
   /** The last failure's message; `""` when there was none since the last successful connect. */
   readonly problem: string;
 }
 
-/** A connection was opened or lost, or could not be opened. */
+/** An event for a connection that was opened, was lost, or could not be opened. */
 export interface ConnectionNews extends ConnectionState {
   /** Retries will not help, as with a wrong token or address. */
   readonly isRefused: boolean;
-  /** `ErrorInfo.reason` of the failure; `""` without one. */
+  /** `ErrorInfo.reason` of the failure, or `""` if it has none. */
   readonly reason: string;
-  /** The failure as a command reports it; `undefined` after a successful connect. */
+  /** The failure as an error for CLI commands to report; `undefined` after a successful connect. */
   readonly error?: MeshError;
   /** Every known replica has failed since the last successful connect. */
   readonly isRoundOver?: boolean;
@@ -120,7 +123,7 @@ export class ConnectionLoop {
   #replicaId = "";
   #problem = "";
   #warnedAtMs = Number.NEGATIVE_INFINITY;
-  /** The id of the replica for the next attempt only; `""` for any. */
+  /** The id of the replica to prefer in the next attempt only; `""` for no preference. */
   #moveTo = "";
   #isStopped = false;
   #unsubscribe: (() => void) | undefined;
@@ -149,12 +152,12 @@ export class ConnectionLoop {
     this.#connect();
   }
 
-  /** Expects the connection to end, and opens no other. */
+  /** Disables reconnects, but leaves the current connection open until the server ends it. */
   finish(): void {
     this.#isStopped = true;
   }
 
-  /** Closes the connection, and opens no other. */
+  /** Closes the connection and disables reconnects. */
   stop(): void {
     this.#isStopped = true;
     this.#unsubscribe?.();
@@ -169,12 +172,12 @@ export class ConnectionLoop {
     this.#wait(0);
   }
 
-  /** The server would end the stream when its former certificate expires; a loop that was refused may be accepted now. */
+  /** Reconnects after a certificate renewal: the old stream would expire, and a rejected client may be accepted. */
   #renewed(): void {
     if (this.isConnected || this.#refusedInARow > 0) this.reconnect();
   }
 
-  /** All replicas were tried since the last successful connect. */
+  /** Whether all replicas have been tried since the last successful connect. */
   get #isRoundOver(): boolean {
     return this.#failedInARow >= this.#options.replicas.size;
   }
@@ -229,7 +232,7 @@ export class ConnectionLoop {
       },
       ended: (end) => isCurrent() && this.#ended(end),
     });
-    // When `open` fails synchronously, the loop already waits for the next attempt.
+    // If `open` failed synchronously, the next attempt is already scheduled.
     if (isCurrent()) this.#connection = connection;
     else connection.close();
   }
@@ -271,9 +274,9 @@ export class ConnectionLoop {
     this.#wait((isAlone ? retryAfterMs : 0) + random() * DRAIN_SPREAD_MS);
   }
 
-  /** CANCELLED means a lost connection here: streams that this side cancels report nothing. */
+  /** Treats CANCELLED as a lost connection, because streams that the client cancels do not report an end. */
   #ended({ code, reason, message, retryAfterMs, error }: StreamEnd): void {
-    // The token of an open stream was removed, and the next stream may show a new one.
+    // The open stream's token was revoked. Retry promptly, because a new token may be available.
     const isOutdated = code === UNAUTHENTICATED && this.isConnected;
     this.#failed(message === "" ? `the stream ended with status ${code}` : message, {
       isRefused: REFUSALS.has(code) && !isOutdated,

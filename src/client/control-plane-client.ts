@@ -6,14 +6,14 @@ import { EndpointWatch, type EndpointWatchOptions } from "./endpoint-watch.ts";
 import { RegistrationClient, type RegistrationClientOptions } from "./registration-client.ts";
 import { ReplicaList } from "./replica-list.ts";
 
-/** Without `isDataPlane` the watcher is an observer, for which drains never wait. */
+/** A watcher's identity. Unless `isDataPlane` is set, the watcher is an observer, for which drains never wait. */
 type Watcher = Pick<AgentHello, "agentId"> & Partial<AgentHello>;
 
 type WatchOptions = Omit<EndpointWatchOptions, keyof LoopDependencies | "source" | "hello">;
 
 type SessionOptions = Pick<RegistrationClientOptions, "clientId" | "onChange" | "onConnection">;
 
-/** A program's streams to the control plane. They share what is known of its replicas, and fail over by themselves. */
+/** Creates a program's streams to the control plane. The streams share a replica list and fail over on their own. */
 export class ControlPlaneClient {
   readonly #dependencies: StreamDependencies;
   readonly #loop: LoopDependencies;
@@ -31,14 +31,14 @@ export class ControlPlaneClient {
     return this.#loop.replicas.names;
   }
 
-  /** Connects with `start`. */
+  /** Creates an endpoint watch, which connects when `start` is called. */
   watch(watcher: Watcher, options: WatchOptions): EndpointWatch {
     const { watchSource: source, softwareVersion } = this.#dependencies;
     const hello = { isDataPlane: false, locality: NO_LOCALITY, softwareVersion, ...watcher };
     return new EndpointWatch({ ...this.#loop, ...options, source, hello });
   }
 
-  /** Connects with the first instance. */
+  /** Creates a registration client, which connects when its first instance is added. */
   registrations(options: SessionOptions): RegistrationClient {
     const { attachSource: source, softwareVersion, newId } = this.#dependencies;
     return new RegistrationClient({ ...this.#loop, ...options, source, softwareVersion, newId });

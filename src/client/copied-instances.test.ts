@@ -12,7 +12,7 @@ function leasesOf(ids: readonly string[]): LeaseName[] {
   return ids.map((instanceId) => ({ ...service, instanceId }));
 }
 
-/** A control plane that does not know the ids `lost…`, and refuses a batch with the id `foreign`. */
+/** A fake control plane that does not know the ids `lost…`, and rejects any batch with the id `foreign`. */
 function stage() {
   const api = new FakeControlPlaneApi();
   const batches: string[][] = [];
@@ -28,14 +28,14 @@ function stage() {
   return { api, batches };
 }
 
-test("an instance of another owner keeps no other lease from being renewed", async () => {
+test("an instance with a different owner does not block the renewal of other leases", async () => {
   const { api, batches } = stage();
   const leases = leasesOf(["a", "foreign", "b", "c", "d"]);
   expect(await renewCopies(api, leases, () => undefined, LOG)).toBe(true);
   expect(batches.flat()).toEqual(["a", "b", "c", "d"]);
 });
 
-test("forgotten instances are restored, and one that fails stops no later batch", async () => {
+test("lost instances are re-registered, and a failed registration does not stop later batches", async () => {
   const { api, batches } = stage();
   const ids = ["lost-1", ...Array.from({ length: 1_000 }, (_, i) => `i-${i}`), "lost-2"];
   const restored: string[] = [];

@@ -7,28 +7,28 @@ import type { LeaseName } from "../ports/attach-source.ts";
 import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
 import type { Log } from "../ports/log.ts";
 
-/** Registrations under way at once, when a control plane has forgotten all. */
+/** The maximum number of concurrent re-registrations after the control plane has lost instances. */
 const MAX_RESTORED = 64;
 
-/** Names the registration behind an endpoint. */
+/** Returns the lease name of an endpoint's registration. */
 export function leaseOf(key: ServiceKey, { id, registrationId }: Endpoint): LeaseName {
   return { ...splitServiceKey(key), instanceId: id, registrationId };
 }
 
-/** Registers an instance of another registry. Several processes may do so: they share its lease. */
+/** Registers an instance imported from an external registry. Processes that register it share its lease. */
 export function registerCopy({ registry }: ControlPlaneApi, instance: Instance) {
   return registry.register({ instance, defaults: undefined, leaseToken: new Uint8Array() });
 }
 
-/** Ignores the error of a change for which another process was faster. */
+/** Rethrows any error except NOT_FOUND, which means that another process removed the instance first. */
 export function unlessGone(error: unknown): void {
   if (!(error instanceof MeshError) || !error.code.endsWith("_NOT_FOUND")) throw error;
 }
 
 /**
- * Renews the leases of one service's copied instances. One that fails does not stop the others.
- * @param restore registers again an instance that the control plane does not know
- * @returns whether nothing failed
+ * Renews the leases of one service's imported instances. A failure does not stop the other renewals.
+ * @param restore re-registers an instance that the control plane does not know
+ * @returns whether all renewals succeeded
  */
 export async function renewCopies(
   api: ControlPlaneApi,
@@ -66,7 +66,7 @@ async function renew(
       return [];
     }
   }
-  // One instance of another owner refuses the whole batch.
+  // One instance with a different owner fails the whole batch, so split the batch in half and retry.
   const lost: LeaseName[] = [];
   for (const half of batches(leases, Math.ceil(leases.length / 2)))
     lost.push(...(await renew(api, half, log)));

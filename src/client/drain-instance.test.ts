@@ -21,7 +21,7 @@ function waitsFor(...reasons: readonly PendingReason[]): DrainReport {
   return { ...SAFE, outcome: "deadline", pending };
 }
 
-/** Drains with scripted answers, one per call. Every call but the last takes its whole deadline. */
+/** Runs a drain against scripted responses, one per call. A `deadline` response advances the clock. */
 async function drained(
   answers: readonly (DrainReport | MeshError)[],
   status: RegistrationStatus = "registered",
@@ -106,7 +106,7 @@ test.each([
   expect(asked).toEqual(["p1 at replica-1", "p1 at replica-2"].slice(0, calls));
 });
 
-test("a drain ends when its time is over, and reports which agents still use the instance", async () => {
+test("a drain that times out reports which agents still use the instance", async () => {
   const { report } = await drained([]);
   expect(report?.pending).toMatchObject([{ reason: "in-flight" }]);
 });
@@ -118,7 +118,7 @@ test.each(["starting", "superseded", "evicted"] as const)(
   },
 );
 
-test("other replicas are told once when the drain may not reach them", async () => {
+test("a drain is also sent once to the other replicas if it may not propagate to them", async () => {
   const cutOff = waitsFor("replica-unreachable");
   const { asked } = await drained([cutOff, SAFE, cutOff, SAFE], "registered", ["other"]);
   expect(asked).toEqual(["p1 at replica-1", "p1 at other", "p1 at replica-3", "p1 at replica-4"]);

@@ -12,10 +12,10 @@ import type { RegistrationView } from "./local-registration.ts";
 /** Deadline of one drain call. Short, so that the drain can end early when waiting no longer helps. */
 const STEP_MS = 1_000;
 
-/** Deadline of the first call: most drains are safe at once, or cannot become safe by waiting. */
+/** Deadline of the first call. Short, as most drains are safe immediately or cannot become safe by waiting. */
 const FIRST_STEP_MS = 100;
 
-/** Time to reconnect to another replica when the present one goes away. */
+/** How long to wait for a connection to another replica after the current replica is lost. */
 const RECONNECT_MS = 3_000;
 const RECONNECT_CHECK_MS = 100;
 
@@ -31,7 +31,7 @@ export interface DrainedPlane {
 export type DrainDependencies = Pick<ClientDependencies, "clock" | "openApi">;
 
 /**
- * Stops new requests to a local instance, and waits until no client uses it any more or `budgetMs` is over.
+ * Stops new requests to a local instance, and waits until no client uses it or `budgetMs` has elapsed.
  *
  * @returns the last report; `undefined` when the instance is not registered or no control plane is reachable.
  */
@@ -60,8 +60,8 @@ export async function drainInstance(
 }
 
 /**
- * Starts the drain at the other replicas too. A client needs longer than its drain to leave a frozen or partitioned replica, and the
- * other replicas' agents would keep sending requests meanwhile.
+ * Sends the drain to the other replicas too. Failing over from a frozen or partitioned replica takes longer than the
+ * drain, and the other replicas' agents would keep sending requests meanwhile.
  */
 class OtherReplicas {
   readonly #plane: DrainedPlane;
@@ -108,7 +108,7 @@ async function ask(
 /** @returns `undefined` when no server has this process's registration. */
 function leaseOf(plane: DrainedPlane, { key, instance }: LocalInstance): LeaseName | undefined {
   const view = plane.instances().find((one) => one.key === key);
-  // An instance that is `away` has a generation and still counts: it is moving to another replica.
+  // An `away` instance has a generation and can still be drained: it is moving to another replica.
   if (view === undefined) return undefined;
   if (view.generation === 0) return plane.replacedLease?.(key);
   if (view.status === "superseded" || view.status === "evicted") return undefined;
@@ -124,10 +124,10 @@ async function isConnected(plane: DrainedPlane, clock: Clock, leftMs: number): P
   return plane.connection.isConnected;
 }
 
-/** Reasons that no request is behind. Waiting does not help against them while no other instance can take over. */
+/** Pending reasons that involve no request in flight. Waiting cannot clear them for a service's last endpoint. */
 const IDLE_REASONS: ReadonlySet<string> = new Set(["last-endpoint", "not-settled"]);
 
-/** Whether the drain is safe, or cannot become safe: nothing else can take over, and no request is in flight. */
+/** Whether to stop waiting: the drain is safe, or the instance is the last endpoint and has no requests. */
 function isOver({ outcome, pending }: DrainReport): boolean {
   if (outcome === "safe") return true;
   const isLast = pending.some(({ reason }) => reason === "last-endpoint");

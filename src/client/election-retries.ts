@@ -4,12 +4,12 @@ import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
 import { pause } from "../timing/pause.ts";
 import { interceptCalls } from "./failover.ts";
 
-/** NATS elects a leader within 9 s after the previous leader has become unreachable. */
+/** How long to retry. NATS elects a new leader within 9 s after the previous leader becomes unreachable. */
 const PATIENCE_MS = 10_000;
 
 const RETRY_INTERVAL_MS = 500;
 
-/** Retries changes that fail while JetStream elects a leader, as it does whenever a link to its leader is interrupted. */
+/** Retries changes that fail during a JetStream leader election, which follows any loss of the link to the leader. */
 export function withElectionRetries(api: ControlPlaneApi, clock: Clock): ControlPlaneApi {
   const services = interceptCalls(async (call, isRepeatable, request) => {
     const { requestId = "" } = (request ?? {}) as { readonly requestId?: string };

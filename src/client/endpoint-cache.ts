@@ -6,9 +6,9 @@ import type { DeliveredResource } from "../core/resources/resource.ts";
 import type { WatchedService, WatchedServices } from "./endpoint-watch.ts";
 
 export interface CachedService extends WatchedService {
-  /** A settled server has listed all endpoints, so a missing one has left. */
+  /** Whether a settled server has listed all endpoints, so that a missing endpoint is known to be removed. */
   isComplete: boolean;
-  /** Of its record, for a cache that has a listener for them. */
+  /** The resources in the service's record. Set only if the cache has an `onResources` listener. */
   resources?: readonly DeliveredResource[] | undefined;
 }
 
@@ -44,7 +44,7 @@ export class EndpointCache implements WatchedServices {
     return this.#services.get(key);
   }
 
-  /** Makes the watch ask for a service by name, so that it also learns that the service does not exist. */
+  /** Makes the watch subscribe to a service by name, so that it gets an update even if the service does not exist. */
   expect(key: ServiceKey): void {
     if (!this.#services.has(key)) this.#add(key);
   }

@@ -12,7 +12,7 @@ import { streamEnd } from "../../test/support/client/fake-streams.ts";
 import { upstreamOf, watching } from "../../test/support/client/watching.ts";
 import { ACK_DELAY_MS } from "./acknowledger.ts";
 
-test("a drain takes effect first, then the count is reported, then the ACK is sent", () => {
+test("the watch applies a drain, then reports the in-flight count, then sends the ACK", () => {
   const { source, table, clock } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
@@ -35,7 +35,7 @@ test("a drain takes effect first, then the count is reported, then the ACK is se
   expect(last.reports.map(({ count }) => count)).toEqual([1, 0]);
 });
 
-test("a request to the only endpoint left, after it was reported idle, is reported with the next change", () => {
+test("a new request to a draining endpoint that was reported idle is reported with the next update", () => {
   const { source, table, clock } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING]));
@@ -50,7 +50,7 @@ test("a request to the only endpoint left, after it was reported idle, is report
   expect(source.last.reports.map(({ count }) => count)).toEqual([0, 1, 0]);
 });
 
-test("an endpoint that leaves with a request in flight is reported before the ACK, and when it is idle", () => {
+test("an endpoint removed with a request in flight is reported before the ACK, and again when it is idle", () => {
   const { source, table, clock } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A_DRAINING, B]));

@@ -20,14 +20,14 @@ const KEY = serviceKey("default", "orders");
 test.each([
   { subscribed: "single services", wantsAll: false, told: ["late"] },
   { subscribed: "all services", wantsAll: true, told: [] },
-])("with $subscribed, forgetting one unsubscribes from $told", ({ wantsAll, told }) => {
+])("with a watch of $subscribed, dropping a service sends unsubscribes for $told", ({ wantsAll, told }) => {
   const { source, watch } = watching({ wantsAll });
   source.last.welcome();
   watch.unsubscribe("default", "late");
   expect(source.last.unsubscribed).toEqual(told);
 });
 
-test("subscribes only after the welcome, with its resume tokens", () => {
+test("the watch subscribes only after the server's welcome, with its resume tokens", () => {
   const { source } = watching();
   expect(source.last.written).toEqual([]);
   source.last.welcome();
@@ -56,7 +56,7 @@ test("2,500 services are subscribed to in three messages", () => {
   expect(source.last.subscribed).toHaveLength(2_500);
 });
 
-test("`*` is subscribed to after the known services, and unknown ones appear", () => {
+test("the watch subscribes to `*` after the known services, and then receives unknown services", () => {
   const { source, table } = watching({ wantsAll: true });
   source.last.welcome();
   expect(source.last.subscribed.at(-1)).toBe("all");
@@ -64,7 +64,7 @@ test("`*` is subscribed to after the known services, and unknown ones appear", (
   expect(table.lookup("default", "surprise")?.endpointCount).toBe(1);
 });
 
-test("acknowledges cumulatively after 100 ms", () => {
+test("the watch acknowledges updates cumulatively after 100 ms", () => {
   const { source, clock } = watching();
   const { last } = source;
   last.welcome();
@@ -83,7 +83,7 @@ test.each([
   },
   { name: "a drain", update: delta(1, [A_DRAINING, B], { upserts: [A_DRAINING] }) },
   { name: "a rejection", update: delta(1, [badA(), B], { upserts: [badA()] }) },
-])("acknowledges $name at once", ({ update }) => {
+])("the watch acknowledges $name immediately", ({ update }) => {
   const { source } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
@@ -99,7 +99,7 @@ function removalOf({ id, registrationId }: typeof A) {
   return { id, registrationId, reason: "deregistered" as const };
 }
 
-test("a rejected endpoint is named, and endpoints that an unsettled server omits are reported as held", () => {
+test("an ACK names rejected endpoints, and reports endpoints that an unsettled server omits as held", () => {
   const { source, clock } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A, B]));
@@ -111,7 +111,7 @@ test("a rejected endpoint is named, and endpoints that an unsettled server omits
   expect(holding).toMatchObject({ held: true, nonce: { version: 3 } });
 });
 
-test("a missing version causes a resubscription with the token, repeated every 60 s", () => {
+test("a version gap causes a resubscription with the resume token, repeated every 60 s", () => {
   const { source, clock } = watching();
   source.last.welcome();
   source.last.listener.update(snapshot([A]));
@@ -154,7 +154,7 @@ test("a digest mismatch is reported, and causes a resubscription at most every 6
   expect(source.last.subscribed).toHaveLength(3);
 });
 
-test("sends heartbeats at the server's interval, and closes the stream in order", async () => {
+test("the watch sends heartbeats at the server's interval, and closes the stream gracefully", async () => {
   const { source, clock, watch } = watching();
   source.last.welcome();
   for (let i = 0; i < 2; i++) {
@@ -179,7 +179,7 @@ test("updates of unwatched services are acknowledged, so that they do not block 
   expect(table.entry(KEY)?.origin).toBe("waiting");
 });
 
-test("the next hello contains the positions of the replicas that have answered", () => {
+test("the hello after a reconnect contains the replica positions from earlier updates", () => {
   const { clock, source } = watching();
   expect(source.hellos).toMatchObject([{ agentId: "a1", seen: [] }]);
   source.last.welcome();

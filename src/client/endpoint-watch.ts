@@ -31,7 +31,7 @@ import {
   type LoopDependencies,
 } from "./connection-loop.ts";
 
-/** The server refuses longer messages. */
+/** The server rejects messages with more subscriptions. */
 const MAX_SUBSCRIPTIONS_A_MESSAGE = 1_000;
 
 /** Tolerates two lost heartbeats. With the server's interval of 10 s, silence ends a stream after 25 s. */
@@ -43,7 +43,7 @@ export const MISMATCH_RETRY_MS = 60_000;
 /** How long a stop waits for the server to close the stream. */
 const GOODBYE_MS = 1_000;
 
-/** Bounds the remembered reports. When it is reached all are dropped, and later ones are sent anew. */
+/** The maximum number of cached in-flight counts. The cache is cleared when it is full. */
 const MAX_REPORTED = 10_000;
 
 /** A service, and its endpoints as this client holds them. */
@@ -52,22 +52,25 @@ export interface WatchedService {
   readonly set: EndpointSet;
 }
 
-/** Where a watch keeps its services: an `EndpointCache`, or the table of a data plane. */
+/** The store that a watch updates: an `EndpointCache`, or the service table of a data plane. */
 export interface WatchedServices {
   /** All services of all namespaces are watched. */
   readonly wantsAll: boolean;
   entries(): Iterable<WatchedService>;
   entry(key: ServiceKey): WatchedService | undefined;
-  /** Updates the endpoints before it returns. @returns `undefined` for an unknown service. */
+  /**
+   * Applies the update synchronously.
+   * @returns `undefined` for an unknown service.
+   */
   apply(update: Update, epoch: number): ApplyResult | undefined;
 }
 
-/** The requests of a program that sends some, for drains. */
+/** Exposes a program's requests in flight, which the watch reports for drains. */
 export interface Requests {
   inFlightOf(key: ServiceKey, endpoint: Endpoint): number;
   /** Endpoints that left a service and still have requests in flight. Default: none. */
   retiredOf?(key: ServiceKey): readonly Endpoint[];
-  /** Resolves when requests follow the present endpoints; acknowledgements wait for it. Default: they do at once. */
+  /** Resolves when routing uses the current endpoints. Acknowledgements wait for it. Default: no wait. */
   applied?(key: ServiceKey): Promise<unknown>;
 }
 
@@ -75,12 +78,12 @@ export interface EndpointWatchOptions extends LoopDependencies {
   readonly source: WatchSource;
   readonly hello: AgentHello;
   readonly services: WatchedServices;
-  /** Default: the program sends none. */
+  /** Omitted if the program sends no requests. */
   readonly requests?: Requests;
-  /** Positions of the replicas behind the endpoints that are known already. Default: none. */
+  /** The replica positions of the endpoints that the client already has. Default: none. */
   readonly seen?: VersionVector;
   readonly onLimits?: (limits: LimitShares) => void;
-  /** Must not reject. */
+  /** Handles a traffic tap request. The returned promise must not reject. */
   readonly onTap?: ((question: TapQuestion) => Promise<TapAnswer>) | undefined;
   /** Called after each successful connect and each failure. */
   readonly onConnection?: ((news: ConnectionNews) => void) | undefined;
@@ -105,7 +108,7 @@ export class EndpointWatch {
   #lastUpdateAtMs: number | undefined;
   /** Time of the last resubscription to each service that was out of sync. */
   readonly #askedAgainAtMs = new Map<ServiceKey, number>();
-  /** Services whose endpoints differ from the server's. */
+  /** Services whose local endpoints differ from the server's endpoints. */
   readonly #outOfSync = new Set<ServiceKey>();
   #cancelRetry: (() => void) | undefined;
   #goodbye: (() => void) | undefined;
@@ -140,7 +143,7 @@ export class EndpointWatch {
     this.#loop.start();
   }
 
-  /** Closes the stream in order, so that no drain waits for this agent. */
+  /** Closes the stream gracefully, so that no drain waits for this agent. */
   async stop(): Promise<void> {
     const stream = this.#stream;
     this.#loop.finish();
@@ -165,17 +168,17 @@ export class EndpointWatch {
     this.#loop.reconnect();
   }
 
-  /** Closes the stream without a word, because requests go on: drains wait for this agent as for one that is lost. */
+  /** Closes the stream without a goodbye, because requests continue. Drains then treat this agent as lost. */
   abandon(): void {
     this.#loop.stop();
   }
 
-  /** Watches one more service: now, or with the next connection. */
+  /** Subscribes to another service, immediately if connected and otherwise at the next connect. */
   subscribe(namespace: string, service: string): void {
     if (!this.#options.services.wantsAll) this.askFor(serviceKey(namespace, service));
   }
 
-  /** Subscribes by name, also on a stream of all services, which does not mention those that do not exist. */
+  /** Subscribes by name, even on a stream of all services, which sends nothing for nonexistent services. */
   askFor(key: ServiceKey): void {
     if (this.#loop.isConnected) this.#stream?.subscribe(false, [this.#subscription(key)]);
   }
@@ -186,7 +189,7 @@ export class EndpointWatch {
     this.#introduced.delete(key);
     this.#outOfSync.delete(key);
     this.#askedAgainAtMs.delete(key);
-    // A stream that gets all services would miss this one when it comes to exist.
+    // On a stream of all services, unsubscribing would hide this service if it is created later.
     if (!this.#options.services.wantsAll) this.#stream?.unsubscribe([{ namespace, service }]);
   }
 
@@ -198,12 +201,15 @@ export class EndpointWatch {
     this.#stream?.reportInFlight([reportOf(key, endpoint, 0)]);
   }
 
-  /** Reports the requests to these endpoints now, for a program that counts them in several processes. */
+  /** Reports these endpoints' in-flight counts immediately, for programs that count across processes. */
   reportRequests(key: ServiceKey, endpoints: readonly Endpoint[]): void {
     if (endpoints.length > 0) this.#reportInFlight(key, endpoints);
   }
 
-  /** Tells what requests this agent sent. @param take is called only while there is a stream, so that nothing is lost. */
+  /**
+   * Reports this agent's traffic statistics.
+   * @param take called only while connected, so that no counts are lost
+   */
   reportTraffic(take: () => readonly ServiceTraffic[]): void {
     if (this.#stream === undefined || !this.#loop.isConnected) return;
     sendTraffic(this.#stream, this.#batcher.pass(take(), this.#options.clock.nowMs()));
@@ -254,7 +260,7 @@ export class EndpointWatch {
     for (let i = 0; i < subscriptions.length; i += MAX_SUBSCRIPTIONS_A_MESSAGE) {
       this.#stream?.subscribe(false, subscriptions.slice(i, i + MAX_SUBSCRIPTIONS_A_MESSAGE));
     }
-    // After the resume tokens, because it subscribes to everything that has none.
+    // Subscribe to `*` after sending the resume tokens, since it covers every service that has no token.
     if (services.wantsAll) this.#stream?.subscribe(true, []);
     const beat = () => this.#stream?.heartbeat(++this.#beats);
     this.#cancelBeat = repeat(this.#options.clock, heartbeatIntervalMs, beat);
@@ -324,7 +330,7 @@ export class EndpointWatch {
     else if (result.outcome === "applied") this.#outOfSync.delete(serviceKey(namespace, service));
   }
 
-  /** Notes the positions of an update, and marks the update if its replica lacks resources that this client has seen. */
+  /** Records an update's replica positions, and flags the update if its replica lacks resources seen earlier. */
   #compared(update: Update): Update {
     if (update.type !== "endpoints" || update.positions === undefined) return update;
     const { positions, settled } = update;
@@ -335,7 +341,7 @@ export class EndpointWatch {
     return this.#hasResources ? update : { ...update, lacksResources: true };
   }
 
-  /** Acknowledges an update. Requests already follow it, which drains rely on. */
+  /** Acknowledges an update. Drains rely on routing having applied the update before this call. */
   #acknowledge(update: EndpointsUpdate, result: ApplyResult): void {
     const { namespace, service, version, chunk } = update;
     const { rejected, digestMismatch, held } = result;
@@ -346,7 +352,7 @@ export class EndpointWatch {
     const nonce = { type: "endpoints" as const, namespace, service, version, chunk };
     const isUrgent = result.urgent || draining.length > 0 || rejected.length > 0 || digestMismatch;
     const reported = [...draining, ...this.#busyAgain(key, draining)];
-    // Before the ACK: after it the server relies on this count, which must not be from an earlier drain.
+    // Report before the ACK: afterwards the server trusts its count, which could be stale from an earlier drain.
     if (reported.length > 0 && this.#hello.isDataPlane) this.#reportInFlight(key, reported);
     this.#acks.add({ nonce, rejected, digestMismatch, held }, isUrgent);
     if (rejected.length > 0) {
@@ -356,8 +362,8 @@ export class EndpointWatch {
   }
 
   /**
-   * Busy endpoints that the server takes for idle. They got requests after they were reported idle, because
-   * draining endpoints are used when there are no others, or they left with requests in flight.
+   * Returns endpoints with requests in flight that the server considers idle: draining endpoints that were used as a
+   * last resort after being reported idle, and endpoints that were removed while busy.
    */
   #busyAgain(key: ServiceKey, told: readonly Endpoint[]): Endpoint[] {
     const draining = this.#reported.size > 0 ? this.#drainingOf(key) : [];

@@ -10,7 +10,7 @@ function twoReplicas() {
   return { one, two, api: withFailover([one, two]) };
 }
 
-test("calls go to the first replica that responds, and stay there", async () => {
+test("failover sends calls to the first replica that responds, and keeps using it", async () => {
   const { one, two, api } = twoReplicas();
   one.failure = new MeshError("TIMEOUT", "frozen");
   await api.admin.evict({ lease: LEASE });
@@ -21,7 +21,7 @@ test("calls go to the first replica that responds, and stay there", async () => 
   expect([one.isClosed, two.isClosed]).toEqual([true, true]);
 });
 
-test("a read moves on when its replica dies between two calls", async () => {
+test("a read fails over when its replica dies between two calls", async () => {
   const { one, two, api } = twoReplicas();
   (await api.admin.listAgents({})).agents;
   one.failure = new MeshError("UNREACHABLE", "gone");
@@ -29,7 +29,7 @@ test("a read moves on when its replica dies between two calls", async () => {
   expect(two.calls).toEqual(["probe", "listAgents"]);
 });
 
-test("the list of callers is a read", async () => {
+test("listCallers is treated as a read, and fails over", async () => {
   const { one, api } = twoReplicas();
   one.admin.listCallers = () => Promise.reject(new MeshError("TIMEOUT", "frozen"));
   const listed = await api.admin.listCallers({ namespace: "", service: "" });
@@ -42,7 +42,7 @@ test.each<[MeshErrorCode, boolean]>([
   ["INSTANCE_NOT_FOUND", false],
   ["DRAINING", true],
   ["NOT_SYNCED", true],
-])("a change that fails with %s is repeated elsewhere: %s", async (code, isRepeated) => {
+])("a change that fails with %s is retried on another replica: %s", async (code, isRepeated) => {
   const { one, two, api } = twoReplicas();
   one.admin.evict = () => Promise.reject(new MeshError(code, "no"));
   const outcome = await api.admin.evict({ lease: LEASE }).catch((error: MeshError) => error.code);
@@ -50,7 +50,7 @@ test.each<[MeshErrorCode, boolean]>([
   expect(two.calls.includes("evict a")).toBe(isRepeated);
 });
 
-test("when all fail, the error names each", async () => {
+test("when all replicas fail, the error lists each replica's failure", async () => {
   const { one, two, api } = twoReplicas();
   one.failure = new MeshError("UNREACHABLE", "one is away; start it");
   two.failure = new MeshError("UNREACHABLE", "two is away; start it");

@@ -68,12 +68,12 @@ const IS_REPEATABLE: {
   weights: { setWeight: true },
 };
 
-/** The replica refused the call without applying it. */
+/** Error codes which mean that the replica rejected the call without applying it. */
 const NOT_APPLIED: ReadonlySet<string> = new Set(["DRAINING", "NOT_SYNCED", "OVERLOADED"]);
 
 type Call = (api: ControlPlaneApi) => Promise<unknown>;
 
-/** One API over several replicas: calls go to the first that responds, and stay there until it fails. */
+/** Combines several replicas into one API. Calls go to the first replica that responds, until it fails. */
 export function withFailover(replicas: readonly ControlPlaneApi[]): ControlPlaneApi {
   const [first] = replicas;
   if (first === undefined) throw new MeshError("INVALID_ARGUMENT", "no control plane is named");
@@ -132,7 +132,7 @@ async function attempt(
   isRepeatable: boolean,
   hasResponded: boolean,
 ): Promise<{ readonly response: unknown } | { readonly failure: MeshError }> {
-  // Probed first, so that a dead replica is never sent a change, and a frozen one does not cost the deadline of a drain.
+  // Probe first, so that a dead replica is never sent a change, and a frozen replica cannot use up a drain's deadline.
   const failure = hasResponded && isRepeatable ? undefined : await whyAway(api);
   if (failure !== undefined) return { failure };
   try {
@@ -144,10 +144,13 @@ async function attempt(
   }
 }
 
-/** @returns `undefined` when the replica responds, even with a refusal. */
+/**
+ * Probes a replica.
+ * @returns the transient error, or `undefined` if the replica responds, even with a rejection
+ */
 export async function whyAway(api: ControlPlaneApi): Promise<MeshError | undefined> {
   try {
-    // It needs no right, so the audit log gets no refusal.
+    // This call needs no permission, so it adds no denial to the audit log.
     await api.rights.getCaller({});
     return undefined;
   } catch (error) {

@@ -42,7 +42,7 @@ class ManualProber implements Prober {
   }
 }
 
-/** Runs the callbacks of settled promises. */
+/** Waits until the callbacks of settled promises have run. */
 async function flush(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }
@@ -67,7 +67,7 @@ function newFixture(draw = 0.5): Fixture {
   return { clock, prober, monitor, changes };
 }
 
-/** One probe for each character: `.` success, `x` failure. */
+/** Completes one probe for each character: `.` is a success, `x` a failure. */
 async function play({ clock, prober }: Fixture, probes: string): Promise<void> {
   for (const probe of probes) {
     await prober.answer(probe === ".");
@@ -75,7 +75,7 @@ async function play({ clock, prober }: Fixture, probes: string): Promise<void> {
   }
 }
 
-test("probes at once, and reports nothing before the first result", async () => {
+test("the health monitor probes immediately, and reports nothing before the first result", async () => {
   const { prober, monitor, changes } = newFixture();
   monitor.add("a", PLAN);
   expect(prober.asked.map(({ target, timeoutMs }) => [target, timeoutMs])).toEqual([
@@ -88,7 +88,7 @@ test("probes at once, and reports nothing before the first result", async () => 
   expect(monitor.healthOf("a")).toBe("healthy");
 });
 
-test("reports the first failure of a starting instance and its first success, and no repeated results", async () => {
+test("the health monitor reports a starting instance's first failure and first success, but no repeats", async () => {
   const fixture = newFixture();
   fixture.monitor.add("a", PLAN);
   await play(fixture, "xxx..");
@@ -118,7 +118,7 @@ test("an instance that refuses connections for half a minute is unhealthy", asyn
   expect(changes).toEqual(["a unhealthy: refused"]);
 });
 
-test("follows rise and fall", async () => {
+test("health changes according to the rise and fall thresholds", async () => {
   const fixture = newFixture();
   fixture.monitor.add("a", PLAN);
   await play(fixture, ".xx.xxx.");
@@ -131,7 +131,7 @@ test.each([
   { draw: 0, earliestMs: 900 },
   { draw: 0.5, earliestMs: 1_000 },
   { draw: 0.999, earliestMs: 1_100 },
-])("waits about $earliestMs ms from the start of a probe", async ({ draw, earliestMs }) => {
+])("the next probe starts about $earliestMs ms after the start of the previous probe", async ({ draw, earliestMs }) => {
   const { clock, prober, monitor } = newFixture(draw);
   monitor.add("a", PLAN);
   // The answer takes 300 ms; the interval counts from the start of the probe.
@@ -143,7 +143,7 @@ test.each([
   expect(prober.asked.length).toBe(2);
 });
 
-test("never runs two probes of one instance at once", async () => {
+test("the health monitor never runs two probes of one instance concurrently", async () => {
   const { clock, prober, monitor } = newFixture();
   monitor.add("a", PLAN);
   clock.advance(5_000);
@@ -175,7 +175,7 @@ test("adding an instance again starts over with the new plan", async () => {
   expect(changes).toEqual(["a healthy: fine", "a healthy: fine"]);
 });
 
-test("a stop ends all probes", async () => {
+test("stopping the health monitor ends all probes", async () => {
   const { clock, prober, monitor } = newFixture();
   monitor.add("a", PLAN);
   monitor.add("b", PLAN);
@@ -194,7 +194,7 @@ test("a prober that rejects counts as a failure and is called again", async () =
   expect(prober.asked.length).toBe(2);
 });
 
-test("a listener may remove the instance", async () => {
+test("the health change listener can remove the instance", async () => {
   const clock = new FakeClock();
   const prober = new ManualProber();
   const monitor = new HealthMonitor({
@@ -209,7 +209,7 @@ test("a listener may remove the instance", async () => {
   expect(prober.asked.length).toBe(1);
 });
 
-test("each kind of target goes to its own prober", async () => {
+test("each kind of probe target is dispatched to its own prober", async () => {
   const answering = (detail: string): Prober => ({ probe: async () => ({ ok: true, detail }) });
   const prober = proberByKind({
     http: answering("http"),

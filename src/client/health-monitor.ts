@@ -18,10 +18,10 @@ const JITTER = 0.1;
  */
 const STARTING_MS = 30_000;
 
-/** Probe interval of a starting process, so that it gets requests soon after it listens. A refusal costs nothing. */
+/** The probe interval of a starting process. It is short, so the process gets requests soon after it listens. */
 const STARTING_INTERVAL_MS = 250;
 
-/** How long an instance keeps its health while this process has no socket to probe it. After that, unsent probes count as failures. */
+/** How long probes that cannot be sent for lack of a socket are ignored. After that, they count as failures. */
 const UNSENT_GRACE_MS = 10_000;
 
 /** How one local instance is probed. */
@@ -31,7 +31,7 @@ export interface ProbePlan {
   readonly intervalMs: number;
   readonly timeoutMs: number;
   readonly thresholds: ProbeThresholds;
-  /** Default: the monitor's. */
+  /** Defaults to the monitor's prober. */
   readonly prober?: Prober;
 }
 
@@ -40,8 +40,8 @@ export interface HealthMonitorOptions {
   readonly random: Random;
   readonly prober: Prober;
   /**
-   * Called with an instance's first result and with every change after it. Connections that a starting process
-   * refuses are no result; until the first one the instance counts as unhealthy and gets no requests.
+   * Called with an instance's first result and with every later change. Connections refused by a starting process do
+   * not count as results. Until its first result, an instance is unhealthy and gets no requests.
    */
   readonly onChange: (instanceKey: string, health: Health, detail: string) => void;
   /** Called with each result that agrees with the instance's health. */
@@ -68,8 +68,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Starts probing at once. An instance that is already probed starts over.
-   * @param state `PROVEN` for one that gets requests already: it is not starting, so refused connections count
+   * Starts probing immediately. An instance that is already being probed starts over.
+   * @param state `PROVEN` for an instance that already gets requests, so that refused connections count as failures
    */
   add(instanceKey: string, plan: ProbePlan, state = UNPROVEN): void {
     this.remove(instanceKey);

@@ -2,31 +2,31 @@ import type { ServiceKey } from "../core/model/names.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { NameResolver } from "../ports/name-resolver.ts";
 
-/** As often as gRPC clients look names up by themselves. */
+/** The same interval at which gRPC clients re-resolve names. */
 const LOOK_UP_EVERY_MS = 30_000;
 
-/** Picks from the addresses that a lookup found. Resolvers return them in any order. */
+/** Selects which addresses of a DNS result to use. Resolvers return addresses in any order. */
 export type Selection = (found: readonly string[], former: readonly string[]) => readonly string[];
 
 export const ALL_ADDRESSES: Selection = (found) => found.toSorted();
 
-/** The same one for as long as it is listed. */
+/** Selects a single address, and keeps it for as long as DNS returns it. */
 export const ONE_ADDRESS: Selection = (found, former) =>
   former.some((address) => found.includes(address)) ? former : found.slice(0, 1);
 
-/** Follows the host names of instances for consumers that take addresses only. A name that fails to resolve keeps its last ones. */
+/** Periodically resolves instances' host names for consumers that need IPs. A failed lookup keeps the last result. */
 export class HostAddresses {
   readonly #clock: Clock;
   readonly #resolver: NameResolver | undefined;
   readonly #select: Selection;
   readonly #changed: (service: ServiceKey) => void;
-  /** Names that were looked up; `undefined` for one that has no address. */
+  /** The addresses of each host name that was looked up; `undefined` if it did not resolve. */
   readonly #addresses = new Map<string, readonly string[] | undefined>();
   readonly #users = new Map<string, Set<ServiceKey>>();
   readonly #timers = new Map<string, () => void>();
   readonly #names = new Map<ServiceKey, ReadonlySet<string>>();
 
-  /** @param changed called when a name of the service has its first answer, or another address */
+  /** @param changed called when one of a service's host names gets its first result, or its addresses change */
   constructor(
     clock: Clock,
     resolver: NameResolver | undefined,
@@ -40,8 +40,8 @@ export class HostAddresses {
   }
 
   /**
-   * The names that instances of a service have now; others of it are no longer looked up.
-   * @returns the addresses that are known; a name is missing until its first answer
+   * Sets the host names to resolve for a service, replacing its previous names.
+   * @returns the known addresses by name; a name is missing until its first lookup completes
    */
   use(
     service: ServiceKey,

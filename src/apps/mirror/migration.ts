@@ -67,7 +67,7 @@ export class Migration {
     await Promise.all(this.#mirrors.map((mirror) => mirror.removed()));
   }
 
-  /** Leaves everything as it is. */
+  /** Stops the migration without removing any mirrored entries. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelPoll();
@@ -87,7 +87,7 @@ export class Migration {
       mirror.start();
       this.#mirrors = [...this.#mirrors, mirror];
     } else {
-      // Two mirrors have done the same work since the last poll, so no news were lost between them.
+      // The old and new mirrors have overlapped since the last poll, so stopping the old ones loses no updates.
       const former = this.#mirrors.slice(0, -1);
       this.#mirrors = this.#mirrors.slice(-1);
       await Promise.all(former.map((mirror) => mirror.stop()));
@@ -116,7 +116,10 @@ export class Migration {
   }
 }
 
-/** Asks both registries, and changes nothing. @throws MeshError when the other registry cannot be reached */
+/**
+ * Reads both registries without changing them.
+ * @throws MeshError if the source registry is unreachable
+ */
 export async function planMigration(
   config: MigrationConfig,
   { store, openApi }: Pick<MigrationDependencies, "store" | "openApi">,
@@ -182,7 +185,10 @@ function taskOf(config: MigrationConfig, pairs: readonly ServicePair[]): MirrorT
   };
 }
 
-/** The entries of all folders as they are now. @throws MeshError UNREACHABLE */
+/**
+ * Lists the current entries of all folders.
+ * @throws MeshError UNREACHABLE
+ */
 function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: readonly Folder[]) {
   const all = new Map<StoreFolder, ReadonlyMap<string, string>>();
   if (folders.length === 0) return Promise.resolve(all);
@@ -199,7 +205,10 @@ function listOnce<Folder extends StoreFolder>(store: ServiceRegistry, folders: r
   });
 }
 
-/** @returns false. @throws any other error, such as a token that is refused */
+/**
+ * Returns false for an UNREACHABLE error.
+ * @throws any other error, such as a rejected token
+ */
 function isAway(error: unknown): false {
   if (error instanceof MeshError && error.code === "UNREACHABLE") return false;
   throw error;

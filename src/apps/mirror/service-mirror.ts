@@ -21,10 +21,10 @@ import {
 import { moveOf, type ServiceMove } from "./core/service-move.ts";
 import type { StoreSession } from "./ports/entry-store.ts";
 
-/** Which list is written: the other registry's, Weir's, or each from the other. */
+/** `to` copies Weir's instances to the external registry, `from` imports into Weir, and `both` does both. */
 export type Direction = "to" | "from" | "both";
 
-/** Both registries, as far as they can be reached now. */
+/** The connections to both registries. Each method returns `undefined` while its registry is unreachable. */
 export interface Registries {
   weir(): ControlPlaneApi | undefined;
   store(): StoreSession | undefined;
@@ -33,14 +33,14 @@ export interface Registries {
 export interface ServiceMirrorOptions {
   readonly mirrored: MirroredService;
   readonly direction: Direction;
-  /** Removes what mirrors wrote, and writes nothing. */
+  /** If set, the mirror only removes the entries and instances that mirrors created. */
   readonly isRemoval: boolean;
   readonly registries: Registries;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Keeps a service of Weir and a folder of another registry alike. */
+/** Synchronizes one Weir service with one folder of an external registry. */
 export class ServiceMirror {
   readonly mirrored: MirroredService;
   readonly #options: ServiceMirrorOptions;
@@ -48,7 +48,7 @@ export class ServiceMirror {
   readonly #toWeir: OneWayCopy;
   #endpoints: readonly Endpoint[] | undefined;
   #entries: StoredEntries | undefined;
-  /** Whether the entries are those of the present session. */
+  /** Whether the cached entries come from the current session. */
   #isCurrent = false;
   #instances: ReadonlyMap<string, Instance> = new Map();
   #values: Wanted = new Map();
@@ -88,7 +88,7 @@ export class ServiceMirror {
     const isFirst = this.#endpoints === undefined;
     this.#endpoints = endpoints;
     this.#compare(true);
-    // A former mirror may have died minutes ago.
+    // Renew immediately, because the previous mirror may have died minutes ago.
     if (isFirst) void this.renew();
   }
 
@@ -100,14 +100,14 @@ export class ServiceMirror {
     this.#compare(isGapless);
   }
 
-  /** The control plane is within reach again, and may have forgotten instances. */
+  /** Called after reconnecting to the control plane, which may have lost instances. */
   weirFound(): void {
     this.#toWeir.retry();
     this.work();
     void this.renew();
   }
 
-  /** What the other registry listed last stays as it is. */
+  /** Called when the external registry disconnects. Its last listed instances stay registered in Weir. */
   storeLost(): void {
     this.#isCurrent = false;
   }
@@ -120,13 +120,13 @@ export class ServiceMirror {
     return (direction === "from" || inStore === 0) && (direction === "to" || inWeir === 0);
   }
 
-  /** `undefined` until both registries have listed the service. */
+  /** The service's migration progress; `undefined` until both registries have listed the service. */
   get move(): ServiceMove | undefined {
     const [endpoints, entries] = [this.#endpoints, this.#entries];
     return endpoints && entries && moveOf(this.mirrored, endpoints, entries);
   }
 
-  /** Does what is due. */
+  /** Performs the writes that are due in each configured direction. */
   work(): void {
     const { direction } = this.#options;
     if (direction !== "from") void this.#toStore.work();
@@ -134,8 +134,8 @@ export class ServiceMirror {
   }
 
   /**
-   * Keeps the leases in Weir, also while the other registry is out of reach: its silence ends no instance. A control plane
-   * that has forgotten instances gets them back.
+   * Renews the leases of imported instances, even during an outage of the external registry. Re-registers instances
+   * that the control plane has lost.
    */
   async renew(): Promise<void> {
     const weir = this.#options.registries.weir();
@@ -144,7 +144,7 @@ export class ServiceMirror {
     const endpoints = [...this.#mirroredEndpoints()];
     const names = new Map(endpoints.map(([name, endpoint]) => [this.#leaseOf(endpoint), name]));
     const restore = (lease: LeaseName) => this.#register(names.get(lease) ?? "");
-    // After a failure the next attempts are soon enough: a lease lasts for five.
+    // A failure needs no retry, because a lease lasts for five renewal intervals.
     await renewCopies(weir, [...names.keys()], restore, this.#options.log);
   }
 
@@ -164,7 +164,7 @@ export class ServiceMirror {
     return endpointsFromStore(this.mirrored, this.#endpoints ?? []);
   }
 
-  /** Old news of either side are no reason to change the other one. */
+  /** Returns `undefined` unless both sides are current, so that stale data never causes a write. */
   #inReach<Present>(present: Present): Present | undefined {
     const isKnown = this.#endpoints !== undefined && this.#isCurrent;
     return isKnown && this.#options.registries.weir() !== undefined ? present : undefined;

@@ -13,7 +13,7 @@ import type { EntryStore } from "./ports/entry-store.ts";
 import { ServiceMirror } from "./service-mirror.ts";
 import { StoreLink } from "./store-link.ts";
 
-/** How often differences are looked for that no news explain. */
+/** The interval for detecting drift that no event reported. */
 const CHECK_MS = 1_000;
 
 const REMOVED_CHECK_MS = 100;
@@ -21,12 +21,12 @@ const REMOVED_CHECK_MS = 100;
 /** A fifth of the lease of a mirrored instance. */
 const RENEW_MS = 60_000;
 
-/** What a mirror needs from outside. */
+/** The I/O dependencies of a mirror. */
 export interface MirrorDependencies extends ClientDependencies {
   readonly store: EntryStore;
 }
 
-/** Keeps services of Weir and folders of another registry alike, until it is stopped. */
+/** Synchronizes Weir services with folders of an external registry, until it is stopped. */
 export class Mirror {
   readonly #deps: MirrorDependencies;
   readonly #services: readonly ServiceMirror[];
@@ -45,7 +45,7 @@ export class Mirror {
     );
     const keyOf = ({ mirrored }: ServiceMirror) => serviceKey(mirrored.namespace, mirrored.service);
     const services = new EndpointCache(this.#services.map(keyOf), ({ key, set, isComplete }) => {
-      // Until then, what is missing may still come.
+      // An incomplete list may still lack existing instances.
       if (!isComplete) return;
       for (const one of this.#services)
         if (keyOf(one) === key) one.endpointsChanged(set.endpoints());
@@ -84,19 +84,19 @@ export class Mirror {
     ];
   }
 
-  /** How far each service has moved; `undefined` until both registries have listed all of them. */
+  /** The migration progress of each service; `undefined` until both registries have listed all services. */
   moves(): readonly ServiceMove[] | undefined {
     const moves = this.#services.map(({ move }) => move).filter((move) => move !== undefined);
     return moves.length === this.#services.length ? moves : undefined;
   }
 
-  /** Resolves when nothing is left that mirrors wrote. */
+  /** Resolves when everything that mirrors wrote has been removed. */
   async removed(): Promise<void> {
     while (!this.#services.every(({ isGone }) => isGone))
       await pause(this.#deps.clock, REMOVED_CHECK_MS);
   }
 
-  /** Leaves everything as it is, for the next mirror. */
+  /** Stops without removing any mirrored entries, so that the next mirror can take over. */
   async stop(): Promise<void> {
     for (const cancel of this.#cancels) cancel();
     this.#link.stop();
@@ -111,7 +111,7 @@ export class Mirror {
   }
 }
 
-/** With the mark that each leaves in the other registry. */
+/** Returns the task's services, each with the name prefix of its entries in the external registry. */
 export function mirroredServices({ pairs, registry, mesh, format }: MirrorTask): MirroredService[] {
   return pairs.map((pair) => {
     const mark = markOf(mesh, pair.namespace, pair.service, format.prefix);

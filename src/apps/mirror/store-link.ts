@@ -4,15 +4,15 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { EntryStore, StoreFolder, StoreListener, StoreSession } from "./ports/entry-store.ts";
 
-/** Instances that leave meanwhile are listed for as long. */
+/** The reconnect backoff is short, because removed instances stay listed while disconnected. */
 const BACKOFF = { baseMs: 200, capMs: 3_000 };
 
-/** An outage of hours does not fill a disk with logs. */
+/** Limits warnings, so that a long outage does not fill the disk with logs. */
 const WARN_EVERY_MS = 60_000;
 
 export interface StoreLinkOptions {
   readonly store: EntryStore;
-  /** For logs. */
+  /** The registry's name in logs. */
   readonly name: string;
   readonly folders: readonly StoreFolder[];
   readonly listed: StoreListener["listed"];
@@ -22,7 +22,7 @@ export interface StoreLinkOptions {
   readonly log: Log;
 }
 
-/** Keeps a session with another registry open. */
+/** Keeps a session with an external registry open, and reconnects after failures. */
 export class StoreLink {
   readonly #options: StoreLinkOptions;
   #session: StoreSession | undefined;
@@ -36,7 +36,7 @@ export class StoreLink {
     this.#backoff = new Backoff(options.random, BACKOFF);
   }
 
-  /** `undefined` until it has listed a folder. */
+  /** The current session; `undefined` until it has listed a folder. */
   get session(): StoreSession | undefined {
     return this.#hasListed ? this.#session : undefined;
   }

@@ -68,7 +68,7 @@ export function eurekaNameOf(service: string, metadata: Metadata): string {
   return typeof app === "string" ? app : service.toUpperCase();
 }
 
-/** Returns the host name if it is valid, or else the IP address, as Weir's Eureka API does. */
+/** Picks the host as Weir's Eureka API does: `ipAddr` if `hostName` is invalid, and so unknown to other hosts. */
 function hostOf({ hostName, ipAddr }: Fields): unknown {
   const address = addressOf(typeof hostName === "string" ? hostName : "");
   const isIp = (text: string): boolean => addressOf(text).kind === "ip";

@@ -1,38 +1,44 @@
 import type { StoredEntries } from "../core/mirrored-service.ts";
 
-/** A folder of another registry that is mirrored. */
+/** A mirrored folder of an external registry. */
 export interface StoreFolder {
-  /** Without a slash at its end. */
+  /** The folder's path, without a trailing slash. */
   readonly path: string;
-  /** Begins the names of the entries that mirrors write there. */
+  /** The name prefix of the entries that mirrors write to this folder. */
   readonly mark: string;
 }
 
-/** Receives the news of one session, in order. */
+/** Receives the events of one session, in order. */
 export interface StoreListener {
-  /** All entries of a folder: at first, and after each change. */
+  /** Called with all entries of a folder, initially and after each change. */
   listed(folder: StoreFolder, entries: StoredEntries): void;
-  /** Called exactly once, as the last call; not called after `close`. @param problem for people */
+  /**
+   * The final callback when the session fails. Not called after `close`.
+   * @param problem a readable description
+   */
   ended(problem: string): void;
 }
 
-/** A connection to another registry. */
+/** A connection to an external registry. */
 export interface StoreSession {
-  /** Creates or replaces an entry. It outlives this session. @throws Error */
+  /**
+   * Creates or replaces an entry, which outlives this session.
+   * @throws Error
+   */
   put(folder: StoreFolder, name: string, value: string): Promise<void>;
   /** Removes an entry, unless it has changed since it was listed. @throws Error */
   remove(folder: StoreFolder, name: string): Promise<void>;
   close(): void;
 }
 
-/** Another registry, in which each instance is an entry of its service's folder. */
+/** An external registry, in which each service is a folder and each instance is an entry. */
 export interface EntryStore {
-  /** Connects, and follows the folders until the connection is lost. */
+  /** Connects, and watches the folders until the connection is lost. */
   open(folders: readonly StoreFolder[], listener: StoreListener): StoreSession;
 }
 
-/** A registry that names all of its services; each is a folder. */
+/** An external registry that can list its services. Each service is a folder. */
 export interface ServiceRegistry extends EntryStore {
-  /** @throws MeshError that says how to reach it */
+  /** @throws MeshError with advice on how to reach the registry */
   services(): Promise<readonly string[]>;
 }
