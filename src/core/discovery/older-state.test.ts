@@ -81,7 +81,7 @@ test.each([
     offered: endpoint("a"),
     expected: "healthy 100 80",
   },
-])("an unsettled replica offers $name", ({ known, offered, lacksResources = false, expected }) => {
+])("an endpoint set keeps the newest state when an unsettled replica offers $name", ({ known, offered, lacksResources = false, expected }) => {
   const set = setWith(known);
   const { held, digestMismatch } = set.apply(
     snapshot([offered], { ...LAGGING, lacksResources }),
@@ -90,12 +90,12 @@ test.each([
   expect(content(set)).toEqual([expected]);
   expect([held, digestMismatch]).toEqual([expected !== content(setWith(offered))[0], false]);
 
-  // The newer state was lost, so the settled replica is right.
+  // Once the replica settles, its state wins, because the newer state must have been lost.
   set.apply({ ...BASE, kind: "resumed", version: 9 }, EPOCH + 1);
   expect([content(set), set.heldCount]).toEqual([content(setWith(offered)), 0]);
 });
 
-test("health changes apply while the weight is held", () => {
+test("health changes apply while the weight from a lagging replica is ignored", () => {
   const set = setWith(endpoint("a", { weight: 7 }));
   for (const state of ["healthy", "unhealthy"] as const)
     set.apply(
@@ -110,7 +110,7 @@ const EXPIRY = { removals: [{ ...removal("a", "expired"), contentVersion: [1, 0,
 test.each([
   { how: "expired", update: delta(1, [B], EXPIRY) },
   { how: "been omitted", update: snapshot([B], { version: 2 }) },
-])("a process that has $how returns only with a newer version", ({ update }) => {
+])("a process that has $how is added again only with a newer content version", ({ update }) => {
   const set = setWith(a(2), B);
   set.apply(update, EPOCH);
   set.apply(snapshot([a(2), B], LAGGING), EPOCH + 1);

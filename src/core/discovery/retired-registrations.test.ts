@@ -11,7 +11,7 @@ function removal(process: string): Removal {
   };
 }
 
-test("the oldest entry is dropped when there are too many", () => {
+test("RetiredRegistrations drops the oldest entry when it is full", () => {
   const retired = new RetiredRegistrations(2);
   for (const process of ["p1", "p2", "p3"]) retired.removed(removal(process), undefined);
   const judge = (process: string) =>
@@ -24,7 +24,7 @@ test("the oldest entry is dropped when there are too many", () => {
   expect(retired.size).toBe(2);
 });
 
-test("undoing a drain removes the entry", () => {
+test("undoing a drain removes the registration from RetiredRegistrations", () => {
   const retired = new RetiredRegistrations();
   const process = { registrationId: "p1" as RegistrationId };
   type Judged = Parameters<RetiredRegistrations["judge"]>[0];
@@ -41,7 +41,7 @@ test("the end of a process never lowers the remembered operator revision", () =>
       RetiredRegistrations["judge"]
     >[0];
   retired.accepted(at(2, "draining"));
-  // As listed by a server that lost its disk.
+  // A server that lost its disk lists the endpoint with revision 0.
   retired.removed(removal("p1"), at(0, "draining"));
   expect(retired.judge(at(1, "draining"))).toBe("gone");
   expect(retired.judge(at(3, "healthy"))).toBe("allowed");

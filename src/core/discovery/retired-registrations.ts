@@ -3,23 +3,21 @@ import type { RegistrationId } from "../model/names.ts";
 import { isOlderContent } from "./older-state.ts";
 
 /**
- * Per service, at some 100 bytes each. 10,000 outlast hours of constant redeployment, and only a lagging
- * server needs them; the oldest is dropped first.
+ * The limit per service; the oldest entry is dropped first. Entries take about 100 bytes and matter only for lagging
+ * servers. 10,000 cover hours of constant redeployment.
  */
 export const MAX_RETIRED = 10_000;
 
 interface Retirement {
-  /** `draining`: listed, but not picked. `gone`: neither. */
+  /** `draining`: listed but not picked. `gone`: neither listed nor picked. */
   readonly kind: "draining" | "gone";
   /** Only a higher operator revision makes the registration usable again. */
   readonly operatorRevision: number;
 }
 
 /**
- * Registrations that this agent saw drained or removed for good. With them, a lagging or restarted replica
- * cannot make the agent use an ended registration again.
- *
- * An expired process may return, so only its last version is remembered.
+ * The registrations that this agent has seen drained or permanently removed, so that a lagging or restarted replica
+ * cannot make the agent use them again. An expired process may return, so only its last version is stored.
  */
 export class RetiredRegistrations {
   #retired = new Map<RegistrationId, Retirement>();
@@ -35,7 +33,7 @@ export class RetiredRegistrations {
     return this.#retired.size;
   }
 
-  /** Whether a received endpoint may be used. */
+  /** Decides whether a received endpoint may be used, or must be treated as draining or removed. */
   judge(endpoint: Endpoint): "allowed" | "draining" | "gone" {
     const retirement = this.#retired.get(endpoint.registrationId);
     if (retirement === undefined || endpoint.operatorRevision > retirement.operatorRevision)
@@ -44,7 +42,7 @@ export class RetiredRegistrations {
     return retirement.kind;
   }
 
-  /** Whether an endpoint is a state from before its process left. */
+  /** Whether the endpoint's process has left since this content version. */
   hasLeftSince({ registrationId, contentVersion }: Endpoint): boolean {
     const last = contentVersion && this.#left.get(registrationId);
     return last !== undefined && !isOlderContent(last, contentVersion);
@@ -60,7 +58,7 @@ export class RetiredRegistrations {
     this.#remember(this.#left, registrationId, contentVersion);
   }
 
-  /** Remembers the drain of an accepted endpoint, or forgets an earlier one that was undone. */
+  /** Records the drain of an accepted endpoint, or forgets an earlier drain that was undone. */
   accepted(endpoint: Endpoint): void {
     const former = this.#retired.get(endpoint.registrationId);
     if (endpoint.state !== "draining") {
@@ -71,17 +69,17 @@ export class RetiredRegistrations {
     this.#remember(this.#retired, endpoint.registrationId, { kind: "draining", operatorRevision });
   }
 
-  /** The same for an endpoint that is not routed to as it was received. */
+  /** Like `accepted`, for a received endpoint that is not used for routing. Ignores retired registrations. */
   saw(endpoint: Endpoint): void {
     if (this.judge(endpoint) === "allowed") this.accepted(endpoint);
   }
 
-  /** @param held the agent's content of that registration; without it, the removal is final. */
+  /** Records a removal. @param held the agent's copy of the endpoint; without it, the removal is permanent. */
   removed(removal: Removal, held: Endpoint | undefined): void {
     if (removal.reason === "expired") return void this.left(removal);
     if (removal.registrationId === "") return;
     const isSame = held !== undefined && held.registrationId === removal.registrationId;
-    // Never lower than before: a server that lost its disk counts revisions from 0 again.
+    // Never lower the revision, because a server that lost its disk restarts revisions at 0.
     const former = this.#retired.get(removal.registrationId)?.operatorRevision ?? 0;
     const operatorRevision = isSame
       ? Math.max(held.operatorRevision, former)

@@ -12,7 +12,7 @@ let view: ServiceView;
 const draining = (revision: number, more: EndpointOverrides = {}) =>
   endpoint("a", { state: "draining", revision, ...more });
 
-/** The version since which agents no longer send to process `a-1`, for that operator revision. */
+/** Returns the first version that excludes the process from routing, for the given operator revision. */
 const outSince = (operatorRevision: number, process = "a-1") =>
   view.outSince({
     instanceId: "a" as InstanceId,
@@ -25,7 +25,7 @@ beforeEach(() => {
   view.upsert(endpoint("a"), 1);
 });
 
-test("a drain counts from the version that first contained it, whatever changed later", () => {
+test("a drain dates from the first version that contained it, despite later changes", () => {
   expect(outSince(1)).toBeUndefined();
   view.upsert(draining(1), 4);
   expect(view.drainedNow()).toEqual(["a-1"]);
@@ -35,7 +35,7 @@ test("a drain counts from the version that first contained it, whatever changed 
   expect(outSince(1)).toBe(4);
 });
 
-test("an undone drain no longer counts, and a second one starts again", () => {
+test("undoing a drain clears its version, and a second drain gets a new version", () => {
   view.upsert(draining(1), 4);
   view.upsert(endpoint("a", { revision: 2 }), 5);
   expect(outSince(1)).toBeUndefined();
@@ -44,7 +44,7 @@ test("an undone drain no longer counts, and a second one starts again", () => {
   expect(outSince(3)).toBe(6);
 });
 
-test("a higher revision starts again even when the undrain in between was missed", () => {
+test("a drain with a higher revision gets a new version even if the undrain in between was missed", () => {
   view.upsert(draining(1), 4);
   expect(outSince(3)).toBeUndefined();
   view.upsert(draining(3), 7);
@@ -52,7 +52,7 @@ test("a higher revision starts again even when the undrain in between was missed
   expect(outSince(3)).toBe(7);
 });
 
-test("a removed process counts as drained since its removal, and its successor does not", () => {
+test("a removed process counts as drained from its removal, until a successor takes its id", () => {
   view.upsert(draining(1), 4);
   view.remove(removal("a"), 5);
   expect(outSince(1)).toBe(5);

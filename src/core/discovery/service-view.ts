@@ -7,27 +7,24 @@ import type { DeliveredResource, ResourcesPosition } from "../resources/resource
 import { DigestHistory } from "./digest-history.ts";
 import type { EndpointsUpdate, ServiceUpdate } from "./update.ts";
 
-/**
- * How many changes a service remembers at least. An agent that was away for longer gets a
- * snapshot; a removal is remembered for as long as its change.
- */
+/** The minimum number of changes, including removals, that a service keeps. An agent further behind gets a snapshot. */
 const MIN_RING = 256;
 
-/** Snapshots travel in chunks of at most this size, so that one slow stream does not block the others. */
+/** The maximum size of a snapshot chunk, so that one slow stream does not block the others. */
 export const MAX_CHUNK_BYTES = 256 * 1024;
 
 /** A process that an operator drained. */
 export interface DrainedProcess {
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
-  /** The decision that drained it. */
+  /** The operator revision of the drain. */
   readonly operatorRevision: number;
 }
 
-/** Operators evict by hand, one instance at a time. */
+/** The maximum number of evictions in a snapshot. Small, because operators evict manually, one instance at a time. */
 const MAX_SNAPSHOT_EVICTIONS = 32;
 
-/** More than the longest id and registration id take on the wire. */
+/** An upper bound on the encoded size of one removal. */
 const MAX_REMOVAL_BYTES = 512;
 
 interface Versioned<T> {
@@ -36,38 +33,38 @@ interface Versioned<T> {
 }
 
 /**
- * What agents should know of one service, with enough history to tell each of them only
- * what changed since its cursor. Versions are the replica's one sequence.
+ * One service's state as published to agents, with enough history to send each agent a delta from its cursor. All
+ * services of a replica share one version sequence.
  */
 export class ServiceView {
   readonly key: ServiceKey;
   readonly namespace: string;
   readonly service: string;
-  /** Of the newest change of endpoints; 0 when there never was one. */
+  /** The version of the latest endpoint change; 0 if there has been none. */
   version = 0;
-  /** Of the newest change of the service's record. */
+  /** The version of the latest change to the service record. */
   serviceVersion = 0;
   defaults: ServiceDefaults | undefined;
-  /** Part of the record, like the defaults; most services have none. */
+  /** The service's resources, which are part of the service record. Most services have none. */
   resources: readonly DeliveredResource[] | undefined;
   resourcesPosition: ResourcesPosition | undefined;
   /** True from the first registration until the service is forgotten. */
   exists = false;
   readonly #endpoints = new IdMap<Endpoint>();
   readonly #removals = new Map<InstanceId, Versioned<Removal>>();
-  /** The version that first told of each drain that holds: few at a time. */
+  /** For each draining instance, the version in which its drain was first published. Usually small. */
   readonly #drains = new Map<InstanceId, number>();
-  /** Changed instances, oldest first, and their versions: two parallel arrays, because every instance is in them. */
+  /** The change log, oldest first. Ids and versions are parallel arrays, because every instance has an entry. */
   readonly #changedIds: InstanceId[] = [];
   readonly #changedAt: number[] = [];
-  /** Deltas are possible from this version on. */
+  /** The oldest version from which a delta can be computed. */
   #floor = 0;
   #otherSince:
     | { readonly id: InstanceId; readonly atVersion: number; readonly since: number | undefined }
     | undefined;
-  /** The digest's sum: in a typed array it wraps by itself, and no sum but the last one is made. */
+  /** The digest's sum. A typed array wraps at 64 bits automatically and avoids allocating intermediate sums. */
   readonly #hashSum = new BigUint64Array(1);
-  /** Of versions before this one; absent until the second change. */
+  /** The digests of earlier versions; absent until the second change. */
   #history: DigestHistory | undefined;
 
   constructor(key: ServiceKey, namespace: string, service: string, version: number) {
@@ -85,13 +82,10 @@ export class ServiceView {
     return { count: this.#endpoints.size, sum: this.#hashSum[0] ?? 0n };
   }
 
-  /**
-   * The version from which on an agent knows another endpoint that can take the requests of `id`;
-   * `undefined` while there is none.
-   */
+  /** Returns the version since which agents know a usable endpoint other than `id`; `undefined` if there is none. */
   otherSince(id: InstanceId): number | undefined {
     const known = this.#otherSince;
-    // Every acknowledgement asks, and most of them between two changes.
+    // Cached, because every acknowledgement calls this method, usually with no change in between.
     if (known?.id === id && known.atVersion === this.version) return known.since;
     const since = this.#findOther(id);
     this.#otherSince = { id, atVersion: this.version, since };
@@ -99,8 +93,8 @@ export class ServiceView {
   }
 
   /**
-   * The version that first told agents to send that process nothing more: it drains by that decision
-   * of an operator or a later one, or it is gone. `undefined` while no version says so.
+   * Returns the first version that excludes the process from routing, by removal or by a drain with at least the given
+   * operator revision. Returns `undefined` if there is no such version.
    */
   outSince({ instanceId, registrationId, operatorRevision }: DrainedProcess): number | undefined {
     const endpoint = this.#endpoints.get(instanceId);
@@ -112,7 +106,7 @@ export class ServiceView {
     return removal?.item.registrationId === registrationId ? removal.version : undefined;
   }
 
-  /** Registrations whose drain began with the present version. */
+  /** Returns the registrations whose drain began in the current version. */
   drainedNow(): RegistrationId[] {
     const drained: RegistrationId[] = [];
     if (this.#drains.size === 0) return drained;
@@ -123,7 +117,7 @@ export class ServiceView {
     return drained;
   }
 
-  /** The ids of the registrations for which `outSince` can have a version. */
+  /** Returns the registration ids of draining and recently removed processes. */
   leaving(): Set<string> {
     const removed = Array.from(this.#removals.values(), ({ item }) => item.registrationId);
     const draining = [...this.#drains.keys()].flatMap(
@@ -144,7 +138,7 @@ export class ServiceView {
       const changed = this.#changedIds[i];
       if (changed !== undefined && others.delete(changed)) version = this.#changedAt[i];
     }
-    // The remaining ones changed before the oldest change that is remembered.
+    // Any remaining endpoints last changed before the start of the change log.
     return others.size > 0 ? this.#floor : version;
   }
 
@@ -177,7 +171,7 @@ export class ServiceView {
     this.exists = true;
   }
 
-  /** The service is unknown again: its history goes, and its followers get a list that says so. */
+  /** Marks the service as nonexistent and clears its history. Followers are then sent a list that reports this. */
   forget(version: number): void {
     this.exists = false;
     this.version = version;
@@ -197,21 +191,21 @@ export class ServiceView {
     return version >= this.#floor && version <= this.version;
   }
 
-  /** The version that had this digest, now or before; `undefined` when none is remembered that a delta can start from. */
+  /** Returns the current or past version with this digest; `undefined` if no such version can be the base of a delta. */
   versionOf(digest: Digest): number | undefined {
     if (digestsEqual(digest, this.digest)) return this.version;
     const version = this.#history?.versionOf(digest);
     return version !== undefined && this.canDeltaFrom(version) ? version : undefined;
   }
 
-  /** Says `resumed` of a former version, from which a delta follows; `undefined` when it is no longer remembered. */
+  /** Builds a `resumed` update for a past version, to be followed by a delta; `undefined` if the version is too old. */
   former(version: number): EndpointsUpdate | undefined {
     const digest = version === this.version ? this.digest : this.#history?.digestAt(version);
     if (digest === undefined || !this.canDeltaFrom(version)) return undefined;
     return { ...this.#header("resumed", false), version, digest };
   }
 
-  /** What happened after `fromVersion`; each id once. */
+  /** Returns the changes after `fromVersion`, with at most one entry per id. */
   delta(fromVersion: number, settled: boolean): EndpointsUpdate {
     const upserts: Endpoint[] = [];
     const removals: Removal[] = [];
@@ -229,7 +223,7 @@ export class ServiceView {
     return { ...this.#header("delta", settled), fromVersion, upserts, removals };
   }
 
-  /** The whole set as it is now, in chunks that are measured on demand; `absent` when it is empty. */
+  /** Returns the full endpoint set as lazily built chunks, or one `absent` update if the set is empty. */
   snapshot(
     settled: boolean,
     sizeOf: (endpoint: Endpoint) => number,
@@ -239,7 +233,7 @@ export class ServiceView {
     return chunksOf({ ...header, upserts: all, removals: this.#recentEvictions() }, sizeOf);
   }
 
-  /** An answer without content: `pending`, `resumed` or `absent`. */
+  /** Returns an update without endpoints: `pending`, `resumed` or `absent`. */
   notice(kind: "pending" | "resumed" | "absent", settled: boolean): EndpointsUpdate {
     return this.#header(kind, settled);
   }
@@ -276,7 +270,7 @@ export class ServiceView {
     };
   }
 
-  /** An agent that missed an eviction must still learn of it, to end its connections to that instance. */
+  /** Returns the evictions for a snapshot, so that an agent that missed one still closes its connections. */
   #recentEvictions(): Removal[] {
     const evictions = [...this.#removals.values()].filter(({ item }) => item.reason === "evicted");
     evictions.sort((a, b) => b.version - a.version);
@@ -293,11 +287,11 @@ export class ServiceView {
       former?.state === "draining" &&
       former.registrationId === registrationId &&
       former.operatorRevision === operatorRevision;
-    // A higher revision says that it served in between, though this replica did not hear of that.
+    // A higher revision means a new drain: the instance served in between, although this replica missed the undrain.
     if (!isKnown) this.#drains.set(id, version);
   }
 
-  /** A version is over once the next one begins. */
+  /** Saves the current version's digest to the history before a new version begins. */
   #leaveFor(version: number): void {
     if (version === this.version || this.version === 0) return;
     this.#history ??= new DigestHistory();

@@ -1,6 +1,6 @@
 /**
- * A replica that has just started is incomplete until clients have reconnected. Until it has settled,
- * agents merge its answers instead of obeying them, and no drain is reported safe.
+ * The settling period after a replica starts, during which clients reconnect. Until the replica has settled, agents
+ * merge its updates instead of replacing their endpoints, and no drain is reported as safe.
  */
 export interface Settling {
   readonly startedAtMs: number;
@@ -10,7 +10,7 @@ export interface Settling {
 /** Three times the longest reconnect backoff of agents and sessions. */
 export const DEFAULT_SETTLE_AFTER_MS = 30_000;
 
-/** When a replica has settled: after `settleAfterMs`, or the longest restored lease if that is longer. */
+/** Returns when the replica settles: `settleAfterMs` after its start, or after the longest restored lease if longer. */
 export function settlesAtMs(settling: Settling, longestRestoredLeaseMs: number): number {
   return settling.startedAtMs + Math.max(settling.settleAfterMs, longestRestoredLeaseMs);
 }

@@ -6,30 +6,31 @@ import type { Backend, Split } from "../routing/split.ts";
 import { withWeight } from "./weighted-endpoint.ts";
 
 /**
- * A split is one cluster, whose endpoints have the weights that give each backend its share. So a share and the instances
- * that take it change in one message, an empty or dead backend fails no request, and a proxy needs no route from Weir to
- * follow the split of a whole service.
+ * Represents a traffic split as one cluster whose endpoint weights give each backend its share. Shares and instances
+ * therefore change in one message, an empty or dead backend fails no requests, and a proxy needs no route from Weir to
+ * follow a service-wide split.
  */
 
-/** An endpoint's part in a split. */
+/** An endpoint's backend, priority and weight within a traffic split. */
 export interface Share {
   readonly backend: string;
-  /** 0 for the first priority of its backend. */
+  /** The rank of the endpoint's priority within its backend, from 0. */
   readonly priority: number;
   readonly weight: number;
 }
 
-/** Of one priority: fine enough for a hundredth of a percent, and far below the 32 bits that weights may add up to. */
+/** The total weight of one priority: precise to 0.01 %, and far below the 32-bit limit on the sum of weights. */
 const TOTAL_WEIGHT = 1_000_000;
 
-/** The split of the rule with this name. Any other name stands for the service's own split. */
+/** Returns the split of the rule with this name, or the service's default split if there is no such rule. */
 export function splitNamed(rules: ServiceRules, name: string | undefined): Split {
   return (rules.rules.find((rule) => rule.name === name) ?? rules.fallback).split;
 }
 
 /**
- * @param name of a split of `rules`; any other stands for the service's own
- * @returns the endpoints that take part; `undefined` when all do, with their own weights
+ * Computes each endpoint's share of a traffic split.
+ * @param name the name of a rule in `rules`; any other name selects the service's default split
+ * @returns the shares of the participating endpoints; `undefined` if all participate with their own weights
  */
 export function sharesOf(
   endpoints: readonly Endpoint[],
@@ -56,7 +57,7 @@ export function sharesOf(
   return shares;
 }
 
-/** With the weights that a rollout gives them: 0 for a retired version, and at most 10,000. @param rules of the rollout alone */
+/** Applies a rollout's weights: 0 for a retired version, at most 10,000. @param rules compiled from the rollout only */
 export function byRollout(
   endpoints: readonly Endpoint[],
   rules: ServiceRules | undefined,

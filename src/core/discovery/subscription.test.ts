@@ -3,7 +3,7 @@ import type { ServiceKey } from "../model/names.ts";
 import { ServiceView } from "./service-view.ts";
 import { Subscription, WatcherState } from "./subscription.ts";
 
-test("a snapshot is acknowledged with its last chunk, not with its first", () => {
+test("a snapshot counts as acknowledged only after its last chunk", () => {
   const view = new ServiceView("default/orders" as ServiceKey, "default", "orders", 0);
   const subscription = new Subscription(new WatcherState("agent-1", true, 0), view);
   const sent = { type: "endpoints", version: 7, bytes: 100 } as const;
@@ -23,7 +23,7 @@ test("a snapshot is acknowledged with its last chunk, not with its first", () =>
   expect(subscription.ackedVersion).toBe(7);
 });
 
-test("what an agent refuses of a service and of its endpoints is kept apart", () => {
+test("a subscription tracks rejections of the service record and of the endpoints separately", () => {
   const view = new ServiceView("default/orders" as ServiceKey, "default", "orders", 0);
   const subscription = new Subscription(new WatcherState("agent-1", true, 0), view);
   const ack = (type: "service" | "endpoints", reason: string): void => {

@@ -2,14 +2,14 @@ import type { ServiceAgent } from "../drains/drain-barrier.ts";
 import type { ServiceView } from "./service-view.ts";
 import type { InFlightReport, Nonce, ResourceAck } from "./update.ts";
 
-/** Far more than one agent needs. A stream that needs more subscribes to all services. */
+/** The limit per stream, far above one agent's needs. A stream that needs more must subscribe to all services. */
 export const MAX_SUBSCRIPTIONS = 10_000;
 
-/** Un-ACKed per stream; beyond it the watcher gets one merged delta later. */
+/** The limit on unacknowledged updates per stream. Beyond it, the watcher later gets one merged delta. */
 export const MAX_UNACKED_UPDATES = 64;
 export const MAX_UNACKED_BYTES = 1024 * 1024;
 
-/** An update on its way: needed to count what the agent has not acknowledged. Shared by its receivers. */
+/** A sent update, tracked until the agent acknowledges it. Shared by all receivers of the update. */
 export interface Sent {
   readonly type: "service" | "endpoints";
   readonly version: number;
@@ -17,48 +17,48 @@ export interface Sent {
   readonly bytes: number;
 }
 
-/** Encodes a chunk when the first watcher needs it. Each watcher asks in order. */
+/** Returns a snapshot chunk, encoding it on first use. Each watcher requests the chunks in order. */
 export type SnapshotFrames = (
   chunk: number,
 ) => { readonly bytes: Uint8Array; readonly isLast: boolean } | undefined;
 
-/** A snapshot on its way to one watcher: immutable, shared with all others at the same version. */
+/** One watcher's progress through a snapshot. The frames are shared by all watchers at the same version. */
 export interface PendingChunks {
   readonly frameAt: SnapshotFrames;
   readonly version: number;
   next: number;
 }
 
-/** What an agent could not do with what it was told. */
+/** Problems that an agent reported in its acknowledgements. */
 interface Trouble {
-  /** It holds endpoints that an unsettled server did not list. */
+  /** Whether the agent retains endpoints that an unsettled server did not list. */
   readonly isHeld: boolean;
-  /** Why it refused endpoints; empty when it did not. */
+  /** Why the agent rejected endpoints; empty if it rejected none. */
   readonly rejection: string;
-  /** Why it does not follow the service's defaults; empty when it does. */
+  /** Why the agent rejected the service's defaults; empty if it applied them. */
   readonly refusedDefaults: string;
 }
 
 /**
- * One watcher's cursor in one service. There are hundreds of thousands of these: what is
- * rare lives in objects that are mostly absent.
+ * One watcher's cursor in one service. There are hundreds of thousands of subscriptions, so rarely used state is kept
+ * in optional objects.
  */
 export class Subscription<Owner extends WatcherState = WatcherState> implements ServiceAgent {
   readonly watcher: Owner;
   readonly view: ServiceView;
-  /** Endpoints were sent up to this version; -1 before the first answer. */
+  /** The latest endpoints version that was sent; -1 before the first update. */
   sentVersion = -1;
   serviceSentVersion = -1;
   /** Endpoints were acknowledged up to this version; -1 before the first ACK. */
   ackedVersion = -1;
   /**
-   * What the last answer about endpoints said of the server. `by-other-replica`: nothing yet, but another
-   * replica told the agent what this one had at `sentVersion`.
+   * Whether the last endpoints update was settled. `by-other-replica`: nothing was sent yet, but the agent received the
+   * state at `sentVersion` from another replica.
    */
   lastSent: "nothing" | "by-other-replica" | "unsettled" | "settled" = "nothing";
   trouble: Trouble | undefined;
   chunks: PendingChunks | undefined;
-  /** In simple mode, from the first list on: the requests in flight to leaving processes, by registration id. */
+  /** Requests in flight to leaving processes, by registration id. Set only in simple mode, after the first list. */
   declare busy: ReadonlyMap<string, number> | undefined;
   #sent: Sent[] | undefined;
 
@@ -109,7 +109,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     else this.#sent.push(update);
   }
 
-  /** Acknowledges everything of that resource up to the nonce. */
+  /** Handles an acknowledgement, which covers all updates of its resource up to the nonce. */
   acked(ack: ResourceAck, nowMs: number): void {
     const { type, version } = ack.nonce;
     this.#forgetSent(ack.nonce, nowMs);
@@ -120,7 +120,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     }
   }
 
-  /** Chunks of it are still to be sent, or to be acknowledged: the agent goes by what it had before. */
+  /** Whether chunks of the version are still unsent or unacknowledged, so the agent still uses its previous set. */
   #isInParts(version: number): boolean {
     if (this.chunks !== undefined && version >= this.chunks.version) return true;
     return (
@@ -128,7 +128,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     );
   }
 
-  /** Mostly one update is out, and the acknowledgement is for it. */
+  /** Releases the sent updates that the nonce covers. Usually exactly one update is outstanding. */
   #forgetSent(nonce: Nonce, nowMs: number): void {
     if (this.#sent === undefined) return;
     let kept = 0;
@@ -140,7 +140,7 @@ export class Subscription<Owner extends WatcherState = WatcherState> implements 
     if (kept === 0) this.#sent = undefined;
   }
 
-  /** Gives back what it counted, when the subscription ends. */
+  /** Releases all unacknowledged updates from the watcher's counters. Called when the subscription ends. */
   release(nowMs: number): void {
     for (const { bytes } of this.#sent ?? []) this.watcher.release(bytes, nowMs);
     this.#sent = undefined;
@@ -152,7 +152,7 @@ function isCovered(update: Sent, { type, version, chunk }: Nonce): boolean {
   return update.version < version || (update.version === version && update.chunk <= chunk);
 }
 
-/** Each acknowledgement speaks of one resource; what was said of the other one still holds. */
+/** Merges an acknowledgement into the known problems. Problems with the other resource type are kept. */
 function troubleOf(ack: ResourceAck, former: Trouble | undefined): Trouble | undefined {
   const text = rejectionText(ack);
   const { isHeld, rejection, refusedDefaults } = former ?? NO_TROUBLE;
@@ -175,14 +175,14 @@ function rejectionText(ack: ResourceAck): string {
   return ack.digestMismatch ? "the digest does not match what the agent holds" : "";
 }
 
-/** What one Watch stream owes and is owed. A cursor, not a queue. */
+/** The flow-control state of one Watch stream. It counts unacknowledged updates but does not queue any. */
 export class WatcherState {
-  /** Of one run: see `agentRun`. */
+  /** Identifies one run of the agent: see `agentRun`. */
   readonly agentId: string;
   readonly isDataPlane: boolean;
   unackedCount = 0;
   unackedBytes = 0;
-  /** When the agent last acknowledged anything, or was last sent something after being even. */
+  /** When the agent last acknowledged an update, or was sent an update while none was outstanding. */
   progressAtMs: number;
   /** False while the stream reports back-pressure. */
   isWritable = true;
@@ -213,7 +213,7 @@ export class WatcherState {
     this.progressAtMs = nowMs;
   }
 
-  /** Requests in flight to a draining registration, as last reported; `undefined` when never. */
+  /** Returns the last reported number of requests in flight to a draining registration; `undefined` if unreported. */
   inFlightTo(registrationId: string): number | undefined {
     return this.#inFlight?.get(registrationId);
   }
@@ -224,11 +224,11 @@ export class WatcherState {
     this.#inFlight.set(report.registrationId, report.count);
   }
 
-  /** Forgets what was reported during an earlier drain. */
+  /** Discards the in-flight count that was reported during an earlier drain. */
   forgetInFlight(registrationId: string): void {
     this.#inFlight?.delete(registrationId);
   }
 }
 
-/** One per draining endpoint; far more than drain at once. */
+/** The limit on stored reports, one per draining endpoint. Far more than ever drain at once. */
 const MAX_IN_FLIGHT_REPORTS = 10_000;

@@ -5,31 +5,31 @@ import type { OriginPosition } from "../model/version-vector.ts";
 import type { DeliveredResource, ResourcesPosition } from "../resources/resource.ts";
 
 /**
- * What travels down a Watch stream about one resource, in core's words. Versions are one
- * sequence per replica epoch; `io/wire` turns these into bytes and back.
+ * A message about one resource on a Watch stream. Versions form one sequence per replica epoch. `io/wire` encodes and
+ * decodes these messages.
  */
 export type Update = ServiceUpdate | EndpointsUpdate;
 
-/** A service's record. Always complete; comes before the service's endpoints. */
+/** A service's full record, never a delta. Sent before the service's endpoints. */
 export interface ServiceUpdate {
   readonly type: "service";
   readonly namespace: string;
   readonly service: string;
   readonly version: number;
   readonly settled: boolean;
-  /** `undefined` while no instance said anything about its service. */
+  /** `undefined` until an instance has declared defaults for its service. */
   readonly defaults: ServiceDefaults | undefined;
-  /** All that the service has; left out when it has none. */
+  /** All resources of the service; omitted if it has none. */
   readonly resources?: readonly DeliveredResource[];
   readonly resourcesPosition?: ResourcesPosition;
 }
 
 /**
- * - `pending`: the server may not know the service yet; keep what you have.
- * - `resumed`: you hold the set of this version: the current one, unless a delta follows.
- * - `delta`: apply to what you hold at `fromVersion`.
+ * - `pending`: the server may not know the service yet; the client keeps its endpoints.
+ * - `resumed`: the client's set matches this version, which is current unless a delta follows.
+ * - `delta`: changes to the set at `fromVersion`.
  * - `snapshot`: the whole set, in chunks.
- * - `absent`: no endpoints; `exists` says whether any instance ever registered.
+ * - `absent`: no endpoints; `exists` indicates whether any instance ever registered.
  */
 export type UpdateKind = "pending" | "resumed" | "delta" | "snapshot" | "absent";
 
@@ -43,14 +43,14 @@ export interface EndpointsUpdate {
   /** Position within a snapshot, from 0. */
   readonly chunk: number;
   readonly isLastChunk: boolean;
-  /** Whether the server knows all instances. What is not settled is merged. */
+  /** Whether the server knows all instances. Clients merge an unsettled update into their endpoints. */
   readonly settled: boolean;
   readonly exists: boolean;
   readonly upserts: readonly Endpoint[];
   readonly removals: readonly Removal[];
-  /** Of the whole set after this update; meaningful with `isLastChunk`. */
+  /** The digest of the whole set after this update; valid only if `isLastChunk` is true. */
   readonly digest: Digest;
-  /** What this answer includes at least; left out by a server that does not say. */
+  /** The replication positions that this update is known to include. Omitted by servers that do not report them. */
   readonly positions?: readonly OriginPosition[];
   /** Set by the receiving client if it has seen newer resources than this update includes. */
   readonly lacksResources?: boolean;
@@ -76,7 +76,7 @@ export interface ResourceAck {
   readonly nonce: Nonce;
   readonly rejected: readonly RejectedEndpoint[];
   readonly digestMismatch: boolean;
-  /** The agent holds endpoints that an unsettled server did not list. */
+  /** Whether the agent retains endpoints that an unsettled server did not list. */
   readonly held: boolean;
 }
 
@@ -89,14 +89,14 @@ export interface ListApplied {
   readonly busy: readonly string[];
 }
 
-/** What an agent holds of a service when it subscribes; `undefined` fields never occur. */
+/** Identifies the endpoint set that an agent already has when it subscribes to a service. */
 export interface ResumeToken {
   readonly epoch: number;
   readonly version: number;
   readonly digest: Digest;
 }
 
-/** Requests in flight from one agent to one draining endpoint; 0 says idle. */
+/** The number of requests in flight from one agent to one draining endpoint; 0 means idle. */
 export interface InFlightReport {
   readonly namespace: string;
   readonly service: string;

@@ -27,7 +27,7 @@ test.each([
   endpoint("hostname", "db.internal"),
   endpoint("hostname", "my_service"),
   endpoint("unix", "/run/x.sock", 0),
-])("$address.kind $address.value is usable", (usable) => {
+])("an endpoint at $address.kind $address.value is usable", (usable) => {
   expect(whyUnusable(usable)).toBeUndefined();
 });
 
@@ -41,6 +41,6 @@ test.each([
   { bad: endpoint("ip", "10.0.0.1", 70_000), because: "no port" },
   { bad: { ...endpoint("ip", "10.0.0.1"), weight: -1 }, because: "weight -1" },
   { bad: { ...endpoint("ip", "10.0.0.1"), id: "" as InstanceId }, because: "no id" },
-])("$bad.address.value is refused: $because", ({ bad, because }) => {
+])("an endpoint at $bad.address.value is rejected: $because", ({ bad, because }) => {
   expect(whyUnusable(bad)).toContain(because);
 });

@@ -11,8 +11,8 @@ const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9_]([-A-Za-z0-9_]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([-A-Za-z0-9_]*[A-Za-z0-9_])?)*\.?$/;
 
 /**
- * Why an agent cannot connect to this endpoint; `undefined` when it can. The agent reports an unusable
- * endpoint by its id and keeps the former content, instead of failing requests.
+ * Returns why an agent cannot connect to the endpoint, or `undefined` if it can. The agent reports an unusable endpoint
+ * and keeps its previous content, instead of failing requests.
  */
 export function whyUnusable(endpoint: Endpoint): string | undefined {
   if (endpoint.id.length === 0) return "it has no id";

@@ -1,7 +1,7 @@
 import type { Endpoint } from "../model/endpoint.ts";
 import { hash64 } from "../model/hash.ts";
 
-/** An endpoint whose weight is not the registered one. */
+/** An endpoint whose weight overrides its registered weight. */
 interface Reweighted extends Endpoint {
   readonly registered: Endpoint;
 }
@@ -11,7 +11,7 @@ export function asRegistered(endpoint: Endpoint): Endpoint {
   return (endpoint as Partial<Reweighted>).registered ?? endpoint;
 }
 
-/** The hash depends on the registration and the weight alone, so replicas that agree on both have equal digests. */
+/** Returns the endpoint with another weight. The new hash is deterministic, so replicas have equal digests. */
 export function withWeight(registered: Endpoint, weight: number): Endpoint {
   if (weight === registered.weight) return registered;
   const { id, registrationId, address, ports, priority, locality, state, metadata } = registered;

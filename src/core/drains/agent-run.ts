@@ -1,17 +1,16 @@
-/** Cannot be part of an agent's id. */
+/** Separates the agent id from the run id. Agent ids cannot contain this character. */
 const SEPARATOR = "#";
 
 /**
- * Names one run of an agent. Machines with the same host name may give their agents the same id, and a drain must not take
- * one that is connected for another one that is lost.
- *
- * @param runId empty from an agent that does not tell it: its id has to do.
+ * Returns an id for one run of an agent. Machines with the same host name may give their agents the same id, and a
+ * drain must not confuse a connected agent with a disconnected one.
+ * @param runId empty if the agent sends none, in which case the agent id is used alone.
  */
 export function agentRun(agentId: string, runId = ""): string {
   return runId === "" ? agentId : `${agentId}${SEPARATOR}${runId}`;
 }
 
-/** The agent's id, for people. @param run from `agentRun` */
+/** Extracts the agent id, for display. @param run a result of `agentRun` */
 export function agentIdOf(run: string): string {
   const end = run.indexOf(SEPARATOR);
   return end < 0 ? run : run.slice(0, end);

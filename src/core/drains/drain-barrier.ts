@@ -1,7 +1,7 @@
 import type { RegistrationId } from "../model/names.ts";
 import { CALLS_END_WITHIN_MS, type EarlierCalls } from "./quiet-client.ts";
 
-/** A lost agent may still send by what it last knew for this long. */
+/** How long a disconnected agent is assumed to keep sending requests to its last known endpoints. */
 export const LOST_AGENT_MS = 30_000;
 
 export type PendingKind =
@@ -11,34 +11,34 @@ export type PendingKind =
   | "not-settled"
   | "last-endpoint"
   | "replica-unreachable"
-  /** Holds nothing up: it says what a drain that is safe relies on. */
+  /** Does not block the drain; records an assumption on which the safe verdict relies. */
   | "assumed-idle";
 
-/** An agent that sends requests to a service, as its protocol knows it. */
+/** A protocol-independent view of an agent that sends requests to a service. */
 export interface ServiceAgent {
-  /** Names one run of it, if the agent tells its runs apart: see `agentRun`. */
+  /** Identifies the agent, and its run if it reports a run id: see `agentRun`. */
   readonly agentId: string;
-  /** It goes by the endpoints of this version; -1 before the first. */
+  /** The endpoints version that the agent has applied; -1 before the first. */
   readonly ackedVersion: number;
-  /** It keeps endpoints that it had before, whatever it acknowledged. */
+  /** Whether the agent retains earlier endpoints despite acknowledging a newer version. */
   readonly isHolding?: boolean;
-  /** It has seen more elsewhere than has arrived here, and its first answer waits for that. */
+  /** Whether the agent's first update is delayed until this replica catches up with what the agent has seen. */
   readonly isWaiting?: boolean;
-  /** Since its connection broke; left out while it is connected. */
+  /** The time since the agent disconnected; omitted while it is connected. */
   readonly lostForMs?: number;
-  /** How long it counts while it is lost. Default: `LOST_AGENT_MS`. */
+  /** How long the agent blocks a drain after disconnecting. Default: `LOST_AGENT_MS`. */
   readonly countsForMs?: number;
-  /** Its requests under way to a draining registration; `undefined` while it has not said. */
+  /** Returns the agent's requests in flight to a draining registration; `undefined` if it has not reported yet. */
   inFlightTo(registrationId: RegistrationId): number | undefined;
-  /** Why it does not go by the service's record of `version`, or a later one; `""` when it does. */
+  /** Returns why the agent has not applied the service record at `version` or later; `""` if it has. */
   whyNotConfigured?(version: number, capability: string | undefined): string;
-  /** For an agent that never says what it has under way: what is left of its calls of before `version`. */
+  /** For agents that do not report requests in flight: the state of the calls started before `version`. */
   callsBefore?(version: number): EarlierCalls;
-  /** For such an agent: whether its sessions may stay at a draining registration, or their last calls may still run. */
+  /** For agents that do not report requests in flight: whether sessions may still use a draining registration. */
   hasSessionsAt?(registrationId: RegistrationId): boolean;
 }
 
-/** An agent that holds a drain up, and why. */
+/** An agent that blocks a drain, and the reason. */
 export interface PendingAgent {
   readonly agentId: string;
   readonly kind: PendingKind;
@@ -47,11 +47,11 @@ export interface PendingAgent {
 
 export interface BarrierInput {
   readonly registrationId: RegistrationId;
-  /** The version that first told agents to send it nothing more; `undefined` while none did. */
+  /** The first version that excludes the instance from routing; `undefined` if there is none yet. */
   readonly outSince: number | undefined;
-  /** It is no longer listed: of those, agents report only what is still under way. */
+  /** Whether the instance is no longer listed. Agents then report on it only while they have requests in flight. */
   readonly hasEnded: boolean;
-  /** The version from which on agents know another endpoint; `undefined` while there is none. */
+  /** The version since which agents know another usable endpoint; `undefined` if there is none. */
   readonly otherSince: number | undefined;
   /** All agents that may send to the service. */
   readonly agents: readonly ServiceAgent[];
@@ -61,13 +61,13 @@ export interface BarrierInput {
 }
 
 /**
- * The agents that may still send a request to a draining instance, or wait for an answer of it. Empty
- * means that the process may be killed: the barrier would rather wait than be wrong.
+ * Returns the agents that may still send requests to a draining instance or await its responses. An empty list means
+ * that the process may be killed, so an agent in doubt is included.
  */
 export function pendingAgents(input: BarrierInput): PendingAgent[] {
   const { agents, replicaId } = input;
   const pending: PendingAgent[] = [];
-  // Until they know another endpoint, agents go on sending to the only one that they have.
+  // Agents keep using their only endpoint, even if it drains, until they know another endpoint.
   const neededVersion = Math.max(input.outSince ?? 0, input.otherSince ?? 0);
   for (const agent of agents) {
     const reason = whyPending(agent, neededVersion, input);
@@ -101,19 +101,19 @@ export function pendingAgents(input: BarrierInput): PendingAgent[] {
   return [...pending, ...unsettled(replicaId, input.settlesInMs)];
 }
 
-/** A replica that has not settled holds every wait up. */
+/** Returns a blocking entry for a replica that has not settled, or an empty list once it has. */
 export function unsettled(replicaId: string, settlesInMs: number): PendingAgent[] {
   if (settlesInMs === 0) return [];
   const detail = `the server started a moment ago and may not know all agents; it settles in ${seconds(settlesInMs)}`;
   return [{ agentId: replicaId, kind: "not-settled", detail }];
 }
 
-/** Whether an agent receives updates here. */
+/** Whether the agent currently receives updates from this replica. */
 function isConnected({ isWaiting, lostForMs }: ServiceAgent): boolean {
   return isWaiting !== true && lostForMs === undefined;
 }
 
-/** Whether the process may be killed. */
+/** Whether nothing blocks the drain, so that the process may be killed. */
 export function isSafe(pending: readonly PendingAgent[]): boolean {
   return pending.every(({ kind }) => kind === "assumed-idle");
 }

@@ -2,7 +2,7 @@ import type { InstanceId, RegistrationId, ServiceKey } from "../model/names.ts";
 import type { ResourceKey } from "../resources/resource.ts";
 import type { PendingAgent } from "./drain-barrier.ts";
 
-/** Agents listed in one call or reply: at most some 350 bytes each. */
+/** The maximum number of agents listed in one request or reply. Each takes up to about 350 bytes. */
 export const MAX_NAMED_AGENTS = 1_000;
 
 /** Asks which of a replica's agents may still use a draining instance. */
@@ -10,7 +10,7 @@ export interface DrainQuestion {
   readonly service: ServiceKey;
   readonly instanceId: InstanceId;
   readonly registrationId: RegistrationId;
-  /** The operator's decision that drained it. */
+  /** The operator revision of the drain. */
   readonly operatorRevision: number;
 }
 
@@ -21,18 +21,18 @@ export interface DeliveryQuestion {
 }
 
 export type PendingQuestion = (DrainQuestion | DeliveryQuestion) & {
-  /** Agents whose streams to other replicas broke; the answer lists those that are connected there now. */
+  /** Agents that disconnected from other replicas. The reply lists those that are connected to the queried replica. */
   readonly lostAgentIds: readonly string[];
 };
 
-/** One replica's part of a drain. */
+/** One replica's reply about which of its agents are pending. */
 export interface PendingAnswer {
-  /** At most `MAX_NAMED_AGENTS` of them. */
+  /** The pending agents, at most `MAX_NAMED_AGENTS`. */
   readonly pending: readonly PendingAgent[];
-  /** How many others are pending. */
+  /** The number of further pending agents that are not listed. */
   readonly moreCount: number;
-  /** Agents that watch the service there, or did until a moment ago. */
+  /** The number of agents that watch the service on the replica, including recently disconnected agents. */
   readonly agentCount: number;
-  /** Those of `lostAgentIds` that watch the service there. */
+  /** The agents from `lostAgentIds` that watch the service on the replying replica. */
   readonly backAgentIds: readonly string[];
 }

@@ -25,12 +25,12 @@ const named = ({ pending }: { pending: readonly PendingAgent[] }): string[] =>
   pending.map(({ agentId, kind }) => `${agentId} ${kind}`);
 
 describe("a drain over all replicas", () => {
-  test("is safe when all replicas say so, and counts all their agents", () => {
+  test("a drain is safe when no replica has pending agents, and the verdict counts all agents", () => {
     const verdict = drainVerdict(says({ agentCount: 2 }), [peer(says({ agentCount: 3 }))]);
     expect(verdict).toEqual({ pending: [], agentCount: 5, lostAgentIds: [] });
   });
 
-  test("waits for every agent that any replica names", () => {
+  test("a drain waits for the pending agents of every replica", () => {
     const own = says({ pending: [agent("x", "in-flight")] });
     const theirs = says({ pending: [agent("y", "not-acknowledged")], moreCount: 7 });
     expect(named(drainVerdict(own, [peer(theirs)]))).toEqual([
@@ -40,7 +40,7 @@ describe("a drain over all replicas", () => {
     ]);
   });
 
-  test("asks for an agent that one replica lost, and counts it where it reconnected", () => {
+  test("an agent that disconnected from one replica is counted at the replica where it reconnected", () => {
     const lost = says({ pending: [agent("x", "disconnected")], agentCount: 1 });
     const first = drainVerdict(says(), [peer(lost)]);
     expect(named(first)).toEqual(["x disconnected"]);
@@ -52,7 +52,7 @@ describe("a drain over all replicas", () => {
     expect(named(drainVerdict(busy, [peer(lost)]))).toEqual(["x in-flight"]);
   });
 
-  test("does not take one run of an agent for another one, and names the agent", () => {
+  test("a drain verdict distinguishes the runs of an agent, but displays only the agent id", () => {
     const lost = says({ pending: [agent("x#run-1", "disconnected")], agentCount: 1 });
     const other = peer(says({ agentCount: 1, backAgentIds: ["x#run-2"] }));
     const verdict = drainVerdict(lost, [other]);
@@ -62,7 +62,7 @@ describe("a drain over all replicas", () => {
     expect(named(drainVerdict(lost, [same]))).toEqual([]);
   });
 
-  test("does not treat an agent as reconnected that waits for its first answer", () => {
+  test("an agent that waits for its first update stays pending even if another replica reports it connected", () => {
     const own = says({ pending: [agent("x", "not-acknowledged")] });
     expect(named(drainVerdict(own, [peer(says({ backAgentIds: ["x"] }))]))).toHaveLength(1);
   });
@@ -72,7 +72,7 @@ describe("a replica that does not answer", () => {
   const unreachable = (of: Partial<PeerReport>, answer: PendingAnswer | string = "it is slow") =>
     named(drainVerdict(says(), [peer(answer, of)]));
 
-  test("blocks a drain as long as it may be alive", () => {
+  test("an unresponsive replica blocks a drain as long as it may be alive", () => {
     expect(unreachable({})).toEqual(["two replica-unreachable"]);
     expect(unreachable({ state: "suspect", silentMs: 90_000 })).toEqual([
       "two replica-unreachable",
@@ -80,18 +80,18 @@ describe("a replica that does not answer", () => {
   });
 
   test.each(["dead", "left"] as const)(
-    "blocks a drain, once %s, for as long as a lost agent",
+    "a replica in the state %s blocks a drain for as long as a disconnected agent does",
     (state) => {
       expect(unreachable({ state, silentMs: 30_900 })).toEqual(["two replica-unreachable"]);
       expect(unreachable({ state, silentMs: 31_000 })).toEqual([]);
     },
   );
 
-  test("blocks a drain also when only others can reach it", () => {
+  test("a replica that only other replicas can reach blocks a drain", () => {
     expect(unreachable({ state: "unheard" })).toEqual(["two replica-unreachable"]);
   });
 
-  test("has its earlier answer ignored once it is dead", () => {
+  test("a dead replica's earlier answer about a drain is ignored", () => {
     expect(unreachable({ state: "dead", silentMs: 20_000 }, says())).toEqual([
       "two replica-unreachable",
     ]);

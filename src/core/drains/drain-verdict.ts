@@ -3,7 +3,7 @@ import { agentIdOf } from "./agent-run.ts";
 import { LOST_AGENT_MS, type PendingAgent } from "./drain-barrier.ts";
 import { MAX_NAMED_AGENTS, type PendingAnswer } from "./drain-question.ts";
 
-/** A replica may have fallen silent this long after its last heartbeat. */
+/** A replica may have kept running for this long after its last heartbeat. */
 const LAST_BEAT_MS = 1_000;
 
 /** Another replica, and its last answer about a drain. */
@@ -11,25 +11,25 @@ export interface PeerReport {
   readonly replicaId: string;
   /** `unheard`: only other replicas receive its heartbeats. */
   readonly state: ReplicaState | "unheard";
-  /** Time since any replica last received a message from it. */
+  /** The time since any replica last received a message from this peer. */
   readonly silentMs: number;
-  /** Its last answer, or the reason why there is none. */
+  /** The peer's last answer, or the reason why there is none. */
   readonly answer: PendingAnswer | string;
 }
 
 /** The answers of all replicas about a drain, combined. */
 export interface DrainVerdict {
-  /** For people, so without the runs of agents. Empty when the process may be killed. */
+  /** The entries that block the drain, without run ids, for display. Empty when the process may be killed. */
   readonly pending: readonly PendingAgent[];
   readonly agentCount: number;
-  /** Runs of agents that some replica lost: the others are asked whether they are back. */
+  /** The run ids of agents that disconnected from a replica. Other replicas are asked whether they reconnected. */
   readonly lostAgentIds: readonly string[];
 }
 
 /**
- * Combines what each replica reports of its agents. An agent that lost its stream to one replica and is
- * back at another one counts there. A replica that does not answer may have agents that still send: it is
- * listed until it has been silent for as long as a lost agent counts.
+ * Combines the replicas' reports on their agents. An agent that moved to another replica is counted there. An
+ * unresponsive replica may have agents that still send requests, so it blocks the drain until it has been silent for
+ * `LOST_AGENT_MS`.
  */
 export function drainVerdict(own: PendingAnswer, peers: readonly PeerReport[]): DrainVerdict {
   const pending: PendingAgent[] = [];
@@ -57,7 +57,7 @@ interface Answered {
   readonly answer: PendingAnswer;
 }
 
-/** The agents of a replica that has been gone for this long have been lost for as long, and no longer count. */
+/** Whether the peer's agents can still block a drain: it is live, or has been silent for less than `LOST_AGENT_MS`. */
 function mayHaveAgents({ state, silentMs }: PeerReport): boolean {
   return isLive(state) || silentMs < LOST_AGENT_MS + LAST_BEAT_MS;
 }

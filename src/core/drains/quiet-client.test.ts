@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { AppliedVersions, CALLS_END_WITHIN_MS } from "./quiet-client.ts";
 
-test("a version counts from when it or a later one was applied first", () => {
+test("sinceMs returns when a version or a later version was first applied", () => {
   const versions = new AppliedVersions();
   expect(versions.sinceMs(0)).toBeUndefined();
   versions.applied(3, 100);
@@ -13,7 +13,7 @@ test("a version counts from when it or a later one was applied first", () => {
   ]);
 });
 
-test("under churn it is known within a second or two, never too early, and old versions stay over", () => {
+test("under churn, sinceMs is at most two seconds late, never early, and old versions stay expired", () => {
   const versions = new AppliedVersions();
   for (let nowMs = 0; nowMs <= 60_000; nowMs += 100) versions.applied(nowMs / 100, nowMs);
   for (let version = 0; version <= 600; version += 7) {

@@ -1,10 +1,10 @@
 /**
- * Clients of other protocols never say what they have under way. Once they chose other instances, the calls of before mostly
- * end within this time.
+ * Calls are assumed to end within this time after a client switches instances. Applies to clients of other protocols,
+ * which never report their requests in flight.
  */
 export const CALLS_END_WITHIN_MS = 10_000;
 
-/** What is left of the calls that such a client made before it applied a version. */
+/** The state of the calls that a non-reporting client started before it applied a version. */
 export type EarlierCalls = "running" | "assumed-over" | "over";
 
 interface Step {
@@ -12,18 +12,18 @@ interface Step {
   readonly atMs: number;
 }
 
-/** Steps that are closer are joined to the later one, so that a client under churn keeps a dozen. */
+/** Steps closer than this are merged into the later step, so a client under churn stores about a dozen. */
 const STEP_MS = 1_000;
 
-/** When a client began to go by each version of a service, for as long as its calls of before may run. */
+/** Records when a client applied each version of a service, for as long as earlier calls may still run. */
 export class AppliedVersions {
-  /** The latest step, without an object: a control plane has millions of these. */
+  /** The latest step, stored in plain fields because a control plane has millions of these objects. */
   #version = -1;
   #atMs = 0;
-  /** Those before it, oldest first; the first one may be older than needed. */
+  /** The earlier steps, oldest first. The first step may be older than needed. */
   #earlier: Step[] | undefined;
 
-  /** -1 before the first one. */
+  /** The latest applied version; -1 before the first. */
   get version(): number {
     return this.#version;
   }
@@ -32,7 +32,7 @@ export class AppliedVersions {
     if (version <= this.#version) return;
     const latest = { version: this.#version, atMs: this.#atMs };
     this.#version = version;
-    // V8 keeps whole numbers in place.
+    // Rounded, because V8 stores integers without allocating.
     this.#atMs = Math.ceil(nowMs);
     if (latest.version < 0) return;
     const earlier = this.#earlier ?? [];
@@ -43,7 +43,7 @@ export class AppliedVersions {
     this.#earlier = earlier;
   }
 
-  /** Since when the client has gone by that version or a later one; `undefined` when it has not. Rather late than early. */
+  /** Returns when the client applied this version or a later one, erring late; `undefined` if it has not. */
   sinceMs(version: number): number | undefined {
     if (this.#version < version) return undefined;
     return this.#earlier?.find((step) => step.version >= version)?.atMs ?? this.#atMs;

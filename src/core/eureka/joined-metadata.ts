@@ -2,20 +2,20 @@ import { type Metadata, NO_METADATA } from "../model/instance.ts";
 import { printableAscii, utf8Length } from "../model/text.ts";
 import { MAX_METADATA_PAIRS, MAX_METADATA_VALUE_BYTES } from "../model/validate-metadata.ts";
 
-/** What Weir has no field for is written as one JSON text, in pieces: `eureka.0`, `eureka.1`. */
+/** Matches the keys `eureka.0`, `eureka.1`, …, which hold chunks of a JSON text with the Eureka-only fields. */
 const PIECE = /^eureka\.\d+$/;
 
 const KEY = /^[A-Za-z0-9._/-]{1,63}$/;
 
-/** Half of the room: the pieces of a longest text need the other half. */
+/** Plain pairs may use half of the metadata entries. The longest JSON text needs the other half. */
 const MAX_PLAIN_PAIRS = MAX_METADATA_PAIRS / 2;
 
 type Pairs = Readonly<Record<string, string>>;
 
 /**
- * Makes Weir's metadata of a Eureka client's and of what else it said. Pairs stay as they are where they can, so that people
- * and agents can use them.
- * @param kept fields of Eureka's; `metadata` is added for pairs that have no other place
+ * Encodes a Eureka client's metadata and extra fields as Weir metadata. Pairs stay unchanged where possible, so that
+ * people and agents can use them.
+ * @param kept the Eureka fields to preserve; pairs that cannot stay plain are added to them as `metadata`
  */
 export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   const metadata = new Map<string, string>();
@@ -26,7 +26,7 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
     else others.push([key, value]);
   }
   const rest = others.length === 0 ? kept : { ...kept, metadata: Object.fromEntries(others) };
-  // A piece may then end at any character.
+  // Escape to ASCII, so that the text can be split at any character.
   const text = printableAscii(JSON.stringify(rest));
   if (text === "{}") return metadata.size === 0 ? NO_METADATA : metadata;
   for (let at = 0; at < text.length; at += MAX_METADATA_VALUE_BYTES) {
@@ -36,7 +36,7 @@ export function joinMetadata(pairs: Pairs, kept: object): Metadata {
   return metadata;
 }
 
-/** The reverse, for the metadata of any instance. @returns `text` is the JSON of the kept fields, or `""` */
+/** The inverse of `joinMetadata`, for any instance. @returns `text` is the JSON of the preserved fields, or `""` */
 export function partsOfMetadata(metadata: Metadata): {
   readonly pairs: Pairs;
   readonly text: string;
@@ -50,7 +50,7 @@ export function partsOfMetadata(metadata: Metadata): {
   return { pairs, text };
 }
 
-/** Nearly all instances have the first one, and share its text. */
+/** Returns the key of a chunk. The first key is a literal, so that nearly all instances share one string. */
 function keyOfPiece(number: number): string {
   return number === 0 ? "eureka.0" : `eureka.${number}`;
 }

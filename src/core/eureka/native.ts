@@ -1,9 +1,9 @@
-/** Begins the `native` of an instance that a client of Eureka registered. */
+/** The prefix of the `native` field of instances that a Eureka client registered. */
 export const EUREKA_PREFIX = "eureka:";
 
 /**
- * Eureka's clients send their heartbeats to whichever replica responds. So when none came since the instance's replica
- * died, its lease is over, even if its port is open.
+ * Whether the instance is a Eureka client, which sends heartbeats to any replica. If no heartbeat has arrived since its
+ * replica died, its lease has expired, even if its port is open.
  */
 export function renewsAnywhere({ native }: { readonly native?: string | undefined }): boolean {
   return native?.startsWith(EUREKA_PREFIX) === true;

@@ -3,7 +3,7 @@ import { afterProbe, type ProbeState, UNPROVEN } from "./probe-state.ts";
 
 const UP: ProbeState = { isHealthy: true, isProven: true, contrary: 0 };
 
-/** Reads like a log: `.` success, `x` failure. */
+/** Applies a sequence of probe results, `.` for success and `x` for failure, and returns the final health. */
 function healthAfter(probes: string, start: ProbeState): boolean {
   return [...probes].reduce((state, probe) => afterProbe(state, probe === "."), start).isHealthy;
 }
@@ -16,7 +16,7 @@ describe("probe state of an instance that is up", () => {
     { probes: "xxx.", healthy: false, because: "one success is not yet two" },
     { probes: "xxx.x.", healthy: false, because: "a failure resets the count of successes" },
     { probes: "xxx..", healthy: true, because: "the second success in a row restores" },
-  ])("$probes: $because", ({ probes, healthy }) => {
+  ])("a healthy instance after the probes $probes: $because", ({ probes, healthy }) => {
     expect(healthAfter(probes, UP)).toBe(healthy);
   });
 });
@@ -28,12 +28,12 @@ describe("probe state of an instance that starts", () => {
     { probes: "xxxxxx", healthy: false, because: "it is still starting" },
     { probes: "xxxxxx.", healthy: true, because: "failures while starting are forgotten" },
     { probes: ".xx", healthy: true, because: "afterwards the thresholds apply" },
-  ])("$probes: $because", ({ probes, healthy }) => {
+  ])("a starting instance after the probes $probes: $because", ({ probes, healthy }) => {
     expect(healthAfter(probes, UNPROVEN)).toBe(healthy);
   });
 });
 
-test("thresholds of one follow every result", () => {
+test("with thresholds of 1, every probe result sets the health", () => {
   const once = { rise: 1, fall: 1 };
   expect(afterProbe(UP, false, once).isHealthy).toBe(false);
   expect(afterProbe(afterProbe(UP, false, once), true, once).isHealthy).toBe(true);

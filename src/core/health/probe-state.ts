@@ -19,7 +19,7 @@ export interface ProbeState {
   readonly isHealthy: boolean;
   /** False until the first success. A starting process is expected to fail; its first success makes it healthy. */
   readonly isProven: boolean;
-  /** Results in a row that contradict `isHealthy`. */
+  /** The number of consecutive results that contradict `isHealthy`. */
   readonly contrary: number;
 }
 
@@ -30,10 +30,10 @@ export const UNPROVEN: ProbeState = Object.freeze({
   contrary: 0,
 });
 
-/** Of an instance that is known to be healthy before its first probe. */
+/** The initial state of an instance that is known to be healthy before its first probe. */
 export const PROVEN: ProbeState = Object.freeze({ isHealthy: true, isProven: true, contrary: 0 });
 
-/** The state after one more result. */
+/** Returns the state after one more probe result. */
 export function afterProbe(
   state: ProbeState,
   succeeded: boolean,

@@ -2,21 +2,21 @@ import type { ServiceKey } from "../model/names.ts";
 import { splitServiceKey } from "../model/names.ts";
 import { type AccessRule, callerPattern } from "./access-rules.ts";
 
-/** Refusals quote the request, and their own text must survive the limit of a message. */
+/** The maximum length of a quoted request path, so that the explanation fits within the message size limit. */
 const MAX_QUOTED = 200;
 
 /** A request that was refused. */
 export interface RefusedRequest {
   readonly service: ServiceKey;
-  /** A SPIFFE ID; `""` without one. */
+  /** The caller's SPIFFE ID; `""` if it has none. */
   readonly id: string;
   readonly address: string;
   readonly method: string;
-  /** `""` for a TCP connection. */
+  /** The request's path and query; `""` for a TCP connection. */
   readonly target: string;
 }
 
-/** @param isOverride the mode is that of the service's resource, not that of the mesh */
+/** @param isOverride whether strict mode comes from the service's Access resource rather than from the mesh */
 export function whyStrictRefuses(
   { service, address }: RefusedRequest,
   isOverride: boolean,
@@ -28,7 +28,7 @@ export function whyStrictRefuses(
   );
 }
 
-/** @param own the rules that name the caller, of `all` */
+/** Explains why the access rules reject a request. @param own the rules in `all` that match the caller */
 export function whyRulesRefuse(
   { service, id, address, method, target }: RefusedRequest,
   all: readonly AccessRule[],

@@ -29,7 +29,7 @@ test.each([
   "/a/%252e%252e/b",
   "/a%00",
   "/a/%%32%65",
-])("%s is ambiguous", (path) => expect(normalPath(path)).toBeUndefined());
+])("the path %s is rejected as ambiguous", (path) => expect(normalPath(path)).toBeUndefined());
 
 test.each([
   ["web", "ns/shop/svc/web", true],
@@ -41,7 +41,7 @@ test.each([
   ["ann", "operator/ann", false],
   ["spiffe://weir/operator/ann", "operator/ann", true],
   ["*", "operator/ann", true],
-])("in the namespace shop, %s names %s: %s", (pattern, path, isNamed) => {
+])("in the namespace shop, the caller pattern %s matches %s: %s", (pattern, path, isNamed) => {
   expect(isCallerPattern(pattern)).toBe(true);
   const rules = [{ callers: [pattern] }];
   const service = "shop/orders" as ServiceKey;
@@ -49,7 +49,7 @@ test.each([
   expect(rulesFor(rules, "", service)).toEqual([]);
 });
 
-test("the lists of one rule must all match, and a TCP connection matches neither", () => {
+test("a request must match both the methods and the paths of a rule, and a TCP connection matches neither", () => {
   const rules = [
     { methods: ["GET"], paths: ["/a"] },
     { methods: ["PUT", "CONNECT"] },
@@ -69,4 +69,4 @@ test.each([
   '{"mode":"x"}',
   "[]",
   "{",
-])("%s is not taken for less than it says", (json) => expect(readAccessSpec(json)).toBeUndefined());
+])("the Access spec %s is rejected rather than partly applied", (json) => expect(readAccessSpec(json)).toBeUndefined());

@@ -6,22 +6,25 @@ import { SECURITY_MODES, type SecurityMode } from "./trust.ts";
 export const ACCESS_KIND = "Access";
 export const BACKEND_TLS_KIND = "BackendTls";
 
-/** Allows requests that match all of its lists. A list that is left out matches everything, but `callers` none. */
+/**
+ * Allows requests that match all of the rule's lists. An omitted list matches everything, except that omitted `callers`
+ * match no caller.
+ */
 export interface AccessRule {
   readonly callers?: readonly string[] | undefined;
   /** Also matches callers without an identity. */
   readonly anonymous?: boolean | undefined;
   readonly methods?: readonly string[] | undefined;
-  /** Exact, or prefixes that end in `*`. */
+  /** Exact paths, or prefixes that end in `*`. */
   readonly paths?: readonly string[] | undefined;
 }
 
 export interface AccessSpec {
   /** Overrides the mode of the mesh. */
   readonly mode?: SecurityMode | undefined;
-  /** Counts what `allow` would refuse, and lets it pass. */
+  /** Audit mode: requests that `allow` would reject are counted but let through. */
   readonly audit?: boolean | undefined;
-  /** Without it every caller is allowed. */
+  /** The allow rules. If omitted, every caller is allowed. */
   readonly allow?: readonly AccessRule[] | undefined;
 }
 
@@ -32,7 +35,7 @@ export function isCallerPattern(text: string): boolean {
   return isName(first) && rest.length === 0 && (second === "*" || isName(second ?? first));
 }
 
-/** How the rules of `service` name a caller. */
+/** Returns the shortest pattern that matches exactly this caller in the rules of `service`. */
 export function callerPattern(id: string, service: ServiceKey): string {
   const name = parseSpiffeId(id);
   if (name?.role !== "service") return id;
@@ -40,7 +43,7 @@ export function callerPattern(id: string, service: ServiceKey): string {
   return name.name.startsWith(prefix) ? name.name.slice(prefix.length) : name.name;
 }
 
-/** The rules that name a caller. @param id its verified SPIFFE ID; `""` without one */
+/** Returns the rules that match a caller. @param id the caller's verified SPIFFE ID; `""` if it has none */
 export function rulesFor(
   rules: readonly AccessRule[],
   id: string,
@@ -54,10 +57,9 @@ export function rulesFor(
 }
 
 /**
- * Matches a request against the rules of its caller.
- *
+ * Matches a request against the rules for its caller.
  * @param target the path with its query; `""` for a TCP connection, which no rule with methods or paths matches
- * @returns the target for the program, which is the normalised one if that decided; `undefined` when no rule matches
+ * @returns the target to forward, normalised if a path rule matched; `undefined` if no rule matches
  */
 export function allowedTarget(
   rules: readonly AccessRule[],
@@ -79,7 +81,7 @@ export function allowedTarget(
   return patterns.some(matches) ? path + target.slice(queryAt) : undefined;
 }
 
-/** Reads a delivered spec. @returns `undefined` unless this release understands all of it: an unknown field may restrict */
+/** Parses an Access spec. @returns `undefined` if any part is unknown, because an unknown field may restrict access */
 export function readAccessSpec(json: string): AccessSpec | undefined {
   const isFlag = (value: unknown): boolean => typeof value === "boolean";
   const isTexts = (value: unknown): boolean =>

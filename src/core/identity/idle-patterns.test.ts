@@ -11,7 +11,7 @@ test.each([
   expect(idlePatterns({ allow: [{ anonymous: true, paths: [path] }] }, "weir")).toHaveLength(count);
 });
 
-test("a caller of another trust domain is named, if the mesh's is known", () => {
+test("a caller from another trust domain causes a warning if the mesh's trust domain is known", () => {
   const callers = ["web", "spiffe://weir/reader/ann", "spiffe://prod/ns/shop/svc/cart"];
   expect(idlePatterns({ allow: [{ callers }] }, "weir")).toEqual([
     expect.stringContaining("spiffe://prod/ns/shop/svc/cart never matches"),

@@ -1,12 +1,12 @@
 import type { AccessSpec } from "./access-rules.ts";
 import { parseSpiffeId } from "./spiffe-id.ts";
 
-/** How frameworks write a parameter or a pattern: `{id}`, `/:id`, `<id>`, `[0-9]`, `.*`, or `*` before the end. */
+/** Matches the route template syntax of web frameworks: `{id}`, `/:id`, `<id>`, `[0-9]`, `.*`, or a non-final `*`. */
 const TEMPLATE = /[{}<>[\]^]|\/:|\*.|\/\.\*$/;
 
 /**
- * The paths and callers of an Access that its author cannot have meant, with the reason.
- * @param trustDomain of the mesh; `undefined` when it is not known
+ * Returns warnings for the paths and callers in an Access spec that cannot match as the author intended.
+ * @param trustDomain the mesh's trust domain; `undefined` if unknown
  */
 export function idlePatterns(
   { allow = [] }: AccessSpec,

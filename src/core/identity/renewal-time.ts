@@ -4,7 +4,7 @@ export interface RenewalState {
   readonly triedAtMs: number;
   /** When the first of the two certificates expires. */
   readonly expiresAtMs: number;
-  /** Attempts in a row that the peer has not confirmed. */
+  /** The number of consecutive renewal attempts that the peer has not confirmed. */
   readonly failures: number;
   /** The caller has a certificate that the peer has not seen on this connection. */
   readonly isOwnRenewed: boolean;
@@ -15,8 +15,9 @@ export interface RenewalState {
 const SHORTEST_MS = 500;
 
 /**
- * When to renew a connection. The caller shows its own new certificate immediately, because the previous root may be removed next.
- * The caller is not told when the peer renews, so it asks whenever half of the remaining time has passed.
+ * Returns when to renew a connection. The caller presents its own new certificate immediately, because the previous
+ * root may be removed next. It is not notified of the peer's renewals, so it checks whenever half of the remaining
+ * validity has passed.
  */
 export function renewalDueAtMs(state: RenewalState): number {
   const { triedAtMs, expiresAtMs, failures, isOwnRenewed, isPeerDistrusted } = state;

@@ -3,7 +3,7 @@ import { isName, type ServiceKey, serviceKey, splitServiceKey } from "../model/n
 export const ROLES = ["service", "reader", "operator", "replica"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** What a SPIFFE ID of the mesh says. */
+/** The parsed parts of a mesh SPIFFE ID. */
 export interface MeshName {
   readonly trustDomain: string;
   readonly role: Role;
@@ -32,13 +32,13 @@ export function serviceId(trustDomain: string, key: ServiceKey): string {
   return `spiffe://${trustDomain}/ns/${namespace}/svc/${service}`;
 }
 
-/** As `serviceId`, or `spiffe://DOMAIN/ROLE/NAME`. */
+/** Formats a SPIFFE ID: like `serviceId` for a service, otherwise `spiffe://DOMAIN/ROLE/NAME`. */
 export function spiffeId({ trustDomain, role, name }: MeshName): string {
   if (role === "service") return serviceId(trustDomain, name as ServiceKey);
   return `spiffe://${trustDomain}/${role}/${name}`;
 }
 
-/** @returns `undefined` for any other name, such as that of a token's holder */
+/** @returns `undefined` if `id` is not a mesh SPIFFE ID, for example the name of a token's holder */
 export function parseSpiffeId(id: string): MeshName | undefined {
   const [, trustDomain = "", namespace = "", service = "", role, name = ""] = ID.exec(id) ?? [];
   if (!isTrustDomain(trustDomain)) return undefined;

@@ -19,7 +19,7 @@ test.each([
   [{ exp: 70 }, "has expired"],
   [{ nbf: 131 }, "is not valid yet"],
   [{ nbf: "0" }, "is not valid yet"],
-])("a token with %o is judged at second 100, with 30 s of skew", (claims, why) => {
+])("validates a token with the claims %o at second 100, with 30 s of skew", (claims, why) => {
   expect(whyNotValid({ ...GOOD, ...claims }, RULE, 100_000, 30_000)).toBe(why);
 });
 
@@ -32,7 +32,7 @@ test.each([
   ["https://a.example/id", { "https://a.example/id": true }, "true"],
   ["a.b.c.d", { a: { b: {}, "b.c": { d: 1 } } }, "1"],
   ["constructor.name", {}, ""],
-])("the claim %s of %o stays text in a header", (name, claims, text) => {
+])("the claim %s of %o is encoded as a safe header value", (name, claims, text) => {
   expect(claimText(claims, name)).toBe(text);
 });
 

@@ -1,14 +1,15 @@
 import type { ClaimRequirement, ClaimValue, JwtSpec } from "../routing/filter-spec.ts";
 
-/** The payload of a JSON Web Token whose signature is good. */
+/** The payload of a JSON Web Token with a verified signature. */
 export type Claims = Readonly<Record<string, unknown>>;
 
 /** These claims hold a list as words separated by spaces. Source: RFC 8693, 4.2, and the `scp` of Microsoft Entra. */
 export const SCOPE_CLAIMS: readonly string[] = ["scope", "scp"];
 
 /**
- * Why the token is not for this rule, or not now; `""` when it is. Source: RFC 7519, 4.1, and RFC 9068, 4.
- * An access token of Amazon Cognito names its application in `client_id`. In other tokens, that claim names the sender and not the recipient.
+ * Returns why the token's issuer, audience or validity period is unacceptable; `""` if the token is valid. Source: RFC
+ * 7519, 4.1, and RFC 9068, 4. `client_id` counts as the audience only in Amazon Cognito access tokens, because in other
+ * tokens it names the sender.
  */
 export function whyNotValid(
   {
@@ -31,7 +32,7 @@ export function whyNotValid(
   return typeof nbf !== "number" || nbf * 1_000 > wallMs + skewMs ? "is not valid yet" : "";
 }
 
-/** Whether a claim has the required values. An absent claim has none. @param name as for `claimText` */
+/** Whether a claim has the required values. An absent claim has no values. @param name a claim name or dotted path */
 export function hasRequiredClaim(
   claims: Claims,
   name: string,
@@ -49,10 +50,9 @@ export function hasRequiredClaim(
 }
 
 /**
- * A claim as the value of a header: a list is joined by commas, and an object is JSON. Whatever could change the header's
- * meaning is percent-encoded.
- *
- * @param name of a claim, or a path with dots. @returns `""` for one that is absent
+ * Formats a claim as a header value: a list is joined by commas, and an object becomes JSON. Characters that could
+ * change the header's meaning are percent-encoded.
+ * @param name a claim name or dotted path. @returns `""` if the claim is absent
  */
 export function claimText(claims: Claims, name: string): string {
   const value = claimAt(claims, name);
@@ -60,7 +60,7 @@ export function claimText(claims: Claims, name: string): string {
   return value.map((one) => encoded(one).replaceAll(",", "%2C")).join(",");
 }
 
-/** Names may contain dots themselves, as URLs do, so every dot is tried as the separator. */
+/** Resolves a dotted path. Every dot is tried as the separator, because claim names such as URLs may contain dots. */
 function claimAt(parent: unknown, path: string): unknown {
   if (typeof parent !== "object") return undefined;
   let value = child(parent, path);

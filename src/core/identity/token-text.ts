@@ -6,9 +6,9 @@ import { MeshError } from "../model/mesh-error.ts";
 export interface JoinToken {
   readonly id: string;
   readonly secret: string;
-  /** Of the root that was active when the token was made. */
+  /** The pin of the root CA that was active when the token was created. */
   readonly pin: string;
-  /** Of the control plane; there may be none. */
+  /** The control plane's addresses; may be empty. */
   readonly addresses: readonly string[];
 }
 
@@ -19,7 +19,7 @@ export function joinTokenText({ id, secret, pin, addresses }: JoinToken): string
   return `weir-join-1.${id}.${secret}.${pin}.${addresses.join(",")}`;
 }
 
-/** Why a text is no join token; it never repeats the text. */
+/** The error message for an invalid join token. It never includes the token. */
 export const NOT_A_JOIN_TOKEN =
   "this is not a whole join token; `weir token create` prints one that begins with weir-join-1";
 
@@ -46,17 +46,17 @@ export function parseBearerToken(text: string): Pick<JoinToken, "id" | "secret">
   return id === undefined ? undefined : { id, secret };
 }
 
-/** What the token of a Kubernetes service account must be made for, so that no token of the API or of another system joins. */
+/** The audience required of Kubernetes service account tokens, so that tokens meant for other systems cannot join. */
 export const ACCOUNT_AUDIENCE = "weir";
 
-/** Begins the holders that joined by a service account, where others have the id of their token. */
+/** The prefix of holders that joined with a service account. Other holders start with their join token's id. */
 export const ACCOUNT_HOLDER = "k8s-";
 
 export function isAccountHolder(holder: string): boolean {
   return holder.startsWith(ACCOUNT_HOLDER);
 }
 
-/** The refusal of a join that would replace one identity by another. */
+/** Returns the error for a join that would replace an existing identity with a different identity. */
 export function forAnotherIdentity(tokenFor: string, present: string): MeshError {
   const remedy =
     "give each program a folder of its own with --state-dir or --identity, or remove the present identity's folder";

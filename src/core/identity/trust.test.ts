@@ -6,7 +6,7 @@ function trust(version: number, receipt: string): MemberTrust {
   return { ...same, revoked: [], version, receipt };
 }
 
-test("a response replaces a member's receipt only when its replica has seen that receipt", () => {
+test("a response replaces a member's receipt only if the request carried that receipt", () => {
   const [asked, learned, late] = [trust(1, "first"), trust(2, "second"), trust(3, "third")];
   expect(laterTrust(learned, late, asked)).toBe(learned);
   expect(laterTrust(learned, late, learned)).toEqual(late);

@@ -2,16 +2,16 @@
 export const SECURITY_MODES = ["permissive", "strict"] as const;
 export type SecurityMode = (typeof SECURITY_MODES)[number];
 
-/** What every member of an initialised cluster must know to judge a peer. It holds no secret. */
+/** The data that every member of an initialised cluster needs to verify a peer. Contains no secrets. */
 export interface Trust {
   readonly trustDomain: string;
-  /** Rises with each change. */
+  /** Increases with each change. */
   readonly version: number;
   /** The trusted roots as PEM; several during a rotation. */
   readonly roots: string;
-  /** The default of all services, and the mode of the control plane's ports. */
+  /** The default mode of all services, and the mode of the control plane's ports. */
   readonly mode: SecurityMode;
-  /** Holders whose certificates are refused before they expire, and ids of tokens whose holders all are. */
+  /** Revoked holders, and the ids of tokens whose holders are all revoked. Their certificates are rejected. */
   readonly revoked: readonly string[];
 }
 
@@ -20,32 +20,32 @@ export function isRevoked({ revoked }: Pick<Trust, "revoked">, holder: string): 
   return revoked.includes(holder) || revoked.includes(holder.split(".")[0] ?? "");
 }
 
-/** The name in every replica's certificate and in no other, so that clients need not know a replica's own. */
+/** A name that only replica certificates contain, so that clients need not know each replica's own name. */
 export const CONTROL_PLANE_NAME = "control-plane.weir";
 
-/** Certificates are valid from this long before they were issued, for clocks that are behind. */
+/** Certificates are valid from this long before they were issued, to tolerate clocks that are behind. */
 export const BACKDATE_MS = 600_000;
 
-/** Trust with what a member needs to keep its own certificates fresh. */
+/** `Trust` plus the data that a member needs to renew its own certificates. */
 export interface MemberTrust extends Trust {
-  /** Of the active root. */
+  /** The pin of the active root CA. */
   readonly pin: string;
-  /** Certificates of a lower one are renewed at once. */
+  /** Certificates of a lower generation are renewed immediately. */
   readonly generation: number;
-  /** What the cluster refuses, signed, for a replica that loses it. Members do not read it. */
+  /** A signed record of what the cluster rejects, from which a replica can recover that state. Opaque to members. */
   readonly receipt?: string | undefined;
 }
 
 /**
- * What a member keeps of the trust that a replica sent.
- * @param asked its trust at the time of the request: the response may lack what it has learned elsewhere since
- * @returns `former` itself when that is no news
+ * Returns the trust that a member keeps after a replica's response.
+ * @param asked the member's trust when it sent the request; the response may lack changes received since
+ * @returns `former` itself if the response contains nothing new
  */
 export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = former): MemberTrust {
   if (asked.receipt !== former.receipt) return former;
   const isReceipt = sent.version === former.version && !former.receipt && Boolean(sent.receipt);
   if (sent.version <= former.version && !isReceipt) return former;
-  // A replica of an earlier release sends none.
+  // Replicas of earlier releases send no receipt.
   return { ...sent, receipt: sent.receipt || former.receipt };
 }
 
@@ -53,20 +53,20 @@ export function laterTrust(former: MemberTrust, sent: MemberTrust, asked = forme
 export interface RootLink {
   /** The CA that signs the issuers. */
   readonly cert: string;
-  /** What TLS trusts: `cert` itself, or the root above a team's own CA. */
+  /** The TLS trust anchor: `cert` itself, or the root above a team's own CA. */
   readonly anchor: string;
-  /** The former root's signature of this one's pin; `""` for the first. */
+  /** The previous root's signature over this root's pin; `""` for the first root. */
   readonly succession: string;
 }
 
-/** Where commands keep and find their identity, and the word that makes them use none. */
+/** The default identity directory for commands. The value `NO_IDENTITY` makes a command use no identity. */
 export const DEFAULT_IDENTITY = ".weir/identity";
 export const NO_IDENTITY = "none";
 
-/** Of a replica that runs a NATS server, where no `--state-dir` is given. */
+/** The state directory of a replica that runs a NATS server, if no `--state-dir` is given. */
 export const DEFAULT_CLUSTER_STATE = ".weir/server";
 
-/** What will stop working unless an operator acts, as one replica knows it. */
+/** One replica's view of the certificates and tokens that will expire unless an operator acts. */
 export interface CaFacts {
   readonly rootExpiresAtMs: number;
   readonly isOwnRoot: boolean;
@@ -76,6 +76,6 @@ export interface CaFacts {
     readonly expiresAtMs: number;
     readonly lifeMs: number;
   }[];
-  /** This replica and its members, where a renewal fails. */
+  /** The failing certificate renewals of this replica and its members. */
   readonly unrenewed: readonly { readonly name: string; readonly problem: string }[];
 }

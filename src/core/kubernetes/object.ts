@@ -3,17 +3,17 @@ export interface KubernetesKind {
   /** `v1`, or `GROUP/VERSION`. */
   readonly apiVersion: string;
   readonly kind: string;
-  /** As in paths and RBAC rules. */
+  /** The plural resource name, as used in API paths and RBAC rules. */
   readonly plural: string;
 }
 
-/** Names one object. Objects of the whole cluster have no namespace. */
+/** Identifies one object. Cluster-scoped objects have no namespace. */
 export interface ObjectName {
   readonly name: string;
   readonly namespace?: string | undefined;
 }
 
-/** The object whose deletion deletes this one. */
+/** A reference to an owner object. Deleting the owner also deletes the owned object. */
 export interface OwnerReference {
   readonly apiVersion: string;
   readonly kind: string;
@@ -33,12 +33,12 @@ export interface ObjectMeta extends ObjectName {
   readonly ownerReferences?: readonly OwnerReference[];
 }
 
-/** What all objects have. */
+/** The fields that all Kubernetes objects have. */
 export interface KubernetesObject {
   readonly metadata: ObjectMeta;
 }
 
-/** `NAMESPACE/NAME`, or `NAME` for an object of the whole cluster. */
+/** Returns `NAMESPACE/NAME`, or `NAME` for a cluster-scoped object. */
 export function objectKey({ namespace, name }: ObjectName): string {
   return namespace === undefined ? name : `${namespace}/${name}`;
 }

@@ -2,15 +2,15 @@ import type { KubernetesKind, KubernetesObject } from "./object.ts";
 
 export const POD: KubernetesKind = { apiVersion: "v1", kind: "Pod", plural: "pods" };
 
-/** On a pod: `"true"` asks for an agent, or says that it has one; `"false"` keeps `weir inject` away. */
+/** A pod label: `"true"` requests an agent or marks that the pod has one; `"false"` opts out of `weir inject`. */
 export const AGENT_LABEL = "weir.mesh/agent";
 
-/** On a pod: the service that its agent registers; empty for none. */
+/** A pod annotation: the service that the pod's agent registers; empty for none. */
 export const SERVICE_ANNOTATION = "weir.mesh/service";
 
 export const AGENT_CONTAINER = "weir-agent";
 
-/** What the kubelet finds of a pod; the message `PodReadiness` describes the fields. */
+/** A pod's readiness according to the kubelet. The message `PodReadiness` documents the fields. */
 export interface PodReadiness {
   readonly state: string;
   readonly detail: string;
@@ -37,7 +37,7 @@ export interface RunningPod extends KubernetesObject {
   };
 }
 
-/** The kubelet's rule for the condition `Ready`, without the agent's container. */
+/** Applies the kubelet's rule for the `Ready` condition, ignoring the agent's container. */
 export function readinessOfPod({ spec, status = {} }: RunningPod): Omit<PodReadiness, "current"> {
   const statuses = [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])];
   const sidecars = (spec.initContainers ?? []).filter(

@@ -2,7 +2,10 @@ import type { KubernetesKind } from "./object.ts";
 
 export const SERVICE: KubernetesKind = { apiVersion: "v1", kind: "Service", plural: "services" };
 
-/** On a pod: `"true"` gives it requests only while the Service of its service's name selects it. */
+/**
+ * A pod annotation: with `"true"`, the pod gets requests only while the Kubernetes Service of the same name as its mesh
+ * service selects it.
+ */
 export const WHILE_SELECTED_ANNOTATION = "weir.mesh/while-selected";
 
 /** The part of a Service's `spec` that chooses its pods. */

@@ -1,14 +1,13 @@
-/** The demand of some agents for one shared rate, as fractions of that rate. */
+/** The combined demand of several agents for one shared rate. `total` is a fraction of that rate. */
 export interface Demand {
   readonly total: number;
   readonly agentCount: number;
 }
 
 /**
- * An agent's share of a rate. The shares of all agents add up to 1: while the demand is below the rate, each gets its own and
- * an equal part of the rest, and beyond it, each gets a part in proportion to its own.
- *
- * @param own included in `all`
+ * Returns an agent's share of a rate; the shares of all agents sum to 1. Below the rate, each agent gets its demand
+ * plus an equal part of the remainder. Above the rate, shares are proportional to demand.
+ * @param own the agent's demand, which is included in `total`
  */
 export function shareOf(own: number, { total, agentCount }: Demand): number {
   return Math.min(1, total > 1 ? own / total : own + (1 - total) / agentCount);

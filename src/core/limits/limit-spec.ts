@@ -1,29 +1,29 @@
 import type { ServiceKey } from "../model/names.ts";
 import type { MatchSpec } from "../routing/route-spec.ts";
 
-/** The document that protects a service from overload, as it is stored. docs/tasks/limits.md describes the fields. */
+/** The resource kind that protects a service from overload. docs/tasks/limits.md describes the fields. */
 
 export const LIMITS_KIND = "Limits";
 
-/** The agents that send a service's requests, or the inbound listeners that receive them. */
+/** Where a limit is enforced: at the calling agents, or at the instances' inbound listeners. */
 export type LimitPlace = "callers" | "instances";
 
 export interface RateSpec {
   readonly name: string;
   readonly perSecond: number;
-  /** Default: the requests of a second. */
+  /** The maximum burst size. Default: one second's worth of requests. */
   readonly burst?: number | undefined;
-  /** Default: every request. */
+  /** The requests to which the rate applies. Default: all requests. */
   readonly matches?: readonly MatchSpec[] | undefined;
-  /** `caller`, `ip`, `path`, `header:NAME`, `cookie:NAME` or `claim:NAME`: each value has the rate for itself. */
+  /** `caller`, `ip`, `path`, `header:NAME`, `cookie:NAME` or `claim:NAME`. Each distinct value gets its own limit. */
   readonly per?: string | undefined;
-  /** It holds for all agents together, and not for each. */
+  /** Whether the rate applies to all agents combined, rather than to each agent. */
   readonly shared?: boolean | undefined;
   /** Default: `callers`. */
   readonly at?: LimitPlace | undefined;
 }
 
-/** The claim of a verified token by which a rate counts, if it does. */
+/** Returns the name of the token claim by which a rate is keyed; `undefined` if it is not keyed by a claim. */
 export function claimOf({ per }: Pick<RateSpec, "per">): string | undefined {
   return per?.startsWith("claim:") === true ? per.slice("claim:".length) : undefined;
 }
@@ -39,30 +39,30 @@ export interface LimitsSpec {
   readonly concurrency?: ConcurrencySpec | undefined;
 }
 
-/** One rate of a service, for one value of its `per`. */
+/** Identifies one rate limit of a service, for one value of its `per` key. */
 export interface LimitName {
   readonly service: ServiceKey;
   readonly limit: string;
-  /** A hash, because the value may be a secret; `""` without a value. */
+  /** A hash of the `per` value, because the value may be a secret; `""` if there is no value. */
   readonly key: string;
 }
 
-/** The requests that an agent got for a shared rate, allowed or not. */
+/** The rate of requests, both allowed and rejected, that an agent received for a shared limit. */
 export interface LimitDemand extends LimitName {
   readonly perSecond: number;
 }
 
 export interface LimitShare extends LimitName {
-  /** Of the rate, above 0 and up to 1. */
+  /** The agent's share of the rate, above 0 and up to 1. */
   readonly share: number;
 }
 
-/** What the control plane tells one agent. */
+/** The rate limit shares that the control plane sends to one agent. */
 export interface LimitShares {
   readonly shares: readonly LimitShare[];
-  /** Services that it serves, and must watch for the limits of its inbound listeners. */
+  /** The services that the agent serves, and must watch to get the limits of its inbound listeners. */
   readonly toWatch: readonly ServiceKey[];
 }
 
-/** Of one agent in one second: the busiest keys. */
+/** The maximum number of demands that one agent reports per second. The busiest keys are reported. */
 export const MAX_DEMANDS = 500;

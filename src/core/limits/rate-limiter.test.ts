@@ -3,7 +3,7 @@ import { shareOf } from "./division.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
 test.each([[[0.1, 0.2, 0.3]], [[1, 1, 0.05]], [[0.5]]])(
-  "the shares for %j add up to 1",
+  "the shares for the demands %j add up to 1",
   (demands) => {
     const sum = (all: number[]) => all.reduce((a, b) => a + b);
     const shares = demands.map((own) =>
@@ -14,7 +14,7 @@ test.each([[[0.1, 0.2, 0.3]], [[1, 1, 0.05]], [[0.5]]])(
   },
 );
 
-test("an agent keeps to its share, until the key has gone quiet", () => {
+test("an agent enforces its share of a rate until the key becomes idle", () => {
   const limiter = new RateLimiter({ name: "a", perSecond: 100, shared: true });
   const allowance = limiter.allowanceOf("a secret ".repeat(10));
   allowance.count = 40;
