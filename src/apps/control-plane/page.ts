@@ -3,12 +3,12 @@ import { invalidArgument } from "../../core/model/violations.ts";
 import type { AdminRequest } from "../../ports/admin-http.ts";
 import type { Page, PageRequest } from "../../ports/registry-service.ts";
 
-/** A whole list as one page. */
+/** A page request for the whole list. */
 export const EVERYTHING: PageRequest = { size: Number.MAX_SAFE_INTEGER, token: "" };
 
 /**
- * One page of `items`, ordered by key. The token is the last key of the page before, so that
- * what comes and goes in between shifts nothing.
+ * Returns one page of `items`, ordered by key. The token is the last key of the previous page, so concurrent inserts
+ * and removals do not shift the pages.
  */
 export function pageOf<T>(
   items: readonly T[],
@@ -21,7 +21,7 @@ export function pageOf<T>(
   return firstPageOf(rest, keyOf, request.size);
 }
 
-/** The same for items that are in order and follow the token. It reads one more than the page holds. */
+/** Returns the first page of items that are already ordered and follow the token. Reads one extra item. */
 export function firstPageOf<T>(
   ordered: Iterable<T>,
   keyOf: (item: T) => string,
@@ -36,7 +36,7 @@ export function firstPageOf<T>(
   return { items, nextPageToken: "" };
 }
 
-/** The service that a page of the admin port is asked for. @throws MeshError INVALID_ARGUMENT */
+/** Returns the service named in the query of an admin request. @throws MeshError INVALID_ARGUMENT */
 export function serviceIn({ query }: AdminRequest): ServiceKey {
   const service = query.get("service") ?? "";
   if (service !== "") return serviceKey(query.get("namespace") || DEFAULT_NAMESPACE, service);

@@ -13,18 +13,24 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 import type { StreamTurnover } from "./stream-turnover.ts";
 
-/** After the last client of a round was asked: a second each for the sweep, its reconnect and the next heartbeat. */
+/** The pause after a round's last move request: 1 s each for the sweep, the reconnect and the next heartbeat. */
 const ROUND_PAUSE_MS = 3_000;
 
-/** Clients may be unable to reach the other replica, or always choose this one. Only this many are moved until some arrive. */
+/**
+ * The limit on moves per round until moves are seen to work. Clients may not reach the target, or may always return
+ * here.
+ */
 const TRIAL_MOVES = 20;
 
-/** A round counts as failed when fewer of its clients arrive where they are needed. Clients that choose at random do better. */
+/** A round fails if a smaller fraction of its clients arrives at the targets. Even random choice does better. */
 const MIN_ARRIVED_SHARE = 0.1;
 
 const MAX_FAILED_ROUNDS = 2;
 
-/** Clients that cannot be told where to go close a third of the gap in each round, when there are three replicas. */
+/**
+ * The limit on rounds. With three replicas, clients that ignore the suggested target close a third of the gap per
+ * round.
+ */
 const MAX_ROUNDS = 8;
 
 export interface RebalancerOptions {
@@ -32,29 +38,29 @@ export interface RebalancerOptions {
   readonly log: Log;
   readonly turnover: StreamTurnover;
   readonly members: () => readonly MemberView[];
-  /** Whether this replica is settled, and hears the others. */
+  /** Whether this replica is settled and in contact with its peers. */
   readonly isServing: () => boolean;
 }
 
-/** The progress of spreading one kind of clients. */
+/** The progress of rebalancing one kind of client. */
 interface Effort {
   nextAtMs: number;
   rounds: number;
   failedRounds: number;
-  /** The highest share seen. Clients on their way are counted nowhere, which would make it seem smaller. */
+  /** The highest fair share seen so far. Reconnecting clients are uncounted, and would make the share seem smaller. */
   share: number;
-  /** How many were asked in the last round, and how many the others lacked before it. */
+  /** The number of clients asked to move in the last round, and the peers' shortfall before that round. */
   last: { readonly asked: number; readonly shortfall: number } | undefined;
 }
 
 /**
- * Gives a replica that starts, or can be reached again, its share of the clients. Heartbeats say how many each replica has;
- * those with too many send the rest away, in rounds, until the counts are even or moving clients does not help.
+ * Gives a replica that starts or reconnects its share of the clients. Heartbeats carry the client counts, and replicas
+ * with a surplus redirect clients in rounds, until the counts are even or moves stop helping.
  */
 export class Rebalancer {
   readonly #options: RebalancerOptions;
   readonly #efforts = new Map<StreamKind, Effort>();
-  /** The runs of the replicas that could take clients at the last tick. */
+  /** The replicas that could accept clients at the last tick, as `replicaId/epoch`. */
   #known: ReadonlySet<string> = new Set();
 
   constructor(options: RebalancerOptions) {
@@ -75,13 +81,13 @@ export class Rebalancer {
     }
   }
 
-  /** Chooses the replicas for all clients, before this one stops: a second move of each would be needed otherwise. */
+  /** Assigns each client a target replica before shutdown, so that clients need not be rebalanced afterwards. */
   planFarewell(): void {
     const { members, turnover } = this.#options;
     this.#efforts.clear();
-    // Unsettled ones too: in a rolling restart, the heartbeat that says otherwise may still be on its way.
+    // Include unsettled replicas: in a rolling restart, the heartbeat that reports them settled may be in flight.
     const takers = members().filter(takesClients);
-    // All clients would go to the replicas that report their counts.
+    // Skip planning if a replica reports no counts, or all clients would go to the other replicas.
     if (members().some(({ state, streams }) => state === "alive" && streams === undefined)) return;
     for (const kind of STREAM_KINDS) {
       turnover.direct(kind, farewellMoves(turnover.counts[kind], countsOf(takers, kind)));
@@ -90,7 +96,7 @@ export class Rebalancer {
 
   #begin(): void {
     for (const kind of STREAM_KINDS) {
-      // Clients that are on their way would be counted nowhere.
+      // Keep a running pause, because reconnecting clients are not counted at any replica.
       const nextAtMs = this.#efforts.get(kind)?.nextAtMs ?? 0;
       this.#efforts.set(kind, { nextAtMs, rounds: 0, failedRounds: 0, share: 0, last: undefined });
     }

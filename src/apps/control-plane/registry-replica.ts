@@ -19,7 +19,7 @@ import { instancesOf, servicesOf, unknownService } from "./registry/listing.ts";
 import type { Renewals } from "./registry/renewals.ts";
 
 export interface RegistryReplicaOptions {
-  /** Its wall clock is the cluster's. */
+  /** A clock whose wall time is the cluster's agreed time. */
   readonly clock: Clock;
   readonly registry: JournaledRegistry;
   readonly sessions: AttachSessions;
@@ -31,7 +31,7 @@ export interface RegistryReplicaOptions {
   readonly contact: Contact;
 }
 
-/** All registry operations, at whichever replica they arrive. Callers' rights are checked before: see `access`. */
+/** The entry point for all registry operations on any replica. Authorisation happens earlier, in `access`. */
 export class RegistryReplica {
   readonly replicaId: string;
   readonly registry: Registry;
@@ -59,7 +59,7 @@ export class RegistryReplica {
   }
 
   /**
-   * Resolves when the removal is on disk. @param atHlc when it was asked for; by default now
+   * Resolves when the removal is on disk. @param atHlc the time of the request; defaults to the current time
    * @returns the id of the removed registration. @throws MeshError
    */
   async deregister(lease: LeaseKey, atHlc?: number): Promise<string> {
@@ -81,7 +81,7 @@ export class RegistryReplica {
     return this.#options.drains.until(question, deadlineMs, signal);
   }
 
-  /** @returns the operator's revision. @throws MeshError */
+  /** Cancels a drain. @returns the revision of the operator's decision. @throws MeshError */
   async undrain(lease: LeaseKey): Promise<number> {
     return (await this.#options.operatorDrains.set(lease, false)).operatorRevision;
   }
@@ -96,25 +96,25 @@ export class RegistryReplica {
     return servicesOf(this.registry, namespace, page);
   }
 
-  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED in its place */
+  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED if this replica may lack records */
   listInstances(key: ServiceKey, metadata: Metadata, page: PageRequest): Page<InstanceRecord> {
     if (!this.registry.services.get(key)?.records.size && this.mayLack) throw notSynced(key);
     return instancesOf(this.registry, key, metadata, page);
   }
 
-  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED in its place */
+  /** @throws MeshError SERVICE_NOT_FOUND, or NOT_SYNCED if this replica may lack records */
   resolve(key: ServiceKey): ServiceView {
     const view = this.#options.discovery.find(key);
     if (view?.exists === true) return view;
     throw this.mayLack ? notSynced(key) : unknownService(key);
   }
 
-  /** Whether the clients of all replicas can learn of its process. One of another replica has left that one. */
+  /** Whether the registration has reached the other replicas. A record that a peer owns is already replicated. */
   isAnnounced(record: InstanceRecord): boolean {
     const { clock, contact } = this.#options;
     const { registrationId } = record.instance;
     if (!record.isOwn) return true;
-    // Its date does not say when it came here: a process that returns or was not answered keeps an earlier one.
+    // Count from the first query: the registration time is too early for a process that returns or retries.
     let asked = this.#firstAsked.get(record);
     if (asked?.registrationId !== registrationId) {
       asked = { registrationId, atMs: clock.nowMs() };
@@ -125,7 +125,7 @@ export class RegistryReplica {
 
   /** Milliseconds until the lease ends; negative while expiry is frozen. */
   leaseRemainingMs({ isOwn, instance, group }: InstanceRecord): number {
-    // Only the owner knows how long another replica's client has been silent.
+    // Only the owning replica knows when the client last renewed the lease.
     return isOwn ? group.dueAtMs - this.#options.clock.nowMs() : instance.leaseMs;
   }
 
@@ -134,14 +134,14 @@ export class RegistryReplica {
     this.#options.registry.publish();
   }
 
-  /** From now on registrations are refused, and sessions are asked to move to another replica. */
+  /** Starts rejecting registrations, and asks sessions to move to another replica. */
   startDraining(retryAfterMs: number): void {
     this.#options.registry.close();
     this.lateDeregistrations.stop();
     this.sessions.drain(retryAfterMs);
   }
 
-  /** Whether another replica may have what this one does not find. */
+  /** Whether another replica may have records that this replica lacks. */
   get mayLack(): boolean {
     const { peers, contact } = this.#options;
     return !peers.isSynced || contact.isCutOff || contact.mayBeApart;

@@ -123,7 +123,7 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
   const member = shared.current.authority.replicas.find((one) => shared.isOwn(one))?.nats;
   try {
     makeFolder(folder);
-    // A join or a rebuild has just chosen the address, so what was known about the former address is obsolete.
+    // A join or a rebuild has just chosen the address, so replace the marker of the previous address.
     if (member !== undefined && !existsSync(join(folder, member.name)))
       noteAddress(stateDir, systemNetwork.has(hostOf(member.address)));
   } catch (error) {
@@ -132,7 +132,7 @@ function prepareFolder(stateDir: string, { shared }: ClusterCa): string {
   return folder;
 }
 
-/** A revoked replica that cannot reach its peers does not know of its revocation, and would seem to have joined again. */
+/** Warns if --join is ignored. Otherwise a revoked replica that cannot reach its peers would seem to have rejoined. */
 function warnOfUnusedToken(token = "", stateDir: string, { shared }: ClusterCa, log: Log): void {
   const { id } = parseJoinToken(token) ?? {};
   const { replicas } = shared.current.authority;

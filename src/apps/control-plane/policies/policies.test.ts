@@ -59,7 +59,7 @@ test("a policy applies from the first instance on, and creates no service by its
   expect(agent.told.at(-1)).toContain("+a:healthy");
 });
 
-test("defaults that change below a policy take effect once the policy is deleted", async () => {
+test("defaults that change while a policy overrides them take effect when the policy is deleted", async () => {
   register("a", "random");
   await overrule("peak_ewma");
   const agent = new TestAgent(plane, "agent").watch();

@@ -15,7 +15,7 @@ import type { Resources } from "../resources/resources.ts";
 import type { Guard } from "../rights/guard.ts";
 import { POLICY, type PolicySpec } from "./policy-kind.ts";
 
-/** `PolicyService` and `weir policy`: the field `balancing` of Policy resources. Their other fields stay as they are. */
+/** Implements `PolicyService` (`weir policy`), which edits only the `balancing` field of Policy resources. */
 export function policyAccess(guard: Guard, resources: Resources): PolicyService {
   const historyOf = (key: ServiceKey): PolicyRevision[] =>
     resources.store.history.of(resourceKey(POLICY.name, key)).map(asPolicy);

@@ -55,7 +55,7 @@ const schema = z
     },
   );
 
-/** @param text the field of a valid spec */
+/** @param text the `slowStart` field of a validated spec */
 export function slowStartMs(text = "0s"): number {
   return slowStart.parse(text);
 }

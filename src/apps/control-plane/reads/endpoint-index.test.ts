@@ -28,7 +28,7 @@ function aFleet() {
   };
 }
 
-test("an index and the counts of states agree with a scan, after few changes and after more than are remembered", async () => {
+test("the endpoint index and state counts match a full scan, also after more changes than the change log holds", async () => {
   const { plane, index, put, catalog } = aFleet();
   const random = seededRandom(3);
   const upTo = (count: number) => Math.floor(random() * count);
@@ -70,7 +70,7 @@ test("an index and the counts of states agree with a scan, after few changes and
   }
 });
 
-test("after one change an index looks at one endpoint", async () => {
+test("after one change, the endpoint index re-reads only that endpoint", async () => {
   const { index, put, looks, catalog } = aFleet();
   for (let i = 0; i < 1_200; i++) put("orders", `i${i}`, "a");
   expect(await index.terms(catalog())).toEqual(["a"]);
@@ -79,7 +79,7 @@ test("after one change an index looks at one endpoint", async () => {
   expect(looks()).toBe(1_201);
 });
 
-test("a long list is written over several turns", async () => {
+test("jsonList yields to the event loop while it writes a long list", async () => {
   const items = Array.from({ length: 3_000 }, (_, i) => `é${"x".repeat(i % 90)}`);
   let [written, writtenAtTurn] = [0, 0];
   setImmediate(() => {
@@ -90,12 +90,12 @@ test("a long list is written over several turns", async () => {
   expect(writtenAtTurn).toBe(500);
 });
 
-test("a long list is sorted like a short one", async () => {
+test("Pace.sorted sorts a long list correctly", async () => {
   const items = Array.from({ length: 9_001 }, seededRandom(5));
   expect(await new Pace().sorted(items, (a, b) => a < b)).toEqual(items.toSorted((a, b) => a - b));
 });
 
-test("callers that come during a run share the next one, which has the last input", async () => {
+test("SharedRuns merges calls made during a run into one next run, which uses the last input", async () => {
   const gate = Promise.withResolvers<void>();
   const runs = new SharedRuns((input: number) => gate.promise.then(() => input));
   const first = runs.run(1);

@@ -12,14 +12,14 @@ export interface Listed {
 
 interface Indexed extends Listed {
   readonly id: string;
-  /** Nearly all have one, and an array for each would double the memory. */
+  /** The endpoint's terms. A single term, the usual case, is stored without an array, which would double the memory. */
   readonly terms: string | readonly string[];
 }
 
-/** The terms under which an endpoint is found. Endpoints without any take no memory. */
+/** Returns the terms under which an endpoint is indexed. Endpoints without terms use no memory. */
 type TermsOf = (view: ServiceView, endpoint: Endpoint) => readonly string[];
 
-/** Finds endpoints in all services of one catalog. It is built at its first use; later ones apply only what has changed. */
+/** An index of the endpoints of all services in a catalog. Built on first use, then updated incrementally. */
 export class EndpointIndex {
   readonly #termsOf: TermsOf;
   readonly #byTerm = new Map<string, Indexed | Set<Indexed>>();
@@ -34,13 +34,13 @@ export class EndpointIndex {
     this.#termsOf = termsOf;
   }
 
-  /** All that any endpoint has. */
+  /** Returns the terms of all endpoints. */
   async terms(catalog: Catalog): Promise<string[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     return [...this.#byTerm.keys()];
   }
 
-  /** Ordered by service and id. */
+  /** Returns the endpoints with this term, ordered by service and id. */
   async find(catalog: Catalog, term: string): Promise<Listed[]> {
     if (this.#version < catalog.version) await this.#updates.run(catalog);
     const found = this.#byTerm.get(term) ?? new Set();
@@ -56,7 +56,7 @@ export class EndpointIndex {
     this.#version = catalog.version;
   }
 
-  /** Replaces entries one by one, so that a reader in between misses none. */
+  /** Reindexes a service entry by entry, so that a concurrent reader misses no endpoint. */
   async #updateService(view: ServiceView, pace: Pace): Promise<void> {
     const known = this.#services.get(view) ?? { version: -1, entries: new IdMap<Indexed>() };
     const { version, size } = view;
@@ -102,7 +102,7 @@ export class EndpointIndex {
   }
 }
 
-/** All endpoints of these services. Each service is read when its turn comes. */
+/** Yields all endpoints of these services, reading each service lazily. */
 export function* listedIn(views: Iterable<ServiceView>): Generator<Listed> {
   for (const view of views) for (const endpoint of view.endpoints()) yield { view, endpoint };
 }

@@ -2,7 +2,7 @@ import type { Pace } from "./pace.ts";
 
 const PIECE_CHARACTERS = 64 * 1_024;
 
-/** A response of up to 100 MB, collected outside the heap. */
+/** A builder for responses of up to 100 MB, which keeps the text in buffers outside the heap. */
 export class LongText {
   readonly #pieces: Buffer[] = [];
   #tail = "";
@@ -16,7 +16,7 @@ export class LongText {
     if (this.#tail.length >= PIECE_CHARACTERS) this.#flush();
   }
 
-  /** Shares the bytes of the other one. */
+  /** Appends another text, sharing its buffers without copying. */
   append(other: LongText): void {
     this.#flush();
     other.#flush();
@@ -40,7 +40,7 @@ export class LongText {
   }
 }
 
-/** A JSON array. @param membersOf none, one or several for each item */
+/** Serialises a JSON array without blocking the event loop. @param membersOf returns any number of elements per item */
 export function jsonList<Item>(
   items: Iterable<Item>,
   membersOf: (item: Item) => readonly unknown[],
@@ -54,7 +54,10 @@ export function jsonList<Item>(
   );
 }
 
-/** A JSON object. @param pairsOf their keys must be unique */
+/**
+ * Serialises a JSON object without blocking the event loop. @param pairsOf returns an item's entries; keys must be
+ * unique
+ */
 export function jsonObject<Item>(
   items: Iterable<Item>,
   pairsOf: (item: Item) => readonly (readonly [string, unknown])[],

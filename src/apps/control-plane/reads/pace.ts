@@ -1,16 +1,16 @@
 import { setImmediate } from "node:timers/promises";
 import { SerialQueue } from "../../../timing/serial-queue.ts";
 
-/** The dearest item, an instance as XML for Eureka, takes 30 µs. */
+/** The items processed per event loop turn. The most expensive item, an instance as Eureka XML, takes 30 µs. */
 const ITEMS_A_TURN = 500;
 
 const SORTED_AT_ONCE = 4_000;
 
-/** Spreads one long task over turns of the event loop, so that heartbeats and changes pass meanwhile. A short one takes no turn. */
+/** Spreads a long task over event loop turns, so that heartbeats and changes are not blocked. A short task never yields. */
 export class Pace {
   #left = ITEMS_A_TURN;
 
-  /** @param cost of one item, in usual items */
+  /** @param cost the cost of one item, relative to a typical item */
   async each<Item>(items: Iterable<Item>, task: (item: Item) => void, cost = 1): Promise<void> {
     for (const item of items) {
       task(item);
@@ -41,7 +41,7 @@ export class Pace {
   }
 }
 
-/** Runs a task for many callers, one run at a time. Callers that come during a run share the next one. */
+/** Runs a task one run at a time. Calls that arrive during a run share the next run. */
 export class SharedRuns<Input, Result> {
   readonly #task: (input: Input) => Promise<Result>;
   readonly #runs = new SerialQueue();
@@ -51,7 +51,7 @@ export class SharedRuns<Input, Result> {
     this.#task = task;
   }
 
-  /** @returns the result of a run with this input, or with that of a later call */
+  /** @returns the result of a run with this input, or with the input of a later call */
   run(input: Input): Promise<Result> {
     if (this.#next === undefined) {
       const result = this.#runs.run(() => {

@@ -12,12 +12,12 @@ import type { MovableStream, StreamTurnover } from "../stream-turnover.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 import { drainingError } from "./registry-errors.ts";
 
-/** One file descriptor and about 30 KB each: far more than one machine's agents. */
+/** The limit on Attach sessions, far above one machine's agents. Each uses a file descriptor and about 30 KB. */
 export const MAX_SESSIONS = 20_000;
 
 /**
- * How long the leases of a client that was sent away are renewed in its place. Enough for 5 s at a replica that it cannot
- * reach, and for the attempt after that: the shortest lease is 3 s.
+ * How long this replica renews the leases of a redirected client, because the shortest lease is only 3 s. Allows for a
+ * 5 s attempt at an unreachable replica, and for the next attempt.
  */
 export const MOVE_GRACE_MS = 7_000;
 
@@ -98,7 +98,7 @@ export class AttachSessions implements RegistryObserver {
   }
 
   handedOver(record: InstanceRecord, formerGeneration: number, former: RecordLeases): void {
-    // Its client moved there by itself, and raised the generation.
+    // A higher generation means that the client moved to the new owner itself, and needs no notice.
     if (record.instance.generation > formerGeneration) return;
     const why = `replica ${record.group.ownerId} took it over; register again with the next generation`;
     this.#notify(record, "reattach", why, former);
@@ -124,7 +124,7 @@ export class AttachSessions implements RegistryObserver {
     );
   }
 
-  /** @param group the leases that the record belongs to, or belonged to */
+  /** @param group the record's current or previous lease group */
   #notify(record: InstanceRecord, kind: NoticeKind, detail: string, group = record.group): void {
     const session = this.#sessions.get(group.sessionId);
     session?.sink.notice(leaseOf(record), kind, detail);
@@ -142,19 +142,19 @@ interface SessionParts {
   readonly contact: Contact;
 }
 
-/** One Attach session. Every call is a sign of life of its client. */
+/** One Attach session. Every call counts as a heartbeat from its client. */
 export class OpenSession {
   readonly id: string;
   readonly sink: AttachSink;
   readonly #registry: JournaledRegistry;
   readonly #parts: SessionParts;
-  /** When it last registered an instance, or changed the health of one. */
+  /** When the session last registered an instance or changed an instance's health. */
   #changedAtMs = Number.NEGATIVE_INFINITY;
   readonly #forget: () => void;
   readonly #groups = new Map<number, RecordLeases>();
-  /** Its own client is taking instances out. */
+  /** True while the session's own client is deregistering instances. */
   isDeregistering = false;
-  /** Its client was asked to move to another replica, and did not have to be forced. */
+  /** True if the client was asked to move to another replica, and its stream was not closed by force. */
   isSentAway = false;
   readonly movable: MovableStream = {
     drain: (retryAfterMs, _reason, moveTo) => {
@@ -175,7 +175,7 @@ export class OpenSession {
     this.#forget = forget;
   }
 
-  /** Whether the clients of all replicas can learn what it has registered. */
+  /** Whether the session's registrations have reached the other replicas. */
   get isShared(): boolean {
     return (
       this.#changedAtMs === Number.NEGATIVE_INFINITY ||
@@ -219,14 +219,14 @@ export class OpenSession {
     return written;
   }
 
-  /** Ends no lease: until it expires, the client can attach again, here or elsewhere. */
+  /** Removes the closed session. Its leases run until they expire, so the client can reattach at any replica. */
   closed(): void {
     this.#forget();
   }
 
   readonly #groupFor = (leaseMs: number): RecordLeases => {
     const known = this.#groups.get(leaseMs);
-    // A group that expired whole has left the wheel: its successor must enter it again.
+    // An emptied group has been removed from the timer wheel, so a new group is needed.
     if (known !== undefined && known.size > 0) return known;
     const group = this.#registry.newGroup(leaseMs, this.id);
     this.#groups.set(leaseMs, group);

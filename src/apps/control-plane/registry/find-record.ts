@@ -3,7 +3,7 @@ import { splitServiceKey } from "../../../core/model/names.ts";
 import type { InstanceRecord } from "../../../core/registry/record.ts";
 import type { LeaseKey, Registry } from "../../../core/registry/registry.ts";
 
-/** By then a replica that has just started mostly has all records. */
+/** The retry delay for NOT_SYNCED. A replica that has just started usually has all records by then. */
 const SYNC_RETRY_MS = 1_000;
 
 /** The record that a lease names. @throws MeshError SUPERSEDED, INSTANCE_NOT_FOUND, or NOT_SYNCED if it may exist elsewhere */
@@ -25,7 +25,7 @@ export function findRecord(registry: Registry, lease: LeaseKey, isSynced: boolea
   );
 }
 
-/** Takes the place of "not found" while this replica may lack records. */
+/** Creates the error that replaces "not found" while this replica may lack records. */
 export function notSynced(name: string): MeshError {
   return new MeshError(
     "NOT_SYNCED",

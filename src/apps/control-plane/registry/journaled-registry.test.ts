@@ -5,7 +5,7 @@ import { ReplicaPair } from "../../../../test/support/replication/replica-pair.t
 import { noRegistryStore } from "../../../io/no-registry-store.ts";
 
 test.each(["owner", "other"])(
-  "the owner journals a deregistration once, when the %s replica takes it",
+  "the owner journals a deregistration once when the %s replica receives the request",
   async (taker) => {
     const pair = new ReplicaPair();
     const kinds: string[] = [];

@@ -17,13 +17,13 @@ import { drainingError, refusalError } from "./registry-errors.ts";
 import { savedEnd, savedRecord } from "./saved-states.ts";
 
 interface JournaledRegistryOptions extends RegistryOptions {
-  /** Its wall clock is the cluster's: it dates first registrations. */
+  /** A clock with the cluster's agreed wall time, used to timestamp first registrations. */
   readonly clock: Clock;
   readonly log: Log;
   readonly store: RegistryStore;
 }
 
-/** This replica's registry: ends and drains are on disk before they are answered, and observers see every change. */
+/** This replica's registry. It journals removals and drains before responding, and notifies observers of every change. */
 export class JournaledRegistry {
   readonly replicaId: string;
   readonly records: Registry;
@@ -33,7 +33,7 @@ export class JournaledRegistry {
   readonly #store: RegistryStore;
   readonly #observers: RegistryObserver[] = [];
   #isClosed = false;
-  /** Its end is about to be journaled for a caller that waits. */
+  /** The record being removed by a caller that journals the removal itself. */
   #ending: InstanceRecord | undefined;
 
   constructor({ clock, log, store, ...options }: JournaledRegistryOptions) {
@@ -81,17 +81,17 @@ export class JournaledRegistry {
 
   setHealth(lease: LeaseKey, health: Health): void {
     const record = this.records.find(lease);
-    // When the client has attached elsewhere meanwhile, this session is outdated.
+    // Ignore the update if the client has since attached to another replica.
     if (record?.isOwn === true) this.records.setHealth(record, health);
   }
 
-  /** Tells observers that a batch of changes ended. */
+  /** Notifies observers that a batch of changes has ended. */
   publish(): void {
     this.#time.end();
     for (const observer of this.#observers) observer.publish?.();
   }
 
-  /** Ends registrations, also unknown ones that another replica may have. Resolves when that is on disk. */
+  /** Removes registrations, including unknown ones that another replica may hold. Resolves when the change is on disk. */
   async deregister(leases: readonly LeaseKey[], atHlc?: number): Promise<EndResult[]> {
     const written: Promise<void>[] = [];
     const results = leases.map((lease): EndResult => {
@@ -100,7 +100,8 @@ export class JournaledRegistry {
         written.push(this.#remove(record, "deregistered", atHlc));
         return "removed";
       }
-      // Another process may hold the id here while this one is newer, at a replica out of reach.
+      // Record a tombstone even if another process holds the id here: an unreachable replica may have a newer
+      // registration.
       const outcome = this.records.whyMissing(lease);
       written.push(this.#endUnknown(lease));
       return outcome;
@@ -110,20 +111,20 @@ export class JournaledRegistry {
     return results;
   }
 
-  /** Ends this replica's attachment only: one that the client has made elsewhere since stays. */
+  /** Expires only this replica's attachment. A newer attachment at another replica stays. */
   expire(record: InstanceRecord): void {
     this.records.remove(record, "expired", this.#clock.wallMs());
     this.publish();
   }
 
-  /** An operator ends a registration. Resolves when that is on disk. */
+  /** Removes a registration at an operator's request. Resolves when the removal is on disk. */
   async evict(record: InstanceRecord): Promise<void> {
     const written = this.#remove(record, "evicted");
     this.publish();
     await written;
   }
 
-  /** Resolves when the decision is on disk. @returns its revision */
+  /** Starts or cancels a drain, and resolves once that is on disk. @returns the revision of the decision */
   async setDraining(record: InstanceRecord, isDraining: boolean): Promise<number> {
     const { service, instance } = record;
     const operatorRevision = this.records.setDraining(record, isDraining, this.#clock.wallMs());
@@ -139,17 +140,20 @@ export class JournaledRegistry {
     return operatorRevision;
   }
 
-  /** For a client that registers only once. Resolves when the record is on disk. */
+  /** Journals a record whose client will not register again. Resolves when the record is on disk. */
   save(record: InstanceRecord): Promise<void> {
     return this.#journal({ kind: "register", record: savedRecord(this.records, record) });
   }
 
-  /** From now on registrations are refused. */
+  /** Rejects all further registrations. */
   close(): void {
     this.#isClosed = true;
   }
 
-  /** Renews the present one if it can: a replaced lease would stay in memory until it is due. */
+  /**
+   * Returns a lease for a sessionless registration. Reuses the current lease if possible: a replaced one stays in
+   * memory until due.
+   */
   readonly #singleLease: LeaseFor = (leaseMs, present) => {
     const { nowMs } = this.#time;
     if (present?.group.leaseMs !== leaseMs || !this.records.hasSingleLease(present, nowMs))
@@ -167,7 +171,7 @@ export class JournaledRegistry {
       },
       removed: (record, reason, process) => {
         for (const observer of observers) observer.removed?.(record, reason, process);
-        // Also for an end that another replica confirmed: on a busy machine the next snapshot may be far off.
+        // Also journal removals that another replica confirmed: on a busy machine the next snapshot may be much later.
         const kind = JOURNALED_ENDS[reason];
         const fence = savedEnd(record.service.key, record.id, process);
         if (kind !== undefined && record.isOwn && record !== this.#ending && fence !== undefined)
@@ -202,7 +206,7 @@ export class JournaledRegistry {
     return this.#journalEnd(reason === "evicted" ? "evict" : "deregister", lease);
   }
 
-  /** The registration may be at a replica out of reach: its tombstone ends it there once it arrives. */
+  /** Writes a tombstone for an unknown registration, which removes it at an unreachable replica once replicated. */
   async #endUnknown(lease: LeaseKey): Promise<void> {
     const isNews = this.records.endUnseen(lease, this.#clock.wallMs());
     if (isNews) await this.#journalEnd("deregister", lease);
@@ -218,7 +222,7 @@ export class JournaledRegistry {
 
   #journal(entry: JournalEntry): Promise<void> {
     const written = this.#store.appendJournal(entry);
-    // Callers that wait get the error; without one it must not end the process.
+    // Callers that await the write get the error. This handler prevents an unhandled rejection for the rest.
     written.catch((cause: unknown) => {
       this.#log.error({ err: cause, kind: entry.kind }, "the journal could not be written");
     });
@@ -255,7 +259,7 @@ class BatchTime {
     return this.#wallMs;
   }
 
-  /** The batch is over. */
+  /** Ends the batch, so that the next batch reads the clock again. */
   end(): void {
     this.#nowMs = undefined;
     this.#wallMs = undefined;

@@ -5,32 +5,38 @@ import type { Contact } from "../contact.ts";
 
 const POLL_EVERY_MS = 250;
 
-/** Above the difference between the cluster's clocks, because programs often register again just after they deregister. */
+/** A margin above the cluster's clock skew, because programs often register again right after deregistering. */
 const MARGIN_MS = 250;
 
-/** Beyond this many, the oldest is forgotten, and its instance ends by its lease or checks. */
+/**
+ * The limit on pending deregistrations. The oldest is dropped, and its instance is left to lease expiry or health
+ * checks.
+ */
 const MAX_PENDING = 1_000;
 
 export interface LateDeregistration {
   find(): InstanceRecord | undefined;
-  /** @param atHlc when it was asked for, so that a registration which was repeated since stays */
+  /** @param atHlc the time of the request, so that a registration repeated since then is kept */
   end(record: InstanceRecord, atHlc: number): void;
 }
 
-/** A deregistration by name also means an earlier registration at a replica that is not heard. It applies when that one arrives. */
+/**
+ * Remembers deregistrations by name while a replica is unreachable, and applies them to older registrations that arrive
+ * later.
+ */
 export class LateDeregistrations {
   readonly #clock: Clock;
   readonly #contact: Pick<Contact, "hearsEveryone">;
   readonly #pending = new Map<string, LateDeregistration & { readonly atMs: number }>();
   #cancel: (() => void) | undefined;
 
-  /** @param clock its wall clock is the cluster's */
+  /** @param clock a clock with the cluster's agreed wall time */
   constructor(clock: Clock, contact: Pick<Contact, "hearsEveryone">) {
     this.#clock = clock;
     this.#contact = contact;
   }
 
-  /** @param key the same for a repeated request */
+  /** @param key identifies the request, so that a repeat replaces the pending entry */
   add(key: string, deregistration: LateDeregistration): void {
     if (this.#contact.hearsEveryone) return;
     this.#pending.delete(key);

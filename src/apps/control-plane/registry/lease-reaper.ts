@@ -29,11 +29,11 @@ export interface LeaseReaperOptions {
 }
 
 /**
- * Ends leases that ran out, one round a second. While a replica is out of reach, clients may have moved to
- * it, so silence ends no lease.
+ * Expires leases once a second. Expiry is suspended while a replica is unreachable, because clients may have moved to
+ * it.
  */
 export class LeaseReaper {
-  /** How many registrations it ended, by reason. */
+  /** The number of expired registrations, by reason. */
   readonly expired = new Tally<ExpiryReason>(EXPIRY_REASONS);
   readonly #options: LeaseReaperOptions;
   #last: RoundTime;

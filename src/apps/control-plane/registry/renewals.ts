@@ -7,16 +7,16 @@ import type { Peers } from "../peers.ts";
 import { notSynced } from "./find-record.ts";
 import type { JournaledRegistry } from "./journaled-registry.ts";
 
-/** A lease of a batch that this replica does not own. */
+/** A lease in a renewal batch that this replica does not own. */
 interface Elsewhere {
-  /** Its index in the batch. */
+  /** The lease's index in the batch. */
   readonly at: number;
   readonly lease: LeaseKey;
 }
 
 /**
- * Renews leases at whichever replica a client reaches. Only the owner knows for how long a client has been silent,
- * so the renewal is passed on to it. If it cannot be reached, this replica takes the lease over: the client is alive.
+ * Renews leases at any replica, by forwarding each renewal to the lease's owner, which tracks its expiry. If the owner
+ * is unreachable, this replica takes the lease over, because the client is evidently alive.
  */
 export class Renewals {
   readonly #registry: JournaledRegistry;
@@ -29,7 +29,7 @@ export class Renewals {
     this.#peers = peers;
   }
 
-  /** Synchronous when this replica owns all of them. @throws MeshError NOT_SYNCED */
+  /** Renews leases, synchronously if this replica owns them all. @throws MeshError NOT_SYNCED */
   renew(leases: readonly LeaseKey[]): LeaseResult[] | Promise<LeaseResult[]> {
     const { records } = this.#registry;
     const nowMs = this.#clock.nowMs();
@@ -48,7 +48,7 @@ export class Renewals {
     return this.#renewElsewhere(elsewhere, results).then((all) => this.#withEvictions(leases, all));
   }
 
-  /** Between replicas, an eviction is reported as `superseded`, because older replicas know no other outcome. */
+  /** Changes `superseded` to `evicted` where it applies. Peers send `superseded` for both, for older releases. */
   #withEvictions(leases: readonly LeaseKey[], results: LeaseResult[]): LeaseResult[] {
     for (const [at, lease] of leases.entries()) {
       if (results[at] === "superseded" && this.#registry.records.wasEvicted(lease))
@@ -57,7 +57,7 @@ export class Renewals {
     return results;
   }
 
-  /** For another replica that a client of this one reached. */
+  /** Handles renewals that another replica forwarded for leases that this replica owns. */
   renewOwn(leases: readonly LeaseKey[]): LeaseOutcome[] {
     const { records } = this.#registry;
     const outcomes = leases.map((lease): LeaseOutcome => {
@@ -71,13 +71,13 @@ export class Renewals {
     return outcomes;
   }
 
-  /** Makes a record this replica's own, because its owner cannot be reached. */
+  /** Takes ownership of a record whose owner is unreachable. */
   #takeOver(record: InstanceRecord): void {
     const group = this.#registry.newGroup(record.instance.leaseMs);
     this.#registry.records.adopt(record, group, this.#clock.nowMs());
   }
 
-  /** Whether this replica knows for certain what became of a lease that it does not find. */
+  /** Whether this replica can give a definite result for a lease that it does not find. */
   #isKnown(lease: LeaseKey): boolean {
     return this.#peers.isSynced || this.#registry.records.whyMissing(lease) === "superseded";
   }
@@ -87,7 +87,7 @@ export class Renewals {
     results: LeaseResult[],
   ): Promise<LeaseResult[]> {
     const moved = await this.#askOwners(elsewhere, results);
-    // Between question and answer the record may have moved to a third replica.
+    // The record may have moved to a third replica while the request was in flight.
     const left = moved.length === 0 ? [] : await this.#askOwners(moved, results);
     for (const { at, lease } of left) results[at] = this.#keep(lease);
     this.#registry.publish();
@@ -123,7 +123,7 @@ export class Renewals {
     return moved;
   }
 
-  /** These leases are unknown here, and this replica may lack records. */
+  /** Forwards renewals of unknown leases to all live peers, because this replica may lack records. */
   async #askAllPeers(unknown: readonly Elsewhere[], results: LeaseResult[]): Promise<void> {
     const live = this.#peers.members().filter(({ state }) => isLive(state));
     const leases = leasesOf(unknown);
@@ -139,7 +139,7 @@ export class Renewals {
     }
   }
 
-  /** The client is alive and its owner cannot be reached: this replica owns the lease from now on. */
+  /** Takes over and renews a lease whose owner is unreachable. */
   #keep(lease: LeaseKey): LeaseResult {
     const { records } = this.#registry;
     const record = records.find(lease);
@@ -148,7 +148,7 @@ export class Renewals {
   }
 }
 
-/** Without a trace of the registration, another replica may know it. */
+/** Returns the outcome for a missing lease: `not-owner` if there is no tombstone, because a peer may have the lease. */
 export function whyMissing(registry: Registry, lease: LeaseKey): LeaseOutcome {
   const why = registry.whyMissing(lease);
   if (why === "superseded") return why;

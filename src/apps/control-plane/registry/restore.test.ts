@@ -17,7 +17,7 @@ import type {
 import type { ControlPlane } from "../start.ts";
 import { restore } from "./restore.ts";
 
-/** A disk: what one run writes, the next one loads. */
+/** An in-memory store that survives simulated restarts. */
 class MemoryStore implements RegistryStore {
   header: SnapshotHeader | undefined;
   records: SnapshotRecord[] = [];
@@ -44,7 +44,7 @@ class MemoryStore implements RegistryStore {
 
 const input = (id: string) => anInput({ id, registrationId: `r-${id}` as never });
 
-/** A run that registered a, b and c, wrote a snapshot, then drained a and lost b. */
+/** Runs a replica that registers a, b and c, writes a snapshot, drains a and deregisters b. Returns its epoch. */
 async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
   const plane = aControlPlane(clock, { store });
   for (const id of ["a", "b", "c"]) plane.replica.register(input(id));
@@ -55,7 +55,7 @@ async function firstRun(store: MemoryStore, clock: FakeClock): Promise<number> {
   return plane.watches.epoch;
 }
 
-test("an epoch that ended before it was written is not used again, also with a clock that went back", async () => {
+test("an epoch that was never saved is not reused after a restart, even if the clock went back", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   const first = await firstRun(store, clock);
@@ -68,7 +68,7 @@ test("an epoch that ended before it was written is not used again, also with a c
   expect(third).not.toBe(second);
 });
 
-test("a restart brings instances back, and undoes no answer that was given", async () => {
+test("a restart restores instances, and keeps acknowledged drains and deregistrations", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   const firstEpoch = await firstRun(store, clock);
@@ -81,7 +81,7 @@ test("a restart brings instances back, and undoes no answer that was given", asy
   expect(() => plane.replica.register(input("b"))).toThrow(/deregistered and cannot come back/);
 });
 
-test("restored leases run until the server has settled, and a beat before keeps its own", async () => {
+test("restored leases last until the replica has settled, and a lease renewed before then survives", async () => {
   const store = new MemoryStore();
   const clock = new FakeClock();
   await firstRun(store, clock);
@@ -115,7 +115,7 @@ test("snapshots are written only after changes", async () => {
   expect(store.snapshotCount).toBe(written);
 });
 
-test("instances that no client had claimed before a restart are probed after it, not expired", async () => {
+test("unowned instances are probed after a restart, not expired", async () => {
   const cluster = new FakeCluster();
   const [kept, unowned] = ["kept", "unowned"].map((id) => input(id).instance);
   if (kept === undefined || unowned === undefined) throw new Error("unreachable");
@@ -140,7 +140,7 @@ const SIGNS_OF_LIFE: [string, (plane: ControlPlane, id: string) => unknown][] = 
 ];
 
 test.each(SIGNS_OF_LIFE)(
-  "restored instances that %s do not keep a silent one alive",
+  "restored instances that %s do not keep a silent instance alive",
   async (_, speak) => {
     const store = new MemoryStore();
     const clock = new FakeClock();
@@ -161,7 +161,7 @@ test.each(SIGNS_OF_LIFE)(
 );
 
 test.each(SIGNS_OF_LIFE)(
-  "restored instances that %s have their own lease from then on",
+  "restored instances that %s switch to their own lease duration",
   async (_, speak) => {
     const store = new MemoryStore();
     const clock = new FakeClock();

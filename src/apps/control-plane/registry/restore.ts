@@ -7,22 +7,22 @@ import type { Registry, RegistryTime } from "../../../core/registry/registry.ts"
 import type { LoadedState, SnapshotRecord } from "../../../ports/registry-store.ts";
 import { type DrainEntry, decidedProcess, endedProcess, savedProcess } from "./saved-states.ts";
 
-/** Restarts within one minute get different epochs. */
+/** The range of the clock-based epoch offset. Restarts within one minute get different epochs. */
 const EPOCH_SPREAD_MS = 60_000;
 
 /**
- * The epoch after a restart: above every epoch on the disk. While the wall clock is behind those, an epoch
- * that ended before it was written must not be used twice: adding the clock's milliseconds prevents that.
+ * Returns the epoch for this run, above the saved epoch. If the wall clock is behind the saved epoch, a clock-based
+ * offset avoids reusing the epoch of a run that never saved it.
  */
 export function nextEpoch(loaded: LoadedState, wallMs: number): number {
   const now = Math.floor(wallMs);
   const saved = loaded.header?.epoch ?? 0;
-  // Peers do not believe it either.
+  // Ignore an implausible saved epoch, as peers do.
   const last = isPlausibleEpoch(saved, wallMs) ? saved : 0;
   return now > last ? now : last + 1 + (now % EPOCH_SPREAD_MS);
 }
 
-/** The longest restored lease: the replica does not settle before it has run out. */
+/** Returns the longest restored lease duration. The replica does not settle before that time has passed. */
 export function longestLeaseMs(loaded: LoadedState): number {
   return loaded.records.reduce((longest, { instance }) => Math.max(longest, instance.leaseMs), 0);
 }
@@ -41,14 +41,14 @@ export function restore(
 ): number {
   const { header, journal, records } = loaded;
   if (header !== undefined) registry.hlc.advance(header.hlc);
-  // What ended was dated by the clock of then, which may have been set right since.
+  // Tombstones were timestamped by the previous run's clock, which may have been corrected since.
   const time = { nowMs, wallMs: Math.min(wallMs, header?.savedAtWallMs ?? wallMs) };
   registry.forgetOld(time);
-  // Ends come first: a snapshot may still have what the journal ended.
+  // Apply tombstones first: the snapshot may still contain instances that the journal removed.
   const ends = journal.flatMap((entry) => ("fence" in entry ? [entry.fence] : []));
   for (const end of [...(header?.tombstones ?? []), ...ends]) {
     const ended = endedProcess(end);
-    // The last run still kept it, however old a wrong clock makes it seem.
+    // The previous run kept this tombstone, so keep it even if a wrong clock makes it look expired.
     const then = { nowMs, wallMs: Math.min(time.wallMs, hlcWallMs(ended.end?.hlc ?? 0)) };
     registry.merge(end.serviceKey, end.instanceId, [ended], then);
   }
@@ -61,7 +61,7 @@ export function restore(
   return registry.instanceCount;
 }
 
-/** @returns the groups of their leases: one for each length. */
+/** @returns the lease groups of the restored instances, one per lease duration */
 function restoreInstances(
   registry: Registry,
   records: readonly SnapshotRecord[],

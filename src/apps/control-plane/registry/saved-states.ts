@@ -21,14 +21,14 @@ export function savedRecord({ unowned, dates }: Registry, record: InstanceRecord
     operatorRevision: record.operatorRevision,
     isDraining: record.isDraining,
     ...(record.adoption > 0 && { adoption: record.adoption }),
-    // That it was a guess is not saved: this run would say something else with the same number.
+    // Omit a guess's revision: the guess flag is not saved, so the restored state would differ under the same revision.
     ...(!isGuess(record.process.attachment) && { written: { epoch: owner.epoch, revision } }),
     ...(unowned.has(record) && { isUnowned: true }),
     ...(repeatedHlc !== undefined && { repeatedHlc }),
   };
 }
 
-/** @param self this run, which owns what an earlier one saved without a number */
+/** @param self this run's origin, which owns records that were saved without an epoch and revision */
 export function savedProcess(self: Origin, saved: SnapshotRecord): ProcessState {
   const { instance, defaults, adoption = 0, written, operatorRevision, isDraining } = saved;
   const { epoch, revision } = written ?? { epoch: self.epoch, revision: 0 };
@@ -44,14 +44,14 @@ export function savedProcess(self: Origin, saved: SnapshotRecord): ProcessState 
 
 export type DrainEntry = Extract<JournalEntry, { kind: "drain" | "undrain" }>;
 
-/** The decision may concern another replica's registration, which arrives later. */
+/** Converts a journaled drain decision to a process state. The registration itself may arrive later from a peer. */
 export function decidedProcess(entry: DrainEntry, firstHlc: number): ProcessState {
   const { registrationId, operatorRevision } = entry;
   const decision = { revision: operatorRevision, isDraining: entry.kind === "drain" };
   return { registrationId, firstHlc, attachment: undefined, decision, end: undefined };
 }
 
-/** What is kept on disk of processes that are over. */
+/** Returns the tombstones of all ended registrations, in their on-disk form. */
 export function savedEnds({ tombstones, services }: Registry): SavedEnd[] {
   const ends: SavedEnd[] = [];
   const save = (serviceKey: ServiceKey, id: InstanceId, state: InstanceState) => {

@@ -6,7 +6,7 @@ import { aRegistry } from "../../../../test/support/registry/registry.ts";
 import { noRegistryStore } from "../../../io/no-registry-store.ts";
 import { SnapshotScheduler } from "./snapshot-scheduler.ts";
 
-test("a scheduler that is stopped during a write schedules no further snapshot", async () => {
+test("a snapshot scheduler that is stopped during a write schedules no further snapshot", async () => {
   const clock = new FakeClock();
   const written = Promise.withResolvers<void>();
   const writeSnapshot = vi.fn(() => written.promise);

@@ -9,12 +9,12 @@ import type {
 } from "../../../ports/registry-store.ts";
 import { savedEnds, savedRecord } from "./saved-states.ts";
 
-/** A crash loses this much at most; clients whose registrations it loses register again. */
+/** The minimum time between snapshots. Clients whose registrations are lost in a crash register again. */
 const SNAPSHOT_INTERVAL_MS = 1_000;
 
 /**
- * Writing takes at most a twentieth of the time: 200,000 instances take a second. A write that took longer than its size
- * explains has waited for the disk or for a stalled machine, and must not hold back the next one.
+ * Returns the pause that limits snapshot writing to about 5 % of the time (200,000 instances take a second). Write time
+ * beyond what the size explains, such as a disk stall, does not lengthen the pause.
  */
 export function pauseAfterWriteMs(tookMs: number, instanceCount: number): number {
   return 20 * Math.min(tookMs, instanceCount / 100);
@@ -48,12 +48,12 @@ export class SnapshotScheduler {
     this.#cancel = this.#schedule(SNAPSHOT_INTERVAL_MS);
   }
 
-  /** Why the last snapshot failed; empty when it did not. */
+  /** Why the last snapshot failed, or `""` if it succeeded. */
   get failure(): string {
     return this.#failure;
   }
 
-  /** Never rejects: a server that cannot write continues from memory, and reports it. */
+  /** Writes a snapshot. Never rejects: a failure is reported, and the replica continues from memory. */
   async write(): Promise<void> {
     if (this.#store.keepsNothing) return;
     const { changeCount } = this.#registry;
@@ -78,7 +78,7 @@ export class SnapshotScheduler {
     }
   }
 
-  /** Writes the last snapshot. */
+  /** Stops the schedule and writes a final snapshot. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancel();
@@ -108,7 +108,7 @@ export class SnapshotScheduler {
 function* snapshotRecords(registry: Registry): Iterable<SnapshotRecord> {
   for (const service of registry.services.values()) {
     for (const record of service.records.values()) {
-      // Slices are read later: a record may be gone by then. Other replicas send their own records again.
+      // The iterator is read lazily, so a record may have been removed. Peers resend their own records.
       if (!record.isGone && record.isOwn) yield savedRecord(registry, record);
     }
   }

@@ -14,7 +14,7 @@ let three: ControlPlane;
 
 const patience = new AbortController().signal;
 
-/** Resolves when the time that it needs has passed. */
+/** Advances the fake clock until the promise settles. */
 async function during<T>(promise: Promise<T>, atMostMs = 5_000): Promise<T> {
   let isDone = false;
   const mark = () => {
@@ -57,7 +57,7 @@ beforeEach(async () => {
 });
 
 describe("a renewal at a replica that does not own the lease", () => {
-  test("reaches the owner: the lease lives, and stays where it is", async () => {
+  test("a renewal at another replica is forwarded to the owner, which keeps the lease", async () => {
     for (let i = 0; i < 12; i++) {
       await cluster.pass(4_000);
       expect(await renew(three, "a", "b")).toEqual(["renewed", "renewed"]);
@@ -67,17 +67,17 @@ describe("a renewal at a replica that does not own the lease", () => {
     expect(recordAt(three)).toBeUndefined();
   });
 
-  test("is answered at once when the replica owns all of them", () => {
+  test("a renewal returns synchronously when the replica owns all its leases", () => {
     expect(one.replica.renew([aLease("a")])).toEqual(["renewed"]);
   });
 
-  test("of a lease that ended reports what became of it", async () => {
+  test("renewing a deregistered or unknown lease at another replica returns not-found", async () => {
     await one.replica.deregister(aLease("a"));
     await cluster.pass(50);
     expect(await renew(three, "a", "nobody")).toEqual(["not-found", "not-found"]);
   });
 
-  test("takes the lease over for good, and for all replicas, when the owner is cut off", async () => {
+  test("a renewal takes the lease over permanently, on all replicas, when the owner is partitioned", async () => {
     cluster.network.partition(["one"], ["two", "three"]);
     expect(await renew(three, "a")).toEqual(["renewed"]);
     for (let i = 0; i < 6; i++) {
@@ -92,14 +92,14 @@ describe("a renewal at a replica that does not own the lease", () => {
     expect(ownersOf()).toEqual(["three", "three", ""]);
   });
 
-  test("is not answered by a replica that cannot know the lease yet", async () => {
+  test("a renewal at a replica that has just started fails with NOT_SYNCED", async () => {
     const fresh = cluster.replica("four");
     await expect(Promise.resolve(fresh.replica.renew([aLease("a")]))).rejects.toMatchObject({
       code: "NOT_SYNCED",
     });
   });
 
-  test("is passed on by a replica that hears others, and does not have the lease yet", async () => {
+  test("a connected replica that does not have the lease yet forwards the renewal", async () => {
     const fresh = cluster.replica("four");
     await cluster.pass(1_200);
     const answer = Promise.resolve(fresh.replica.renew([aLease("a")]));
@@ -108,7 +108,7 @@ describe("a renewal at a replica that does not own the lease", () => {
 });
 
 describe("a drain at a replica that does not own the instance", () => {
-  test("is safe at once when no agent watches, and known to all", async () => {
+  test("a drain at a non-owner is safe immediately when no agent watches, and reaches all replicas", async () => {
     await passRenewing(6_000);
     expect(await during(drain(two))).toMatchObject({ outcome: "safe", agentCount: 0 });
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([true, true, true]);
@@ -117,7 +117,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(recordAt(three)?.isDraining).toBe(false);
   });
 
-  test("waits for the agents of all replicas", async () => {
+  test("a drain waits for the agents of all replicas", async () => {
     const agents = planes.map((plane, i) => new TestAgent(plane, `agent-${i}`).watch());
     for (const agent of agents) agent.ack();
     const answer = drain(two);
@@ -135,12 +135,12 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(await during(answer)).toMatchObject({ outcome: "safe", agentCount: 3 });
   });
 
-  test("asks the others even when it does not wait", async () => {
+  test("a drain with a deadline of 0 still polls the other replicas", async () => {
     new TestAgent(one, "deaf").watch();
     expect(reasons(await during(drain(two, 0)))).toEqual(["deaf not-acknowledged"]);
   });
 
-  test("is not satisfied by what an agent reported during an earlier drain", async () => {
+  test("a drain ignores what another replica's agent reported during an earlier drain", async () => {
     const agent = new TestAgent(one, "agent").watch();
     const first = drain(three);
     await cluster.pass(50);
@@ -155,7 +155,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(reasons(await during(again))).toEqual(["agent in-flight"]);
   });
 
-  test("counts an agent that broke off at one replica where it is back", async () => {
+  test("a drain follows an agent that disconnects from one replica and reconnects to another", async () => {
     const agent = new TestAgent(one, "agent").watch();
     agent.ack();
     agent.session.closed(false);
@@ -169,7 +169,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect(await during(answer)).toMatchObject({ outcome: "safe", agentCount: 1 });
   });
 
-  test("that is undone while it waits is never safe", async () => {
+  test("a drain that is cancelled while it waits never becomes safe", async () => {
     const agent = new TestAgent(two, "agent").watch();
     const answer = drain(three, 2_000);
     await cluster.pass(50);
@@ -179,7 +179,7 @@ describe("a drain at a replica that does not own the instance", () => {
     expect((await during(answer)).outcome).toBe("deadline");
   });
 
-  test("is safe when the instance leaves meanwhile, and all agents know", async () => {
+  test("a drain is safe when the instance deregisters and all agents acknowledge the removal", async () => {
     const agents = planes.map((plane, i) => new TestAgent(plane, `agent-${i}`).watch());
     const answer = drain(two);
     await cluster.pass(50);
@@ -194,7 +194,7 @@ describe("a drain at a replica that does not own the instance", () => {
 });
 
 describe("while a replica cannot be reached", () => {
-  test("a drain names it until it was silent for half a minute", async () => {
+  test("a drain waits for an unreachable replica until that replica has been silent for 30 s", async () => {
     cluster.network.partition(["two"], ["one", "three"]);
     await cluster.pass(2_000);
     expect(reasons(await during(drain(one, 1_500)))).toEqual(["two replica-unreachable"]);
@@ -204,7 +204,7 @@ describe("while a replica cannot be reached", () => {
     expect((await during(drain(one, 3_000))).outcome).toBe("safe");
   });
 
-  test("and that is the one which was asked, it never answers that a drain is safe", async () => {
+  test("a partitioned replica never reports a drain as safe", async () => {
     cluster.network.partition(["two"], ["one", "three"]);
     await cluster.pass(40_000);
     two.replica.register(anInput({ id: "a", registrationId: "rc" as never }));
@@ -213,7 +213,7 @@ describe("while a replica cannot be reached", () => {
     expect(reasons(answer)).toContain("two replica-unreachable");
   });
 
-  test("while others hear it, a drain names it for as long as that lasts", async () => {
+  test("a drain waits for an unreachable replica as long as other replicas can reach it", async () => {
     new TestAgent(two, "agent").watch();
     cluster.network.partition(["two"], ["one"]);
     await passRenewing(48_000);
@@ -221,7 +221,7 @@ describe("while a replica cannot be reached", () => {
     expect(reasons(await during(drain(one, 500)))).toEqual(["two replica-unreachable"]);
   });
 
-  test("operators can act: the decision survives the owner's return", async () => {
+  test("a drain made while the owner is partitioned still applies after the owner returns", async () => {
     await passRenewing(6_000);
     cluster.network.partition(["one"], ["two", "three"]);
     await cluster.pass(1_000);
@@ -237,7 +237,7 @@ describe("while a replica cannot be reached", () => {
     expect(planes.map((plane) => recordAt(plane)?.isDraining)).toEqual([false, false, false]);
   });
 
-  test("the newest decision counts, whichever side made it", async () => {
+  test("after a partition, the newest drain decision wins, whichever side made it", async () => {
     cluster.network.partition(["one"], ["two", "three"]);
     await during(one.replica.drain(aLease("a"), 0, patience));
     await during(one.replica.undrain(aLease("a")));
@@ -251,7 +251,7 @@ describe("while a replica cannot be reached", () => {
   });
 });
 
-test("an instance is deregistered and evicted at any replica, and its session gets a notice", async () => {
+test("any replica can deregister or evict an instance, and the instance's session is notified", async () => {
   const notices: string[] = [];
   const sink = { notice: (_: unknown, kind: string) => notices.push(kind), drain() {}, end() {} };
   const session = one.replica.attach("client", sink);

@@ -1,13 +1,13 @@
 import { middleWallMs } from "../../../core/replication/middle-time.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
-/** Heartbeats carry other clocks each second: no need to compare them for each registration. */
+/** The interval for recomputing the cluster time. Heartbeats report the peers' clocks only once a second. */
 const REVIEW_MS = 1_000;
 
 /**
- * This replica's clock with the cluster's wall time. Between two reviews the wall time follows the
- * monotonic clock; a step of this machine's wall clock then counts as one clock among many.
- * @param offsetsMs of the other live replicas' wall clocks to this one's
+ * Returns a clock whose wall time is the median of the replicas' clocks. Between recomputations it follows the
+ * monotonic clock, so a step of the local wall clock counts only as one input.
+ * @param offsetsMs the offsets of the live peers' wall clocks from the local clock
  */
 export function clusterClock(own: Clock, offsetsMs: () => readonly number[]): Clock {
   let reviewedAtMs = Number.NEGATIVE_INFINITY;

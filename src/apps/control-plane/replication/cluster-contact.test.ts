@@ -34,7 +34,7 @@ test("an instance is announced when the other replicas have confirmed it", async
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("no instance is announced without the bus", async () => {
+test("no instance is announced during a bus outage", async () => {
   const { cluster, network, one } = await three();
   network.outage();
   await cluster.pass(1_000, 100);
@@ -46,7 +46,7 @@ test("no instance is announced without the bus", async () => {
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("a step of the clock announces no instance", async () => {
+test("a wall clock jump does not cause an instance to be announced", async () => {
   const { cluster, network, one } = await three();
   network.cut(["one"], ["two", "three"]);
   const isAnnounced = attach(one);
@@ -56,7 +56,7 @@ test("a step of the clock announces no instance", async () => {
   expect(isAnnounced()).toEqual([false, false]);
 });
 
-test("a replica that has met neither a peer nor JetStream since its start denies no service", async () => {
+test("a new replica returns NOT_SYNCED for an unknown service until it reaches a peer or JetStream", async () => {
   const cluster = new FakeCluster();
   const leadership = { leader: "", term: () => undefined, close: async () => undefined };
   const { replica } = cluster.replica("one", "one", {}, leadership);
@@ -71,7 +71,7 @@ test("a replica that has met neither a peer nor JetStream since its start denies
 test.each([
   ["may be cut off is waited for until it has sent its clients away", false],
   ["refuses connections is not waited for", true],
-])("a replica that %s", async (_, isClosed) => {
+])("when announcing an instance, a replica that %s", async (_, isClosed) => {
   const { cluster, network, one } = await three();
   network.kill("three");
   if (isClosed) cluster.refused.add("three:7400");
@@ -82,14 +82,14 @@ test.each([
   expect(isAnnounced()).toEqual([true, true]);
 });
 
-test("a replica that hears the others and is not heard is cut off", async () => {
+test("a replica that receives heartbeats but cannot send them counts as cut off", async () => {
   const { cluster, network, one, two } = await three();
   network.cut(["one"], ["two", "three"]);
   await cluster.pass(20_000, 100);
   expect([one.contact.isCutOff, two.contact.isCutOff]).toEqual([true, false]);
 });
 
-test("a replica that is cut off says of nothing that it does not exist", async () => {
+test("a cut-off replica returns NOT_SYNCED instead of a not-found error", async () => {
   const { cluster, network, one, two } = await three();
   network.disconnect("one");
   await cluster.pass(20_000, 100);
@@ -106,7 +106,7 @@ test("a replica that is cut off says of nothing that it does not exist", async (
 test.each([
   ["is believed while a replica is not heard", true],
   ["gains a minute at most while all are heard", false],
-])("a lease token that says an hour ago %s", async (_, isCut) => {
+])("a lease token dated an hour ago %s", async (_, isCut) => {
   const cluster = new FakeCluster();
   const one = cluster.replica("one");
   cluster.replica("two");
@@ -118,7 +118,7 @@ test.each([
   expect(Math.round(ageMs / 60_000)).toBe(isCut ? 60 : 1);
 });
 
-/** A disk that keeps the last snapshot. */
+/** Creates a fake store that keeps the last snapshot. */
 function aDisk(): RegistryStore {
   let saved = noRegistryStore.load();
   return {
@@ -147,7 +147,7 @@ test.each([
 test.each([
   ["stays away is not missed", true, "left"],
   ["runs again without being heard is missed, and shown as dead", false, "dead"],
-])("a replica that said goodbye and %s", async (_, isClosed, state) => {
+])("a replica that shut down cleanly and %s", async (_, isClosed, state) => {
   const { cluster, one, two } = await three();
   if (isClosed) cluster.refused.add("one:7400");
   void one.stop();
@@ -158,7 +158,7 @@ test.each([
   );
 });
 
-test("an instance that a wrong clock dated reaches the others, and does not outrank its successor", async () => {
+test("an instance timestamped by a clock that is ahead is replicated, and does not outrank its successor", async () => {
   const { cluster, one, two } = await three();
   one.replica.registry.hlc.advance(1_024 * Math.floor(cluster.clock.wallMs() + 3_600_000));
   const isAnnounced = attach(one);

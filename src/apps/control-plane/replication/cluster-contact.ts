@@ -9,29 +9,29 @@ import type { MissingReplica, MissingReplicas } from "./missing-replicas.ts";
 import type { OwnChanges } from "./own-changes.ts";
 
 /**
- * Longer than a hiccup, and short enough: with the 5 s until silence is noticed and the 10 s in which
- * streams leave, agents have moved before a drain elsewhere stops waiting for those here, after 30 s.
+ * How long a replica is cut off before it redirects its clients. Adding 5 s for detection and 10 s for closing streams,
+ * agents have moved before a drain at another replica stops waiting for them after 30 s.
  */
 const SENDS_AWAY_AFTER_MS = 8_000;
 
-/** A reconnected replica re-sends missed changes within this time, such as clients that moved to it. */
+/** The time within which a reconnected replica resends missed changes, such as clients that moved to it. */
 const SURE_AFTER_MS = 5_000;
 
-/** No message of a replica that counts as heard takes this long. */
+/** An upper bound on the delay of a message from a replica that counts as reachable. */
 const MAX_DELAY_MS = 60_000;
 
 export interface ClusterContactOptions {
   readonly clock: Clock;
   readonly members: ClusterMembers;
   readonly own: OwnChanges;
-  /** Whether this replica has all records of those that it hears. */
+  /** Whether this replica has all records of the reachable replicas. */
   readonly isSynced: () => boolean;
   readonly missing: MissingReplicas;
   /** Whether the replicas elect a leader. */
   readonly hasWitness: boolean;
 }
 
-/** The contact of one replica with the others, by their heartbeats. */
+/** Tracks this replica's connectivity to the other replicas, based on their heartbeats. */
 export class ClusterContact implements Contact {
   readonly #options: ClusterContactOptions;
   readonly #startedAtMs: number;
@@ -41,9 +41,9 @@ export class ClusterContact implements Contact {
   #missedAnyAtMs: number;
   #missedEverAtMs: number;
   #knewAllAtMs = Number.NEGATIVE_INFINITY;
-  /** Every change before this time has reached the others. */
+  /** All local changes before this time have reached the other replicas. */
   #sharedUntilMs = Number.NEGATIVE_INFINITY;
-  /** The next such time, once the others have this change. */
+  /** The next value of `#sharedUntilMs`, which applies once all peers have confirmed change `seq`. */
   #awaited: { readonly atMs: number; readonly seq: number } | undefined;
 
   constructor(options: ClusterContactOptions) {
@@ -71,7 +71,7 @@ export class ClusterContact implements Contact {
     return this.isCutOff ? Math.ceil(this.#options.clock.nowMs() - this.#inContactAtMs) : 0;
   }
 
-  /** It has not heard the others, or they have not heard it, for longer than a hiccup. */
+  /** Whether contact with the peers has been lost, in either direction, for long enough to redirect clients. */
   get sendsClientsAway(): boolean {
     return this.#lookedAtMs - this.#inContactAtMs >= SENDS_AWAY_AFTER_MS;
   }
@@ -84,7 +84,7 @@ export class ClusterContact implements Contact {
     return this.#isSure(this.#missedEverAtMs) && !this.#missesEver();
   }
 
-  /** The age up to which a registration at another replica may be unknown here. */
+  /** The maximum age of a registration that a peer may hold and this replica may lack. */
   get mayLackMs(): number {
     return this.#options.clock.nowMs() - this.#knewAllAtMs + MAX_DELAY_MS;
   }
@@ -93,7 +93,7 @@ export class ClusterContact implements Contact {
     return changedAtMs < this.#sharedUntilMs || this.#share() || changedAtMs < this.#sharedUntilMs;
   }
 
-  /** To be called each second, after the membership's own. */
+  /** Updates the contact state. Call it every second, after the membership's tick. */
   tick(): void {
     const { clock, members, isSynced } = this.#options;
     const { membership } = members;
@@ -107,7 +107,7 @@ export class ClusterContact implements Contact {
     this.#share();
   }
 
-  /** After a pause, what this replica last heard says nothing of the present. */
+  /** Records a process pause, after which the last heartbeats are outdated. */
   paused(): void {
     this.#missedAnyAtMs = this.#options.clock.nowMs();
     this.#missedEverAtMs = this.#missedAnyAtMs;
@@ -121,7 +121,7 @@ export class ClusterContact implements Contact {
     return this.#isOneSided() || this.#options.missing.list().length > 0;
   }
 
-  /** A replica that does not hear this one passes no renewal on to it. */
+  /** Whether this replica is cut off, or a live peer does not receive its messages and so forwards no renewals to it. */
   #isOneSided(): boolean {
     const { clock, members } = this.#options;
     const isDeaf = (member: MemberView): boolean =>
@@ -140,7 +140,7 @@ export class ClusterContact implements Contact {
     return this.#options.clock.nowMs() - missedAtMs >= SURE_AFTER_MS;
   }
 
-  /** @returns whether the others have every change */
+  /** Advances `#sharedUntilMs`. @returns whether the peers have received every local change */
   #share(): boolean {
     const { clock, members, own, isSynced } = this.#options;
     const nowMs = clock.nowMs();
@@ -157,28 +157,31 @@ export class ClusterContact implements Contact {
     return isAll;
   }
 
-  /** Just after a start, a replica that has not been heard yet may still have its clients. */
+  /** Whether, just after startup, a replica that has sent no heartbeat yet may still have clients. */
   #mayNotKnowAll(others: readonly MemberView[]): boolean {
     const { members, missing } = this.#options;
     if (others.length === 0 && members.membership.witness !== "here") return true;
-    // One that only others mention has no port to try, and may be frozen with its clients.
+    // A replica known only through peers has no address to probe, and may be paused with its clients still connected.
     const mayHaveClients = ({ mayServe, address, silentMs }: MissingReplica): boolean =>
       mayServe || (address === "" && silentMs < LOST_AGENT_MS);
     return missing.list().some((one) => one.isUnmet && mayHaveClients(one));
   }
 
-  /** A replica that has long been out of contact with this one does not count: it has sent its clients away. */
+  /**
+   * Returns the last local change that a peer confirmed, or Infinity if it is down or has long since redirected its
+   * clients.
+   */
   #receivedBy(member: MemberView): number {
     const { origin, silentMs } = member;
     const ours = this.#positionAt(member);
-    // What it said before it fell silent may have changed since.
+    // A silent peer's last report is outdated, so use the length of its silence.
     const apartMs = silentMs < SUSPECT_AFTER_MS ? (ours?.silentMs ?? 0) : silentMs;
     const isApart = apartMs >= LOST_AGENT_MS && !this.#wasWithTheOthers(origin.replicaId);
     if (this.#options.missing.isDown(origin.replicaId) || isApart) return Number.POSITIVE_INFINITY;
     return ours?.epoch === this.#options.own.log.origin.epoch ? ours.seq : -1;
   }
 
-  /** It had no reason to send its clients away, since this replica was the one that was cut off until a moment ago. */
+  /** Whether this replica was recently the cut-off side, so that the given peer had no reason to redirect its clients. */
   #wasWithTheOthers(replicaId: string): boolean {
     const { clock, members } = this.#options;
     const nowMs = clock.nowMs();

@@ -8,32 +8,32 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Log } from "../../../ports/log.ts";
 
-/** Two heartbeats of a second may be lost: what a replica took in before the last one is known here. */
+/** The time after which a peer counts as silent. It allows for two lost heartbeats, which are sent every second. */
 const SILENT_AFTER_MS = 3_000;
 
-/** No client uses a replica that has been dead for this long: no partition lasts that long unnoticed. */
+/** A replica that has been dead for this long is assumed to have no clients: no partition goes unnoticed that long. */
 const GIVEN_UP_AFTER_MS = 600_000;
 
-/** Reactions to changes of the membership. */
+/** Callbacks for membership changes. */
 export interface MemberEvents {
-  /** A replica joined whose answers are complete. @param liveCount it and this one included. */
+  /** Called when a settled replica joins. @param liveCount the number of live replicas, including both */
   ready(liveCount: number, heartbeat: Heartbeat): void;
-  /** Another process has our id, and is newer: this one must stop. */
+  /** Called when a newer process has this replica's id. This process must stop. */
   fenced(reason: string): void;
-  /** Out of contact for so long that ends may have been missed for good. */
+  /** Called after so long without contact that removals may have been missed permanently. */
   stale(): void;
-  /** This process was paused, or heard too few others: replicas that seem silent may have spoken meanwhile. */
+  /** Called after a pause or isolation, when peers that seem silent may in fact have sent heartbeats. */
   renewed(): void;
 }
 
-/** The other replicas: their states, their addresses for clients, and reactions to changes. */
+/** Tracks the other replicas' states and client addresses, and notifies listeners of changes. */
 export class ClusterMembers {
   readonly membership: Membership;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #listeners: MemberEvents[] = [];
   #wasConnected = false;
-  /** Lives that were settled when they were last heard. */
+  /** The epoch of each replica that was settled at its last heartbeat, by replica id. */
   readonly #ready = new Map<string, number>();
 
   constructor(self: Origin, clock: Clock, log: Log, retentionMs?: number) {
@@ -42,7 +42,7 @@ export class ClusterMembers {
     this.#log = log;
   }
 
-  /** Before the first heartbeat. */
+  /** Adds a listener. Must be called before the first heartbeat. */
   listen(listener: MemberEvents): void {
     this.#listeners.push(listener);
   }

@@ -105,7 +105,7 @@ interface Peers {
   readonly address: OwnAddress;
 }
 
-/** The first check precedes the start of NATS, so that revoked replicas cannot form a quorum even briefly. */
+/** Checks the peers once before NATS starts, so that revoked replicas cannot form a quorum even briefly. */
 async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Promise<Peers> {
   const {
     ca: { shared },
@@ -145,7 +145,10 @@ async function meetPeers(options: SelfManagedOptions, cleanup: CleanupStack): Pr
   return { exclusion, protocol, checks, address };
 }
 
-/** A copy of a disk inherits the stored replica ID, and would make the original exit as the older process with that ID. */
+/**
+ * Throws if the state directory is a copy of a running replica's. The copy has the same ID, and would force the
+ * original to exit.
+ */
 async function refuseCopy(
   protocol: PeerProtocol,
   stored: string,

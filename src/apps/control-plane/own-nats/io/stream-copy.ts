@@ -6,19 +6,19 @@ import { ensureResourceBucket, type StreamOptions } from "../../resources/io/nat
 import { revisionToJson } from "../../resources/io/stored-json.ts";
 import type { SavedResources, ValueSigner } from "../../resources/ports/resource-store.ts";
 
-/** The description of a stream that is being written. Replacing it is the one step that makes a copy count. */
+/** The stream description that marks an unfinished copy. Replacing the description commits the copy. */
 const UNFINISHED = "Weir copy in progress";
 
-/** Takes the place of removed revisions while the copy is made. Keys of resources have two parts or three. */
+/** The key of the filler messages that stand in for removed revisions. Real resource keys have two or three parts. */
 const GAP_KEY = "gap";
 
-/** Fillers under way at once. */
+/** The maximum number of filler messages in flight. */
 const GAP_BATCH = 200;
 
-/** Each write is synced at two servers. */
+/** The JetStream request timeout. It allows for each write to be synced to disk on two servers. */
 export const ANSWER_WITHIN_MS = 5_000;
 
-/** Marks what `nats kv del` and `purge` wrote. Other headers were conditions of the write. */
+/** The header that `nats kv del` and `purge` set. Other headers are write conditions, and are not copied. */
 const OPERATION = "KV-Operation";
 
 interface Entry {
@@ -28,14 +28,14 @@ interface Entry {
   readonly operation: string;
 }
 
-/** All that replicas can tell of the stream of resources. */
+/** The full content of the resource stream, as far as replicas can observe it. */
 export interface StreamContent {
-  /** Holds its identity. */
+  /** The stream description, which contains the stream's identity. */
   readonly description: string;
-  /** Revisions kept of each resource; `undefined` for the default. */
+  /** The number of revisions kept per resource, or `undefined` for the default. */
   readonly depth?: number;
   readonly lastRevision: number;
-  /** In the order of their revisions. */
+  /** The messages, ordered by revision. */
   readonly entries: readonly Entry[];
 }
 
@@ -54,7 +54,7 @@ export function contentOfFile(
   return { description: descriptionOf(identity), lastRevision, entries };
 }
 
-/** The stream of resources at one server or cluster, as source or target of a copy. Methods reject when NATS does. */
+/** The resource stream on one NATS server or cluster, as the source or target of a copy. Methods reject on NATS errors. */
 export class ResourceStream {
   readonly #connection: NatsConnection;
   readonly #manager: JetStreamManager;
@@ -68,7 +68,7 @@ export class ResourceStream {
     this.#name = streamOf(options.bucket);
   }
 
-  /** Whether it exists, and is no unfinished copy. */
+  /** Whether the stream exists and is not an unfinished copy. */
   async isFinished(): Promise<boolean> {
     try {
       return (await this.#manager.streams.info(this.#name)).config.description !== UNFINISHED;
@@ -78,7 +78,7 @@ export class ResourceStream {
     }
   }
 
-  /** Creates it as an unfinished copy, unless it exists. */
+  /** Creates the stream, marked as an unfinished copy, unless it exists. */
   async prepare(): Promise<StreamInfo> {
     const info = await ensureResourceBucket(this.#manager, this.#options, UNFINISHED);
     if (info.cluster !== undefined && !info.cluster.leader) throw new Error("there is no leader");
@@ -104,8 +104,8 @@ export class ResourceStream {
   }
 
   /**
-   * Gives it that content under the same revisions, so that replicas take it for the stream that they know. It goes on where
-   * an earlier call ended, and leaves a finished stream alone.
+   * Writes the content with its original revision numbers, so that replicas see the same stream as before. Resumes an
+   * interrupted copy, and leaves a finished stream unchanged.
    */
   async write(content: StreamContent): Promise<void> {
     const { streams } = this.#manager;
@@ -127,7 +127,7 @@ export class ResourceStream {
       await streams.update(this.#name, { description });
       return;
     }
-    // A write of an earlier call, which had timed out, was stored after all.
+    // The copy can differ if a write that timed out in an earlier call was stored after all.
     if (!(await this.isFinished())) await streams.delete(this.#name);
     throw new Error("the copy differs from its source, and is made again");
   }
@@ -136,7 +136,7 @@ export class ResourceStream {
     return `$KV.${this.#options.bucket}.${GAP_KEY}`;
   }
 
-  /** NATS numbers messages itself, and cannot skip a number. */
+  /** Publishes filler messages to skip revisions, because NATS assigns consecutive sequence numbers. */
   async #fill(count: number): Promise<void> {
     const filler = { subject: this.#gapSubject, value: "", operation: "" };
     for (let left = count; left > 0; left -= GAP_BATCH) {
@@ -145,7 +145,7 @@ export class ResourceStream {
     }
   }
 
-  /** @returns its revision */
+  /** @returns the message's revision */
   async #publish({ subject, value, operation }: Omit<Entry, "revision">): Promise<number> {
     const marks = headers();
     if (operation !== "") marks.set(OPERATION, operation);

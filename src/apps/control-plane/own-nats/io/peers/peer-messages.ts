@@ -35,7 +35,7 @@ const response = z.object({
   ...common,
   /** Ties the response to one request, so that it cannot be replayed. */
   requestDigest: z.string(),
-  /** Only current replicas receive a report. */
+  /** The responder's status report, which is sent only to current replicas. */
   report: z
     .object({
       openPorts: z.array(z.string()).readonly(),
@@ -56,7 +56,10 @@ const response = z.object({
     .optional(),
   /** Why the check at `verifyAddress` failed, or `""` if it succeeded. */
   addressFailure: z.string().optional(),
-  /** The root signs this statement, because a revoked caller may not know the keys of the current replicas. */
+  /**
+   * States that the caller is not a listed replica. Signed by the root, because a revoked caller may not know current
+   * replica keys.
+   */
   unlisted: z
     .object({
       recoveredAtMs: z.number(),

@@ -95,7 +95,7 @@ test.each<[string, Partial<Authority>, Partial<Authority>, number]>([
   ["was rebuilt, even with a lower version", { version: 99 }, { recoveredAtMs: 1 }, 1],
   ["has missed its join, even with a higher version", {}, { version: 99 }, 0],
   ["revoked it in an abandoned history", { recoveredAtMs: 1 }, REVOKED, 0],
-])("exclusions of a replica by a peer that %s", async (_, own, theirs, count) => {
+])("a replica is excluded only on valid proof: the peer %s", async (_, own, theirs, count) => {
   const { start } = aNetwork();
   start("c", "c", theirs);
   const b = start("b", "ab", own);
@@ -137,7 +137,7 @@ test("altered requests and replayed responses are rejected", async () => {
 });
 
 test.each(["a", "b"] as const)(
-  "a founder from an early backup receives the cluster's state when %s checks",
+  "a founder restored from an early backup receives the cluster's CA state when replica %s runs the check",
   async (caller) => {
     const { start } = aNetwork();
     const replicas = {

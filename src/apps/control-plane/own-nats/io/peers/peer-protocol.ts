@@ -20,7 +20,7 @@ import {
 const UNLISTED = "unlisted replica";
 const CALL_TIMEOUT_MS = 3_000;
 
-/** The peer makes a complete check of its own during this call. */
+/** The timeout of an address verification, during which the peer makes its own call back. */
 const VERIFY_TIMEOUT_MS = 8_000;
 
 /** Sends a request. Resolves with `undefined` if the server is an earlier release without this call, and rejects with the reason of a failure. */
@@ -145,14 +145,14 @@ export class PeerProtocol {
       ?.publicKey;
   }
 
-  /** The TLS connection is not verified, so the state is encrypted for the receiver's key. */
+  /** Returns the CA state for a peer that is behind, encrypted for its key because the TLS connection is unverified. */
   #stateFor(peer: Sender): string | undefined {
     const { authority, stored } = this.#options.shared.signed;
     const isNeeded = this.isReplica(peer) && supersedes(lineageOf(authority), peer.lineage);
     return isNeeded ? sealText(JSON.stringify(stored), peer.publicKey) : undefined;
   }
 
-  /** A revoked replica still has the root key, so the root's signature on the state is not enough. */
+  /** Adopts a CA state only from a current replica. A root signature is not enough: revoked replicas have the root key. */
   #adopt({ sender, state: sealed }: PeerRequest | PeerResponse): void {
     const { shared } = this.#options;
     if (sealed === undefined || !this.isReplica(sender)) return;
@@ -176,7 +176,10 @@ export class PeerProtocol {
     };
   }
 
-  /** Either side may have missed a rotation, so any root that was not withdrawn can start the chain. */
+  /**
+   * Verifies a peer's claim that this replica is excluded. Any unwithdrawn root is accepted, in case either side missed
+   * a rotation.
+   */
   #whyExcluded({ unlisted, requestDigest }: PeerResponse): string | undefined {
     if (unlisted === undefined) return undefined;
     const { authority } = this.#options.shared.current;

@@ -4,7 +4,7 @@ import { unary } from "../../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../../io/grpc/server/server.ts";
 import type { SignedMessage } from "./peer-messages.ts";
 
-/** `weir.v1.PeerService`. @param respond `undefined` on a server that does not run NATS itself */
+/** Creates the gRPC handlers of `weir.v1.PeerService`. @param respond `undefined` unless the replica runs its own NATS */
 export function peerService(
   respond: ((request: SignedMessage) => Promise<SignedMessage>) | undefined,
 ): GrpcService {
