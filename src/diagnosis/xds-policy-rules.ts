@@ -14,7 +14,7 @@ const isProxy = ({ softwareVersion, xdsClusters }: AgentFacts): boolean =>
 const clientName = ({ id, peer, softwareVersion }: AgentFacts): string =>
   `${id || peer} (${softwareVersion})`;
 
-/** Envoy is sent every service. */
+/** Whether an xDS client uses a service. Envoy receives every service. */
 function calls(agent: AgentFacts, { namespace, name }: ServiceFacts): boolean {
   const isIt = (cluster: string): boolean => {
     const parsed = parseResourceName(cluster);
@@ -23,7 +23,7 @@ function calls(agent: AgentFacts, { namespace, name }: ServiceFacts): boolean {
   return isProxy(agent) || (agent.xdsClusters?.some(isIt) ?? false);
 }
 
-/** One finding for each departure, with the clients that have it. */
+/** Returns one finding per deviation from the service's balancing policy, with the affected xDS clients. */
 function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Found[] {
   const found = new Map<string, { isIgnored: boolean; clients: string[] }>();
   for (const agent of agents.filter((one) => calls(one, service))) {
@@ -47,7 +47,7 @@ function departuresAt(service: ServiceFacts, agents: readonly AgentFacts[]): Fou
   }));
 }
 
-/** What clients of xDS cannot do of the policies of services. */
+/** Rules that report balancing policy features that an xDS client does not support. */
 export const XDS_POLICY_RULES: readonly Rule[] = [
   {
     id: "xds-policy-unsupported",

@@ -5,7 +5,7 @@ import type { Found, Rule } from "./rule.ts";
 import { someOf, weir } from "./rule.ts";
 import { idsOf, nameOf } from "./service-rules.ts";
 
-/** What clients of each cluster are called, by the cluster's name. */
+/** Maps each xDS cluster name to the names of the clients that request it. */
 function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
   const clients = new Map<string, string[]>();
   for (const { id, peer, softwareVersion, xdsClusters = [] } of agents) {
@@ -17,7 +17,7 @@ function clientsOf(agents: readonly AgentFacts[]): Map<string, string[]> {
   return clients;
 }
 
-/** A rule that looks at the instances of services which clients of xDS call. */
+/** Builds a check of the instances of services that gRPC clients request over xDS. */
 function ofCalled(
   find: (
     instances: readonly InstanceFacts[],
@@ -28,7 +28,7 @@ function ofCalled(
   return (facts) => {
     const { agents, services } = facts;
     if (agents === undefined || services === undefined) return undefined;
-    // Envoy speaks every protocol, and knows Unix sockets.
+    // Envoy is excluded, because it supports every protocol and Unix sockets.
     const called = clientsOf(agents.filter(({ softwareVersion }) => isGrpc(softwareVersion)));
     return services.flatMap((service) => {
       const { namespace, name, instances = [] } = service;
@@ -44,13 +44,13 @@ const isGrpc = (softwareVersion: string): boolean => softwareVersion.startsWith(
 const placesOf = ({ instance }: InstanceFacts): string[] =>
   instance.ports.map(({ port }) => `${instance.address.value}:${port}`);
 
-/** The last of the instances there. */
+/** Returns the id of the last instance at an `address:port`. */
 function idAt(place: string | undefined, instances: readonly InstanceFacts[]): string {
   const there = instances.filter((instance) => placesOf(instance).includes(place ?? ""));
   return there.at(-1)?.instance.id ?? "INSTANCE";
 }
 
-/** What goes wrong between a mesh and gRPC libraries or Envoy, which reach it by xDS. */
+/** Rules that detect misconfigurations that affect xDS clients (gRPC libraries and Envoy). */
 export const XDS_RULES: readonly Rule[] = [
   {
     id: "xds-bad-name",

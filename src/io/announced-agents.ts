@@ -10,26 +10,29 @@ import { isLoopback } from "../core/model/loopback.ts";
  */
 const ANNOUNCEMENT = / @weir-agent\/(\S+)\/[0-9a-f]{8}@*$/gm;
 
-/** Commands contact all at once. */
+/** Bounds the list of agents, because commands contact all agents concurrently. */
 const MAX_AGENTS = 100;
 
 const LOOPBACK_OF_ALL: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
-/** Does nothing except on Linux. @param admin `host:port` as bound. @returns withdraws it */
+/** Advertises an agent's admin port locally (Linux only). @param admin the bound `host:port`. @returns an undo function */
 export function announceAgent(admin: string): () => void {
   if (process.platform !== "linux") return () => undefined;
   const { host, port } = splitHostPort(admin);
   const address = joinHostPort(LOOPBACK_OF_ALL[host] ?? host, port);
-  // During a takeover, two agents have one port.
+  // The random suffix keeps names unique during a takeover, when two agents share a port.
   const path = `\0weir-agent/${address}/${randomBytes(4).toString("hex")}`;
   const server = createServer((socket) => socket.destroy());
-  // In a sandbox without Unix sockets, the agent works all the same.
+  // Ignore errors: the agent must also work in a sandbox without Unix sockets.
   server.on("error", () => undefined);
   server.listen({ path, exclusive: true }).unref();
   return () => void server.close();
 }
 
-/** Any process can make such a name, so only addresses of this machine count. @param isOwn whether it has an IP address */
+/**
+ * Lists announced admin addresses. Any process can announce, so only local ones count. @param isOwn whether an IP is
+ * local
+ */
 export async function announcedAgents(isOwn: (ip: string) => boolean): Promise<string[]> {
   const table = await readFile("/proc/net/unix", "latin1").catch(() => "");
   const addresses = Array.from(table.matchAll(ANNOUNCEMENT), ([, address = ""]) => address);

@@ -11,7 +11,10 @@ import { grpcWatchSource } from "./grpc/client/watch-client.ts";
 import { systemNameResolver } from "./host-lookup.ts";
 import { systemClock } from "./system-clock.ts";
 
-/** The control plane over gRPC, for every program. @throws MeshError INVALID_ARGUMENT when credentials cannot be used */
+/**
+ * Creates the gRPC-based dependencies of a control plane client. @throws MeshError INVALID_ARGUMENT for unusable
+ * credentials
+ */
 export function clientDependencies(
   settings: ControlPlaneAccessSettings,
   softwareVersion: string,

@@ -17,7 +17,7 @@ const SERVERS_FOR_QUORUM = 3;
 export interface ClusterBusSettings {
   readonly nats: readonly string[];
   readonly cluster: string;
-  /** Of a cluster that runs its own servers; the other settings are then empty. */
+  /** Set if the cluster runs its own NATS servers. The other NATS settings are then empty. */
   readonly own?: Pick<NatsDialOptions, "live" | "certificates"> | undefined;
   readonly natsCreds?: string | undefined;
   readonly natsNkey?: string | undefined;
@@ -32,11 +32,11 @@ export interface ClusterBusSettings {
 
 /** Where a cluster stores its resources. */
 export interface SharedBucket extends NatsDialOptions {
-  /** Each Weir cluster on the same NATS has its own. */
+  /** The bucket's name. Weir clusters that share NATS use separate buckets. */
   readonly bucket: string;
-  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: 1 | 3;
-  /** Why the leader's lease cannot be written, if resources cannot be either: replicas write it all the time. */
+  /** Returns the leader lease's storage error, if it also affects resources. Replicas write the lease continually. */
   readonly leaseTrouble?: () => PolicyTrouble | undefined;
 }
 
@@ -56,8 +56,7 @@ export function bucketsOf(cluster: string): { readonly policies: string; readonl
 }
 
 /**
- * Connects in the background.
- *
+ * Creates a replica's NATS connections, which connect in the background.
  * @param replicaId appears in NATS' monitoring.
  * @throws MeshError INVALID_ARGUMENT that names the unusable setting.
  */

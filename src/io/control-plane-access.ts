@@ -11,9 +11,9 @@ import { tokenSource } from "./tls/token-files.ts";
 
 export interface ControlPlaneAccess extends ChannelAccess {
   /**
-   * Whether a replica that is not configured may be used when a server lists it. A token must not reach a stranger, so
-   * with one the replica has to prove its identity: by a certificate for its address from the operators' own CA, or for
-   * `serverName`. A public CA's certificate proves only that its name has an owner.
+   * Whether the client may use replicas that a server lists but that are not configured. To protect a token, this
+   * requires a certificate from the operator's own CA for the replica's address, or one for `serverName`. A public CA's
+   * certificate for the address proves only that someone owns that name.
    */
   readonly usesListedReplicas: boolean;
 }
@@ -57,7 +57,8 @@ function memberAccess(member: MeshIdentity, clock: Clock): ControlPlaneAccess {
     ...access,
     usesListedReplicas: true,
     metadata(address) {
-      // A server's refusal would make streams wait for an operator, although the renewal is under way.
+      // Fail locally with a retryable error. A server's rejection would make streams wait for an operator during
+      // renewal.
       if (member.svids()[0].expiresAtMs > clock.wallMs()) return access.metadata(address);
       throw new MeshError(
         "UNREACHABLE",

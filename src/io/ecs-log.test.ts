@@ -52,7 +52,7 @@ const template = JSON.parse(
 );
 const mappings = new Map(mapped(template.template.mappings.properties));
 
-test("a line has the fields that every log in this schema has, and Weir's own ones under weir", () => {
+test("an ECS log line has the standard fields, and Weir's own fields under weir.*", () => {
   const fields = { id: "web-1", host: "a", replicas: ["b"], where: { port: 1 }, empty: "" };
   expect(lineOf((log) => log.info(fields, "the agent is up"))).toEqual({
     "log.level": "info",
@@ -70,7 +70,7 @@ test("a line has the fields that every log in this schema has, and Weir's own on
   });
 });
 
-test("an error comes with its code and the causes that tell what happened", () => {
+test("a logged error includes its code and its causes", () => {
   const refused = Object.assign(new Error("connect ECONNREFUSED ::1:1"), { code: "ECONNREFUSED" });
   const cause = new AggregateError([refused, new Error("connect ECONNREFUSED 127.0.0.1:1")], "");
   const line = lineOf((log) => log.error({ err: new TypeError("fetch failed", { cause }) }, "no"));
@@ -84,14 +84,14 @@ test("an error comes with its code and the causes that tell what happened", () =
   expect(words).toMatchObject({ "error.message": "disk full" });
 });
 
-test("secrets are not written, at no depth", () => {
+test("secrets are removed from log fields at every depth", () => {
   const fields = { token: "hunter2", headers: { authorization: "hunter2", via: "a" } };
   const line = lineOf((log) => log.info(fields, "asked"));
   expect(JSON.stringify(line)).not.toContain("hunter2");
   expect(line["weir.headers"]).toBe('{"via":"a"}');
 });
 
-test("a level that is off writes nothing", () => {
+test("messages below the log level are not written", () => {
   const use = (log: Log) => {
     log.info({}, "up");
     log.request?.(REQUEST, "request");
@@ -103,7 +103,7 @@ test("a level that is off writes nothing", () => {
 describe("the access log", () => {
   const line = lineOf((log) => log.request?.(REQUEST, "request"));
 
-  test("names a request, its response and its trace as other programs do", () => {
+  test("an access log line uses the standard ECS fields for the request, response and trace", () => {
     expect(line).toMatchObject({
       "http.request.method": "GET",
       "http.response.status_code": 200,
@@ -127,13 +127,13 @@ describe("the access log", () => {
     { status: 500, flags: "", outcome: "failure" },
     { status: 503, flags: "UH", outcome: "failure" },
     { status: 0, flags: "DC,RX", outcome: "unknown" },
-  ])("$status with flags $flags is a $outcome", ({ outcome, ...end }) => {
+  ])("a request with status $status and flags $flags has the event outcome $outcome", ({ outcome, ...end }) => {
     const ended = lineOf((log) => log.request?.({ ...REQUEST, ...end }, "request"));
     expect(ended["event.outcome"]).toBe(outcome);
   });
 });
 
-test("a forwarded address that is no IP address is not indexed as one", () => {
+test("a forwarded address that is not an IP address is omitted from client.ip", () => {
   const line = lineOf((log) => log.request?.({ ...REQUEST, client: "unknown" }, "request"));
   expect([line["client.address"], line["client.ip"]]).toEqual(["unknown", undefined]);
 });
@@ -146,13 +146,13 @@ describe("the published schema", () => {
   });
   const written = new Set(lines.flatMap((line) => Object.keys(line)));
 
-  test("has every field that is written, and so has the index template", () => {
+  test("every logged field exists in the ECS schema and in the index template", () => {
     const fields = [...written].filter((name) => !name.startsWith("weir."));
     expect(fields.filter((name) => SCHEMA[name] === undefined)).toEqual([]);
     expect(fields.filter((name) => !mappings.has(name))).toEqual([]);
   });
 
-  test("has every field of the index template, with the same type", () => {
+  test("every field of the index template is logged, and has the same type as in the ECS schema", () => {
     const others = [...mappings].filter(([name]) => !name.startsWith("weir."));
     expect(others).toEqual(others.map(([name]) => [name, SCHEMA[name]?.type]));
     expect([...mappings.keys()].filter((name) => !written.has(name))).toEqual([]);

@@ -7,12 +7,12 @@ import { isSecret, loggedJson } from "./logged-json.ts";
 
 const NS_PER_MS = 1_000_000;
 
-/** First flags of requests that got a whole response; RX means after a retry. */
+/** The leading flags of requests that got a complete response. RX means that the request was retried. */
 const WAS_ANSWERED: ReadonlySet<string> = new Set(["", "RX"]);
 
 /**
- * JSON lines with the fields of the Elastic Common Schema, and Weir's own ones under `weir`.
- * @param name of the program.
+ * Creates a JSON logger with Elastic Common Schema fields, and Weir's own fields under `weir`.
+ * @param name the program's name.
  */
 export function ecsLog(level: string, name: string, target: DestinationStream): Log {
   const format = ecsFormat({ serviceName: name, apmIntegration: false });
@@ -36,7 +36,7 @@ function ecsFields(fields: object): object {
   return { ...weirFields(own), ...(err === undefined ? {} : errorFields(err)) };
 }
 
-/** Under a prefix of their own, because Elasticsearch refuses lines whose `host` or `service` is no object. */
+/** Prefixes fields with `weir.`, because Elasticsearch rejects lines whose `host` or `service` is not an object. */
 function weirFields(fields: object): object {
   const own = Object.entries(fields).filter(
     ([key, value]) => !isSecret(key) && value !== undefined && value !== "",
@@ -44,13 +44,13 @@ function weirFields(fields: object): object {
   return Object.fromEntries(own.map(([key, value]) => [`weir.${key}`, plain(value)]));
 }
 
-/** Never an object: the same field may be a word in other lines, and Elasticsearch takes only one of both. */
+/** Serializes objects to JSON, because Elasticsearch rejects a field that is an object in only some lines. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
   return typeof value === "object" ? loggedJson(value) : value;
 }
 
-/** The library writes neither the code nor the causes: of a refused `fetch`, only "fetch failed" would be left. */
+/** Returns ECS error fields. The ECS library omits code and causes, so a refused `fetch` would log only "fetch failed". */
 function errorFields(error: unknown): object {
   const chain = withCauses(error);
   const [first] = chain;
@@ -64,7 +64,7 @@ function errorFields(error: unknown): object {
   };
 }
 
-/** The error, its causes, and the errors of an AggregateError: the outermost first. */
+/** Lists an error, its causes, and the errors of an AggregateError, outermost first. */
 function withCauses(error: unknown): Error[] {
   const found = new Set<Error>();
   const add = (next: unknown): void => {
@@ -97,7 +97,7 @@ function requestFields(fields: RequestFields): object {
     "url.path": path || undefined,
     "network.direction": direction,
     "client.address": client,
-    // A forwarded address may be any text, and Elasticsearch refuses the whole line for one that is no IP address.
+    // A forwarded address may be any text, and Elasticsearch rejects the whole line if it is not an IP address.
     "client.ip":
       client !== undefined && isIP(client) !== 0 && !client.includes("%") ? client : undefined,
     "user_agent.original": userAgent,
@@ -108,7 +108,7 @@ function requestFields(fields: RequestFields): object {
   };
 }
 
-/** As in Weir's metrics: whether the client got its response. */
+/** Derives `event.outcome` from whether the client got its response, as Weir's metrics do. */
 function outcomeOf(status: number, flags: string): "success" | "failure" | "unknown" {
   const [reason = ""] = flags.split(",");
   if (reason === "DC") return "unknown";

@@ -1,13 +1,13 @@
 import { fileShortage } from "./open-files.ts";
 import { portShortage } from "./port-shortage.ts";
 
-/** One line for a connection's error, with its code. */
+/** Formats a connection error and its code as one line. */
 export function errorText(error: unknown): string {
   const { code, message } = errorParts(error);
   return code === "" ? message : `${message} (${code})`;
 }
 
-/** @returns `code` as Node and its libraries set it; `""` without one. */
+/** Extracts an error's message and its Node error code. The code is `""` if there is none. */
 export function errorParts(error: unknown): { readonly code: string; readonly message: string } {
   if (!(error instanceof Error)) return { code: "", message: String(error) };
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
@@ -17,12 +17,12 @@ export function errorParts(error: unknown): { readonly code: string; readonly me
   return { code, message: message === "" ? error.name : message };
 }
 
-/** How an attempt ends whose connect has failed. */
+/** Classifies a connect error as a local socket shortage or a failure of the peer. */
 export function connectEnd(error: unknown): "connect-failed" | "no-socket" {
   return socketShortage(error) === undefined ? "connect-failed" : "no-socket";
 }
 
-/** @returns the cause, if this process or its machine lacks what a new connection needs. The peer is then not at fault. */
+/** Describes a local shortage of file descriptors or ports that caused a connect error; `undefined` for other errors. */
 export function socketShortage(error: unknown, code = errorParts(error).code): string | undefined {
   return fileShortage(code) ?? portShortage(error);
 }

@@ -3,9 +3,9 @@ import { executionAsyncResource } from "node:async_hooks";
 const kept: object[] = [];
 
 /**
- * Keeps `process.nextTick` fast, which Node's streams call for most reads and writes. When a full garbage collection finds
- * no tick waiting, V8 may forget the shape of Node's tick objects, and then builds all later ones on its slow path: five
- * times as long in Node 24. One that stays alive keeps the shape. To be called at the start of a process.
+ * Keeps `process.nextTick`, which Node's streams call for most I/O, on V8's fast path. If a full garbage collection
+ * finds no pending tick, V8 may drop the shape of tick objects, and creating them becomes five times slower (Node 24).
+ * Retaining one tick object preserves the shape. Call at process start.
  */
 export function keepNextTickFast(): void {
   process.nextTick(() => kept.push(executionAsyncResource()));

@@ -4,11 +4,11 @@ import { inheritOwner } from "./inherit-owner.ts";
 import { storageFailed } from "./storage-error.ts";
 
 /**
- * Replaces a file atomically: a reader, or a restart after a power loss, finds either the old content or
- * the new one. Calls for the same path must not overlap.
+ * Replaces a file atomically: a reader, or a restart after a power loss, finds either the old content or the new one.
+ * Calls for the same path must not overlap.
  *
  * @param write fills the new file; if it throws, the old file stays.
- * @param temporary one of its own for each writer lets several processes replace the same file.
+ * @param temporary the temporary path. A unique path per writer lets several processes replace the same file.
  * @throws MeshError STORAGE_FAILED
  */
 export async function replaceFile(
@@ -38,7 +38,7 @@ export async function inheritAccess(file: FileHandle, path: string): Promise<voi
   try {
     if (own.uid !== uid || own.gid !== gid) await file.chown(uid, gid);
   } catch {
-    // Under another group, the former mode would open the file to others.
+    // Only the group could not be set. Skip the mode, which would open the file to a different group.
     if (own.uid === uid) return;
     throw new Error(`it belongs to the user ${uid}; run this as that user`);
   }
@@ -49,7 +49,7 @@ async function writeSynced(
   path: string,
   write: (file: FileHandle) => Promise<void>,
 ): Promise<void> {
-  // What a crash left behind, or a link, which would lead the writes to another file.
+  // Remove any leftover from a crash, or a link that would redirect the write to another file.
   await rm(path, { force: true });
   const file = await open(path, "wx", 0o600);
   try {

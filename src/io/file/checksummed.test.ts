@@ -14,7 +14,7 @@ import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 const FORMAT = { magic: "weir-test", version: 1 };
 const text = (value: string) => new TextEncoder().encode(value);
 
-test("a body written in slices is read whole, and the first line identifies the file", async () => {
+test("a checksummed file written in chunks is read back whole, and its first line identifies the format", async () => {
   const path = join(scratchFolder(), "file");
   await writeChecksummed(path, FORMAT, [text("one, "), text("two")]);
   expect(readChecksummed(path, FORMAT)).toEqual({
@@ -25,13 +25,13 @@ test("a body written in slices is read whole, and the first line identifies the 
   expect(readFileSync(path, "utf8")).toMatch(/^weir-test 1 [0-9a-f]{64} 0{15}8\none, two$/);
 });
 
-test("an empty body is valid", async () => {
+test("a checksummed file with an empty body is valid", async () => {
   const path = join(scratchFolder(), "file");
   await writeChecksummed(path, FORMAT, []);
   expect(readChecksummed(path, FORMAT)).toMatchObject({ kind: "ok" });
 });
 
-test("a file that was never written is missing", () => {
+test("reading a checksummed file that was never written reports it as missing", () => {
   expect(readChecksummed(join(scratchFolder(), "file"), FORMAT)).toEqual({ kind: "missing" });
 });
 
@@ -50,7 +50,7 @@ test.each<{ what: string; damage: (bytes: Buffer) => Buffer; reason: RegExp }>([
     damage: (bytes) => replace(bytes, "test 1", "test x"),
     reason: /not a weir-test/,
   },
-])("a file that is $what is corrupt", async ({ damage, reason }) => {
+])("a checksummed file that is $what is reported as corrupt", async ({ damage, reason }) => {
   const path = join(scratchFolder(), "file");
   await writeChecksummed(path, FORMAT, [text("one, two")]);
   writeFileSync(path, damage(readFileSync(path)));
@@ -58,7 +58,7 @@ test.each<{ what: string; damage: (bytes: Buffer) => Buffer; reason: RegExp }>([
   expect(read).toMatchObject({ kind: "corrupt", reason: expect.stringMatching(reason) });
 });
 
-test("a full disk leaves the old file, and the error names the fix", async () => {
+test("a write to a full disk keeps the old file, and the error suggests a fix", async () => {
   const folder = scratchFolder();
   const path = join(folder, "file");
   await writeChecksummed(path, FORMAT, [text("old")]);
@@ -74,7 +74,7 @@ test("a full disk leaves the old file, and the error names the fix", async () =>
   expect(readdirSync(folder)).toEqual(["file"]);
 });
 
-test("a link in the place of a file is replaced, never followed", async () => {
+test("a link at the target path is replaced, not followed", async () => {
   const folder = scratchFolder();
   const path = join(folder, "file");
   const precious = join(folder, "precious");
@@ -88,7 +88,7 @@ test("a link in the place of a file is replaced, never followed", async () => {
   expect(readdirSync(folder)).toEqual(["file", "precious"]);
 });
 
-test("a failure of the encoder leaves the old file", async () => {
+test("an error in the chunk encoder keeps the old file", async () => {
   const path = join(scratchFolder(), "file");
   await writeChecksummed(path, FORMAT, [text("old")]);
   function* failing(): Generator<Uint8Array> {
@@ -105,7 +105,7 @@ test("an unreadable file is an error, not a missing file", () => {
   expect(() => readChecksummed(path, FORMAT)).toThrow(/^cannot read /);
 });
 
-test("files that are set aside are numbered, and never fill the disk", () => {
+test("corrupt files that are set aside are numbered, and at most five are kept", () => {
   const folder = scratchFolder();
   const path = join(folder, "file");
   for (let crash = 0; crash < 8; crash++) {

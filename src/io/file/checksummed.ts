@@ -33,7 +33,7 @@ export function writeChecksummed(
 ): Promise<void> {
   const write = async (file: FileHandle): Promise<void> => {
     const hash = createHash("sha256");
-    // The final line has the same length and overwrites this one.
+    // Write a placeholder header. The final header has the same length and overwrites it.
     const placeholder = headLine(format, "0".repeat(64), 0);
     await file.writeFile(placeholder);
     let bodyBytes = 0;
@@ -68,7 +68,10 @@ function headLine({ magic, version }: FileFormat, sha256: string, bodyBytes: num
   return `${magic} ${version} ${sha256} ${String(bodyBytes).padStart(16, "0")}\n`;
 }
 
-/** Reads any version up to that of `format`. @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be read. */
+/**
+ * Reads and verifies a file of any version up to `format.version`. @throws LaterFormatError, or MeshError
+ * STORAGE_FAILED
+ */
 export function readChecksummed(path: string, format: FileFormat): ChecksummedContent {
   let bytes: Buffer;
   try {
@@ -97,8 +100,8 @@ function corrupt(reason: string): ChecksummedContent {
 /**
  * Renames an unusable file, so that it is not read again but can be inspected.
  *
- * @param isKept also leaves it under its name, because a part of it is still used.
- * @returns its new name.
+ * @param isKept also keeps the file under its original name, because part of it is still used.
+ * @returns the file's new name.
  * @throws MeshError STORAGE_FAILED
  */
 export function setAside(path: string, isKept = false): string {
@@ -106,7 +109,7 @@ export function setAside(path: string, isKept = false): string {
   while (number < MAX_SET_ASIDE && existsSync(`${path}.corrupt-${number}`)) number++;
   const aside = `${path}.corrupt-${number}`;
   try {
-    // A link needs no free space.
+    // A hard link, unlike a copy, needs no free space.
     if (isKept) rmSync(aside, { force: true });
     (isKept ? linkSync : renameSync)(path, aside);
   } catch (error) {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { lockFolder } from "./folder-lock.ts";
 
-test("a folder has one holder at a time", () => {
+test("a folder can be locked only once at a time", () => {
   const folder = scratchFolder();
   const release = lockFolder(folder);
   expect(() => lockFolder(folder)).toThrow(
@@ -16,7 +16,7 @@ test("a folder has one holder at a time", () => {
   lockFolder(folder)();
 });
 
-test("another live process keeps its folder", () => {
+test("a folder that another live process has locked cannot be locked", () => {
   const folder = scratchFolder();
   writeHolder(folder, { pid: process.ppid, started: "", token: "other" });
   expect(() => lockFolder(folder)).toThrow(`in use by process ${process.ppid}`);
@@ -55,7 +55,7 @@ test.each<{ what: string; content: () => string }>([
   expect(existsSync(join(folder, "lock"))).toBe(false);
 });
 
-test("a process that lost its lock does not release the next one's", () => {
+test("releasing a lost lock does not delete the new holder's lock", () => {
   const folder = scratchFolder();
   const release = lockFolder(folder);
   writeHolder(folder, { pid: process.ppid, started: "", token: "next" });

@@ -17,11 +17,11 @@ import { errorCode, storageFailed } from "./storage-error.ts";
 /** The process that holds a folder, as JSON in the lock file. */
 interface Holder {
   readonly pid: number;
-  /** When that process started, as the kernel reports it; `""` where it does not. */
+  /** The holder's start time as the kernel reports it; `""` if unavailable. */
   readonly started: string;
   /** Distinguishes processes with the same pid; in containers each has pid 1. */
   readonly token: string;
-  /** Missing in the locks of earlier releases. */
+  /** The holder's user id. Missing in locks written by earlier releases. */
   readonly uid: number | undefined;
 }
 
@@ -72,12 +72,12 @@ function create(path: string, own: Holder): boolean {
     if (!NO_SPACE.includes(errorCode(error))) throw storageFailed("lock", path, error);
   }
   try {
-    // The target of a link is stored in its inode while it is this short, so it needs no free block.
+    // On a full disk, use a symlink: a target this short is stored in the inode and needs no free block.
     rmSync(path, { force: true });
     symlinkSync(JSON.stringify(fieldsOf(own)), path);
     return true;
   } catch (error) {
-    // Without a free inode no process can hold the folder, or write into it.
+    // Proceed without a lock: without a free inode, no other process can lock the folder or write into it.
     if (NO_SPACE.includes(errorCode(error))) return true;
     if (errorCode(error) === "EEXIST") return false;
     throw storageFailed("lock", path, error);
@@ -106,8 +106,8 @@ function isAlive({ pid, started, token, uid }: Holder): boolean {
     process.kill(pid, 0);
   } catch (error) {
     if (errorCode(error) === "ESRCH") return false;
-    // Another user's process has the pid, as is likely after a power failure. ProtectProc in a unit hides that process.
-    // The hidden process may still be the holder if the holder ran as another user, as under sudo.
+    // Another user's process has the pid, which is likely after a power failure; systemd's ProtectProc may hide it.
+    // That process can be the holder only if the holder ran as another user, for example under sudo.
     const wasOtherUser = uid !== undefined && uid !== process.getuid?.();
     if (started !== "" && !wasOtherUser) return startOf(pid) === started;
   }
@@ -115,7 +115,7 @@ function isAlive({ pid, started, token, uid }: Holder): boolean {
   return now === "" || started === "" || now === started;
 }
 
-/** Field 22 of `/proc/PID/stat`; the name before it may contain spaces and parentheses. Source: proc(5). */
+/** Returns a process's start time: field 22 of `/proc/PID/stat`, after a name that may contain spaces. Source: proc(5). */
 function startOf(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");

@@ -8,8 +8,8 @@ export interface FileFormat {
   /** For example `weir-snapshot`. */
   readonly magic: string;
   /**
-   * The latest version. It increases when older releases cannot read the body, and is then written only once a
-   * feature in use needs it (test/compat/README.md).
+   * The latest version. It increases when older releases cannot read the body. A new version is written only once a
+   * feature in use requires it (test/compat/README.md).
    */
   readonly version: number;
 }
@@ -18,19 +18,22 @@ export const SNAPSHOT_FILE: FileFormat = { magic: "weir-snapshot", version: 1 };
 /** The instances of other replicas: the time of writing, then messages of the replication protocol, each with its length. */
 export const PEER_COPIES_FILE: FileFormat = { magic: "weir-peer-copies", version: 1 };
 export const JOURNAL_FILE: FileFormat = { magic: "weir-journal", version: 1 };
-/** Resources with their latest revisions, as JSON. Version 1 has only policies with a `balancing`, 2 no guarded rules, and 3 nothing of `route-guards`. */
+/**
+ * Resources and their latest revisions, as JSON. Version 1 has only `balancing` policies; 3 adds guarded rules, and 4
+ * `route-guards`.
+ */
 export const POLICY_FILE: FileFormat = { magic: "weir-policies", version: 4 };
 export const ALARMS_FILE: FileFormat = { magic: "weir-alarms", version: 1 };
 export const CONSUL_FILE: FileFormat = { magic: "weir-consul", version: 1 };
-/** The CA's state as JSON, signed by its root, whose key it holds only sealed. */
+/** The CA's state as JSON, signed by the root. The root's key is stored only in encrypted form. */
 export const AUTHORITY_FILE: FileFormat = { magic: "weir-authority", version: 1 };
-/** A member's key, certificates and trust, as JSON. */
+/** A member's key, certificates and trust configuration, as JSON. */
 export const IDENTITY_FILE: FileFormat = { magic: "weir-identity", version: 1 };
-/** An agent's endpoints. Version 1 has no positions. */
+/** An agent's saved endpoints. Version 1 lacks the replicas' replication positions. */
 export const ENDPOINTS_FILE: FileFormat = { magic: "weir-last-known-good", version: 2 };
 /** The key and URL of a gateway's account at a certificate authority, as JSON. */
 export const ACME_ACCOUNT_FILE: FileFormat = { magic: "weir-acme-account", version: 1 };
-/** A host's certificate with its key, its open order and its last failure, as JSON. */
+/** A host's certificate and key, pending ACME order and last failure, as JSON. */
 export const ACME_HOST_FILE: FileFormat = { magic: "weir-acme-host", version: 1 };
 
 /** The public keys of one issuer of tokens, with the time of their download, as JSON. */
@@ -47,12 +50,12 @@ const SERVER_FILES: readonly (readonly [RegExp, FileFormat])[] = [
   [/^authority$/, AUTHORITY_FILE],
 ];
 
-/** `undefined` for a name that a server does not write. */
+/** Returns the format of a file in a server's state directory, or `undefined` for an unknown name. */
 export function formatOfServerFile(name: string): FileFormat | undefined {
   return SERVER_FILES.find(([pattern]) => pattern.test(name))?.[1];
 }
 
-/** Enough for any magic and version. */
+/** The number of bytes that always covers a file's magic string and version. */
 const HEAD_BYTES = 64;
 
 /**
@@ -70,7 +73,7 @@ export function versionOf(path: string, format: FileFormat, start: Buffer): numb
   throw new LaterFormatError(path, version, format.version, remedy);
 }
 
-/** A missing or unreadable file passes: its reader reports that. @throws LaterFormatError */
+/** Rejects a file from a later release. Ignores missing and unreadable files. @throws LaterFormatError */
 export function refuseLaterFile(path: string, format: FileFormat): void {
   const start = Buffer.alloc(HEAD_BYTES);
   try {
@@ -87,7 +90,7 @@ export function refuseLaterFile(path: string, format: FileFormat): void {
 }
 
 /**
- * Checks a server's whole state directory before anything in it is changed.
+ * Rejects a state directory that contains files from a later release. Call before changing the directory.
  *
  * @throws LaterFormatError, or MeshError STORAGE_FAILED when it cannot be listed.
  */

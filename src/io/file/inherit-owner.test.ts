@@ -9,7 +9,7 @@ import { makeFolder } from "./make-folder.ts";
 test.skipIf(process.getuid?.() !== 0).each([
   { kind: "a user's", mode: 0o700, owner: 65_534 },
   { kind: "a shared", mode: 0o1777, owner: 0 },
-])("what root creates in $kind directory belongs to $owner", async ({ mode, owner }) => {
+])("files that root creates in $kind directory belong to uid $owner", async ({ mode, owner }) => {
   const folder = scratchFolder();
   chownSync(folder, 65_534, 65_534);
   chmodSync(folder, mode);

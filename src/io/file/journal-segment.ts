@@ -30,7 +30,7 @@ function checksum(json: string): string {
 
 export interface ReadSegment {
   readonly entries: JournalEntry[];
-  /** Describes lost entries; `undefined` without any. An incomplete last line does not count. */
+  /** Describes the damaged entries, if any. An incomplete last line does not count as damage. */
   readonly problem: string | undefined;
 }
 

@@ -12,7 +12,7 @@ import { errorCode, storageFailed } from "./storage-error.ts";
 
 const SEGMENT_NAME = /^journal-(\d{8})\.log$/;
 
-/** A few seconds of the worst churn while a disk stalls; more entries are refused. */
+/** The most entries queued for writing: a few seconds of peak churn during a disk stall. More are rejected. */
 const MAX_WAITING = 10_000;
 
 interface Waiting {
@@ -22,9 +22,9 @@ interface Waiting {
 }
 
 /**
- * Decisions on disk, in numbered segments. Entries that arrive while the disk is busy are written and
- * synced together. A new segment starts with each snapshot, and after each failed write, whose segment may
- * end in an incomplete line.
+ * An on-disk journal of registry changes, in numbered segments. Entries that arrive while the disk is busy are written
+ * and synced together. A new segment starts with each snapshot, and after each failed write, whose segment may end in
+ * an incomplete line.
  */
 export class Journal {
   readonly #folder: string;
@@ -67,7 +67,7 @@ export class Journal {
   /**
    * Ends the current segment.
    *
-   * @returns its number: a snapshot taken from now on contains all segments up to it.
+   * @returns the segment's number. Any later snapshot covers all segments up to that number.
    */
   async startSegment(): Promise<number> {
     await this.#flushing;
@@ -94,7 +94,7 @@ export class Journal {
     await this.#endSegment();
   }
 
-  /** Never rejects; a failure rejects the entries of its batch. */
+  /** Writes the queued entries in batches. Never rejects: a write failure rejects the entries of its batch. */
   async #flush(): Promise<void> {
     while (this.#waiting.length > 0) {
       const batch = this.#waiting;
@@ -126,7 +126,7 @@ export class Journal {
     }
   }
 
-  /** Never a file that exists: it could be a link, and the journal would be written over what it leads to. */
+  /** Creates the next segment file. Skips existing names, which could be links that redirect the writes. */
   async #newFile(): Promise<FileHandle> {
     for (;;) {
       this.#number++;

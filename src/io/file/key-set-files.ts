@@ -6,7 +6,7 @@ import { checksummedBytes, readChecksummed } from "./checksummed.ts";
 import { KEY_SET_FILE, refuseLaterFile } from "./formats.ts";
 import { makeFolder } from "./make-folder.ts";
 
-/** The last signing keys of each URL, for a start while their server is down. The workers of an agent share the files. */
+/** Caches each URL's signing keys on disk, for startup while the key server is down. An agent's workers share the files. */
 export function keySetFiles(stateDir: string): Pick<TokenTools, "load" | "save"> {
   const folder = join(stateDir, "signing-keys");
   const pathOf = (uri: string) => join(folder, createHash("sha256").update(uri).digest("hex"));
@@ -16,7 +16,7 @@ export function keySetFiles(stateDir: string): Pick<TokenTools, "load" | "save">
         const file = readChecksummed(pathOf(uri), KEY_SET_FILE);
         return file.kind === "ok" ? (JSON.parse(file.body.toString()) as SavedKeySet) : undefined;
       } catch {
-        // Only a cache: the next download reports a file that it cannot replace.
+        // The file is only a cache. The next download reports an error if it cannot replace the file.
         return undefined;
       }
     },

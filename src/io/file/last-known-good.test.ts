@@ -43,7 +43,7 @@ function open(folder = scratchFolder()) {
   return { clock, problems, path, file, folder };
 }
 
-test("services come back as they were, large ones and empty ones too", async () => {
+test("saved services, including large and empty ones, are loaded unchanged", async () => {
   const { file, clock, problems } = open();
   const defaults = { protocol: "grpc", policy: "policy-of-2030" } as const;
   const services = [
@@ -57,19 +57,19 @@ test("services come back as they were, large ones and empty ones too", async () 
   expect(problems).toEqual([]);
 });
 
-test("a missing file is not a problem", () => {
+test("a missing last-known-good file is not reported as a problem", () => {
   const { file, problems } = open();
   expect(file.load()).toBeUndefined();
   expect(problems).toEqual([]);
 });
 
-test("the last of several saves counts", async () => {
+test("the last of several concurrent saves wins", async () => {
   const { file } = open();
   await Promise.all([1, 2, 3].map((count) => file.save(known([service("orders", count)]))));
   expect(file.load()?.services[0]?.endpoints).toHaveLength(3);
 });
 
-test("endpoints are used for a day at most", async () => {
+test("saved endpoints expire after one day", async () => {
   const { file, clock, problems } = open();
   await file.save(known([service("orders", 1)]));
   clock.advance(MAX_AGE_MS);
@@ -81,7 +81,7 @@ test("endpoints are used for a day at most", async () => {
   ]);
 });
 
-test("a damaged file is set aside and reported, and saving goes on", async () => {
+test("a damaged last-known-good file is set aside and reported, and later saves succeed", async () => {
   const { file, path, problems, folder } = open();
   await file.save(known([service("orders", 1)]));
   writeFileSync(path, readFileSync(path).subarray(0, -3));
@@ -92,7 +92,7 @@ test("a damaged file is set aside and reported, and saving goes on", async () =>
   expect(readdirSync(join(folder, "state")).sort()).toEqual(["endpoints", "endpoints.corrupt-1"]);
 });
 
-test("a directory that cannot be created is named", async () => {
+test("saving fails with STORAGE_FAILED if the directory cannot be created", async () => {
   const { file, folder } = open();
   writeFileSync(join(folder, "state"), "");
   await expect(file.save(known([]))).rejects.toMatchObject({ code: "STORAGE_FAILED" });

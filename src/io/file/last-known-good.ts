@@ -26,20 +26,21 @@ import { ENDPOINTS_FILE, refuseLaterFile } from "./formats.ts";
 import { makeFolder } from "./make-folder.ts";
 import { storageFailed } from "./storage-error.ts";
 
-/** Older addresses may belong to other processes by now, and requests must not reach those. */
+/** The maximum age of saved endpoints. Older addresses may have been reassigned to other processes. */
 export const MAX_AGE_MS = 24 * 3_600_000;
 
-/** A few milliseconds of work, after which the event loop serves requests while the slice is written. */
+/** Encoding a slice takes a few milliseconds. The event loop serves requests between slices. */
 const ENDPOINTS_PER_SLICE = 500;
 
 const FILE_NAME = "last-known-good";
 
 /**
- * The file in a state directory. Creates the directory when it is missing.
+ * Opens the last-known-good file in a state directory. Creates the directory if it is missing.
  *
- * @param option the setting for the directory, for messages.
- * @param member while its certificate is valid, the file has no greatest age: it holds the access rules, and the certificate limits an outage.
- * @throws MeshError STORAGE_FAILED when it cannot be created.
+ * @param option the name of the directory's setting, for error messages.
+ * @param member while its certificate is valid, the file never expires: the file holds the access rules, and the
+ * certificate already bounds an outage.
+ * @throws MeshError STORAGE_FAILED when the directory cannot be created.
  */
 export function lastKnownGoodIn(
   stateDir: string,
@@ -89,7 +90,7 @@ async function save(path: string, known: Knowledge, wallMs: number): Promise<voi
   } catch (error) {
     throw storageFailed("create", dirname(path), error);
   }
-  // During a takeover, two agents write this file, and one may be of a later release.
+  // During a takeover, two agents write this file, and one may run a later release.
   refuseLaterFile(path, ENDPOINTS_FILE);
   await writeChecksummed(
     path,
@@ -133,7 +134,7 @@ function load(
     file = readChecksummed(path, ENDPOINTS_FILE);
   } catch (error) {
     if (!(error instanceof LaterFormatError)) throw error;
-    // The file is only a cache, and an agent that does not start takes its programs' requests down.
+    // Continue without the file: it is only a cache, and an agent that fails to start breaks its programs' requests.
     problem(error.message);
     return undefined;
   }

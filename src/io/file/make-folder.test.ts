@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { scratchFolder } from "../../../test/support/harness/scratch-folder.ts";
 import { makeFolder } from "./make-folder.ts";
 
-test("makes the parents too, accepts a folder that exists, and refuses a file", () => {
+test("makeFolder creates parents, accepts an existing folder, and rejects a file", () => {
   const path = join(scratchFolder(), "a", "b");
   makeFolder(path);
   makeFolder(path);
@@ -14,7 +14,7 @@ test("makes the parents too, accepts a folder that exists, and refuses a file", 
   expect(() => makeFolder(join(path, "file"))).toThrow("EEXIST");
 });
 
-test("fails in a working directory that was removed", () => {
+test("makeFolder throws instead of hanging if the working directory was removed", () => {
   const script = `import { rmdirSync } from "node:fs";
     const { makeFolder } = await import(${JSON.stringify(import.meta.resolve("./make-folder.ts"))});
     rmdirSync(process.cwd());

@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import { inheritOwner } from "./inherit-owner.ts";
 
 /**
- * Makes a folder and its parents, for the owner only. Node's own `recursive` never returns for a relative path
- * once the working directory has been removed, as a deploy does with an old release.
+ * Creates a folder and its parents, accessible only to the owner. Node's `recursive` option hangs on a relative path if
+ * the working directory was removed, as happens when a deploy deletes an old release.
  * @throws Error as `node:fs` does
  */
 export function makeFolder(path: string): void {

@@ -24,7 +24,7 @@ const TOMBSTONE = 0x66;
 const RECORD = 0x72;
 const END = 0x65;
 
-/** 1 to 3 ms of work, after which the event loop runs while the slice is written. */
+/** Encoding a slice takes 1 to 3 ms. The event loop runs between slices. */
 const ENTRIES_PER_SLICE = 250;
 
 /** The snapshot's body in slices. `records` is read lazily, slice by slice. */

@@ -90,7 +90,7 @@ async function reopen(store: RegistryStore, folder: string): Promise<RegistrySto
   return openRegistryStore(folder);
 }
 
-test("records, header and tombstones come back as they were", async () => {
+test("a snapshot's records, header and tombstones are loaded unchanged", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   expect(store.load()).toEqual({ header: undefined, records: [], journal: [], problems: [] });
@@ -101,7 +101,7 @@ test("records, header and tombstones come back as they were", async () => {
   await store.close();
 });
 
-test("a snapshot drops the journal before it and keeps what was appended since it began", async () => {
+test("a snapshot deletes earlier journal entries and keeps those appended while it is written", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   await store.appendJournal(entry(1));
@@ -121,7 +121,7 @@ test("a snapshot drops the journal before it and keeps what was appended since i
   await store.close();
 });
 
-test("entries of several starts come back in order, those appended together too", async () => {
+test("journal entries are loaded in order, across restarts and concurrent appends", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   await Promise.all(numbers(500).map((number) => store.appendJournal(entry(number))));
@@ -132,7 +132,7 @@ test("entries of several starts come back in order, those appended together too"
   await store.close();
 });
 
-test("an incomplete last line is dropped silently, a damaged one loses only itself", async () => {
+test("an incomplete last journal line is dropped silently, and a damaged line affects no other entry", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   for (const number of numbers(3)) await store.appendJournal(entry(number));
@@ -157,7 +157,7 @@ test("an incomplete last line is dropped silently, a damaged one loses only itse
 test.each([
   { what: "a truncated", damage: (bytes: Buffer) => bytes.subarray(0, bytes.length / 2) },
   { what: "a foreign", damage: () => Buffer.from("hello\n") },
-])("$what snapshot is set aside and reported, the journal is used", async ({ damage }) => {
+])("$what snapshot is set aside and reported, and the journal is still loaded", async ({ damage }) => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   await store.writeSnapshot([record(1)], HEADER);
@@ -184,7 +184,7 @@ test("a journal with a damaged head is set aside, not deleted by the next snapsh
   await store.close();
 });
 
-test("a directory that is gone for a moment fails only the entries of that moment", async () => {
+test("journal appends fail while the directory is missing, and succeed once it exists again", async () => {
   const folder = join(scratchFolder(), "state");
   let store = openRegistryStore(folder);
   rmSync(folder, { recursive: true });
@@ -201,7 +201,7 @@ test("a directory that is gone for a moment fails only the entries of that momen
   await store.close();
 });
 
-test("a link in the place of a journal is passed over, never written through", async () => {
+test("a link at a journal segment's path is skipped, not followed", async () => {
   const folder = scratchFolder();
   const precious = join(scratchFolder(), "precious");
   writeFileSync(precious, "precious");
@@ -215,7 +215,7 @@ test("a link in the place of a journal is passed over, never written through", a
   expect(readFileSync(join(folder, "journal-00000003.log"), "utf8")).toContain("r-1");
 });
 
-test("a failed snapshot leaves the old one and the journal", async () => {
+test("a failed snapshot keeps the previous snapshot and the journal", async () => {
   const folder = scratchFolder();
   let store = openRegistryStore(folder);
   await store.writeSnapshot([record(1)], HEADER);
@@ -228,7 +228,7 @@ test("a failed snapshot leaves the old one and the journal", async () => {
   await store.close();
 });
 
-test("two servers on one state directory are refused, and a directory that is a file is named", async () => {
+test("opening a store fails with a clear error if the directory is locked or its path contains a file", async () => {
   const folder = scratchFolder();
   const store = openRegistryStore(folder);
   expect(() => openRegistryStore(folder)).toThrow(/is in use by process/);
@@ -239,7 +239,7 @@ test("two servers on one state directory are refused, and a directory that is a 
   );
 });
 
-test("a closed store refuses entries", async () => {
+test("a closed store rejects journal entries", async () => {
   const store = openRegistryStore(scratchFolder());
   await store.close();
   await expect(store.appendJournal(entry(1))).rejects.toMatchObject({ code: "STORAGE_FAILED" });
@@ -251,7 +251,7 @@ test("a server without a state directory stores nothing", async () => {
   expect(noRegistryStore.load().records).toEqual([]);
 });
 
-test("the instances of other replicas come back, and a damaged file of them loses only itself", async () => {
+test("the saved instances of other replicas are loaded, and damage to their file does not affect the snapshot", async () => {
   const folder = scratchFolder();
   const messages = [Uint8Array.of(1, 2), Uint8Array.of(3)];
   const reopened = async () => {

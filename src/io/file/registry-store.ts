@@ -92,7 +92,7 @@ class FileRegistryStore implements RegistryStore {
     return this.#snapshots.run(() => this.#write(records, header));
   }
 
-  /** The old segments can go afterwards: `records` is read after they ended and includes their changes. */
+  /** Writes a snapshot and deletes the old segments, whose changes the lazily read `records` includes. */
   async #write(records: Iterable<SnapshotRecord>, header: SnapshotHeader): Promise<void> {
     const last = await this.#journal.startSegment();
     await writeChecksummed(this.#path, SNAPSHOT_FILE, encodeSnapshot(records, header));

@@ -11,14 +11,14 @@ export function markRestored(stateDir: string): Promise<void> {
   return replaceFile(join(stateDir, FILE), (file) => file.writeFile(TEXT));
 }
 
-/** @returns `undefined` for a state directory that has none */
+/** Finds the marker file that `weir restore` leaves. @returns `undefined` if there is no marker */
 export function restoreMarkIn(stateDir: string): { remove(): void } | undefined {
   const path = join(stateDir, FILE);
   const remove = (): void => {
     try {
       rmSync(path, { force: true });
     } catch {
-      // The next start compares again.
+      // If the marker remains, the next start only repeats the comparison with the cluster's state.
     }
   };
   return existsSync(path) ? { remove } : undefined;

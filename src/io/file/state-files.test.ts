@@ -14,7 +14,7 @@ function open() {
   return { files, path: join(folder, "consul"), document: files.document("consul", CONSUL_FILE) };
 }
 
-test("a damaged document is set aside and reported, not written over", async () => {
+test("a damaged state file is set aside and reported, not overwritten", async () => {
   const { files, path, document } = open();
   await document.save(Buffer.from("first, and its end"));
   truncateSync(path, readFileSync(path).length - 5);
@@ -24,7 +24,7 @@ test("a damaged document is set aside and reported, not written over", async () 
   expect(files.problems).toEqual([expect.stringContaining("set aside as")]);
 });
 
-test("a document that cannot be read stops the start; a failed write is reported until one succeeds", async () => {
+test("loading an unreadable state file throws, and a failed write is reported until a write succeeds", async () => {
   const { files, path, document } = open();
   mkdirSync(path);
   expect(() => document.load()).toThrow(/cannot read/);
@@ -35,7 +35,7 @@ test("a document that cannot be read stops the start; a failed write is reported
   expect(files.problems).toEqual([]);
 });
 
-test("a failed write is repeated, and its problem ends when the disk works again", async () => {
+test("a failed write is retried, and the reported problem clears when the retry succeeds", async () => {
   const folder = join(scratchFolder(), "missing");
   const files = new StateFiles(folder, quietLog, {
     after: (_, task) => systemClock.after(10, task),

@@ -10,7 +10,7 @@ import { readChecksummed, setAside, writeChecksummed } from "./checksummed.ts";
 import type { FileFormat } from "./formats.ts";
 import { errorCode, storageFailed } from "./storage-error.ts";
 
-/** The documents that features keep in a server's state directory, and what went wrong with them. */
+/** Manages the files that features keep in a server's state directory, and tracks their errors. */
 export class StateFiles {
   readonly #stateDir: string;
   readonly #log: Log;
@@ -34,7 +34,10 @@ export class StateFiles {
     this.#damaged.push(problem);
   }
 
-  /** A damaged file is set aside. `load` throws MeshError STORAGE_FAILED for one that cannot be read, which a save would replace. */
+  /**
+   * Returns a file's loader and saver. `load` sets a damaged file aside, and throws STORAGE_FAILED for an unreadable
+   * one.
+   */
   document(name: string, format: FileFormat): SavedBody {
     const path = join(this.#stateDir, name);
     let latest: Uint8Array = new Uint8Array();
@@ -60,7 +63,7 @@ export class StateFiles {
     };
   }
 
-  /** Those of the files that exist. @throws MeshError STORAGE_FAILED */
+  /** Reads the named files, skipping missing ones. @throws MeshError STORAGE_FAILED */
   async copy(names: readonly string[]): Promise<Map<string, Uint8Array>> {
     const files = new Map<string, Uint8Array>();
     for (const name of names) {

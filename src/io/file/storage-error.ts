@@ -26,7 +26,7 @@ export function storageFailed(action: string, path: string, cause: unknown): Mes
   });
 }
 
-/** Whether a smaller file might have been written. @param error of `storageFailed` */
+/** Whether a write failed for lack of space, quota or file size. @param error from `storageFailed` */
 export function isOutOfRoom(error: unknown): boolean {
   return (
     error instanceof MeshError && ["ENOSPC", "EDQUOT", "EFBIG"].includes(errorCode(error.cause))

@@ -1,6 +1,6 @@
 import type { AccessProgram } from "../../../ports/control-plane-access.ts";
 
-/** How messages name each access setting: as flags or options of the program that shows them. */
+/** The flag or option names of the access settings in one program, for use in error messages. */
 export interface AccessNames {
   readonly ca: string;
   /** The setting for the system's CA store. */

@@ -4,7 +4,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import { ResourceServiceService } from "../../../gen/weir/v1/resource.ts";
 import { type Call, probedAfterPauses, unaryApi } from "./api-call.ts";
 
-/** A connection whose next call fails, as after the server closed it. */
+/** Creates a fake connection whose next call can be made to fail, as if the server had closed it. */
 function stage() {
   const clock = new FakeClock();
   const state = { failure: undefined as MeshError | undefined, sent: [] as unknown[] };
@@ -30,7 +30,7 @@ test("calls after a long pause succeed although the server has closed the connec
   expect(state.sent).toEqual(["first", "second", "probe", "a", "b"]);
 });
 
-test("a server that froze in the pause costs one timeout, and is sent no change", async () => {
+test("if the server froze during a pause, a call fails after one timeout and its request is not sent", async () => {
   const { clock, state, call } = stage();
   await call("first");
   clock.advance(20_000);

@@ -5,10 +5,10 @@ import type { MethodOptions, UnaryApi } from "../../../ports/unary-api.ts";
 import { apiError } from "./api-error.ts";
 import type { ChannelAccess } from "./channel-access.ts";
 
-/** A person waits at the terminal; a healthy control plane answers in milliseconds. */
+/** The timeout is short because a user is waiting, and a healthy control plane responds in milliseconds. */
 const CALL_TIMEOUT_MS = 5_000;
 
-/** Less than the five seconds in which a server wants its ping answered. */
+/** How long an idle connection is used without a probe. Less than the server's five-second ping timeout. */
 const TRUSTED_FOR_MS = 4_000;
 
 /** The largest page that the API allows, for the fewest round trips. */
@@ -20,7 +20,7 @@ type Method = MethodDefinition<Message, Message>;
 /** A unary call of a generated method. */
 export type Call = (method: Method, request: unknown, timeoutMs?: number) => Promise<Message>;
 
-/** Unary calls as promises, with a deadline, that reject with messages for a person at a terminal. */
+/** Returns a function that makes unary calls with a deadline, and rejects with user-friendly errors. */
 export function caller(client: Client, address: string, access: ChannelAccess): Call {
   return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
     new Promise((resolve, reject) => {
@@ -40,8 +40,8 @@ export function caller(client: Client, address: string, access: ChannelAccess): 
 }
 
 /**
- * A process that computes or is suspended answers no pings, so the server closes the connection, which only the
- * next call finds out. After a pause that call is `probe`, which is harmless, and the real one connects anew.
+ * Wraps `call` to send the harmless `probe` first after a pause. A busy or suspended process misses pings, so the
+ * server closes the connection. The probe absorbs that failure, and the real call reconnects.
  */
 export function probedAfterPauses(call: Call, probe: () => Promise<unknown>, clock: Clock): Call {
   let lastAtMs: number | undefined;
@@ -80,7 +80,7 @@ function unaryMethod(method: Method, call: Call, options: MethodOptions) {
   const { write, read, pageSize = PAGE_SIZE } = options;
   return async (request: never, timeoutMs = options.timeoutMs?.(request)) => {
     const message: object = write?.(request) ?? request;
-    // Encoders ignore the fields of paging in a request that has none.
+    // Encoders ignore the paging fields if the request type has none.
     const response = await allPages((pageToken) =>
       call(method, { ...message, pageSize, pageToken }, timeoutMs),
     );
@@ -88,7 +88,7 @@ function unaryMethod(method: Method, call: Call, options: MethodOptions) {
   };
 }
 
-/** @returns the last page, with the items of all in its lists. A response without a page token is its own last page. */
+/** Fetches all pages, and returns the last page with the list fields of all pages concatenated. */
 async function allPages(page: (token: string) => Promise<Message>): Promise<Message> {
   const all: Message = {};
   let token = "";

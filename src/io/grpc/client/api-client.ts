@@ -6,7 +6,7 @@ import { caller, probedAfterPauses, unaryApi } from "./api-call.ts";
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 
 const CHANNEL: ClientOptions = {
-  // A command tries once and reports a failure at once; the person who typed it decides on a retry.
+  // A command reports a failure immediately, and the user decides whether to retry.
   "grpc.enable_retries": 0,
   // A page of instances, or the former specs of a batch of resources, can be larger than grpc-js's 4 MiB.
   "grpc.max_receive_message_length": 64 * 1024 * 1024,
@@ -16,7 +16,7 @@ const CHANNEL: ClientOptions = {
 export function connectApi(address: string, access: ChannelAccess = PLAIN_ACCESS): ControlPlaneApi {
   const client = new Client(address, access.credentials(), CHANNEL);
   const plain = caller(client, address, access);
-  // It needs no right, so the audit log gets no refusal.
+  // `getCaller` needs no permission, so the probe adds no denial to the audit log.
   const { getCaller } = unaryApi(SERVICES.rights.definition, plain);
   const call = probedAfterPauses(plain, () => getCaller({}), systemClock);
   const services = Object.entries(SERVICES).map(([name, { definition, methods }]) => [

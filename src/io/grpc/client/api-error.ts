@@ -15,8 +15,8 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * A failed call as an error for the person who made it. A server's own sentence stays as it is; a
- * failure of the connection gets the address and a fix.
+ * Converts a failed call into a user-facing error. The server's messages are kept unchanged, and connection failures
+ * get the address and a suggested fix.
  */
 export async function apiError(
   error: unknown,
@@ -56,7 +56,7 @@ function sentenceFor({ code, message }: MeshError, address: string): string | un
   }
 }
 
-/** @param message of grpc-js, for a connection that failed */
+/** Translates a grpc-js connection error message into plain English. */
 export function causeInWords(message: string): string {
   return CAUSES.find(([pattern]) => pattern.test(message))?.[1] ?? message;
 }

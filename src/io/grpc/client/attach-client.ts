@@ -19,7 +19,7 @@ import { defaultsToWire, healthToWire, instanceToWire } from "../../wire/instanc
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 import { prepareStream, StreamClient } from "./stream-client.ts";
 
-/** Used when the server names no interval: a third of the default lease. */
+/** The lease renewal interval if the server specifies none: a third of the default lease. */
 const DEFAULT_RENEW_MS = 5_000;
 
 const MAX_UINT32 = 2 ** 32 - 1;
@@ -86,7 +86,7 @@ function receive({ message }: AttachResponse, listener: AttachListener): void {
       return;
     }
     case undefined:
-      // A message that only a newer protocol has.
+      // Ignore message types from a newer protocol version.
       return;
   }
 }

@@ -18,12 +18,12 @@ export interface ChannelAccess {
    * @throws MeshError when the token would cross a network in plaintext, or cannot be read.
    */
   metadata(address: string): Metadata;
-  /** Why a connection failed, or `undefined` when that cannot be found out. Takes two seconds at most. */
+  /** Diagnoses a failed connection within two seconds. Resolves with `undefined` if the cause is unknown. */
   explain(address: string, grpcDetails: string): Promise<ConnectFailure | undefined>;
 }
 
 export interface ChannelAccessParts {
-  /** `undefined` speaks plaintext. */
+  /** `undefined` selects plaintext. */
   readonly certificates?: ClientCertificates | undefined;
   /** The name in the server's certificate, where it differs from the address. */
   readonly serverName?: string | undefined;
