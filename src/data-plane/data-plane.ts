@@ -211,7 +211,7 @@ export class DataPlane {
     this.security?.start();
     this.#watch.start();
     this.#cancelTraffic = repeat(clock, TRAFFIC_MS, () => {
-      // Taken also without a stream: later it could not be matched with what callers reported.
+      // // Drain the counts even while disconnected: later, they could not be matched with the callers' reports.
       const served = this.#options.takeServed?.() ?? [];
       const callers = this.security?.secondPassed() ?? [];
       const sent = () =>
@@ -228,8 +228,8 @@ export class DataPlane {
   }
 
   /**
-   * Keeps an instance registered. With a probe, it is registered after the first result.
-   * @param onLocated gets it with its actual address, and again when that changes.
+   * Keeps an instance registered. An instance with a probe is registered after the first probe result.
+   * @param onLocated receives the instance with its resolved address, and again whenever that address changes
    */
   add(given: LocalInstance, onLocated?: (local: LocalInstance) => void): void {
     const register = (local: LocalInstance): void => {
@@ -249,7 +249,7 @@ export class DataPlane {
     if (this.#sockets.add(address)) this.table.socketsChanged();
   }
 
-  /** Replaces the health check of an instance that has one. The registration, and with it an operator's drain, stays. */
+  /** Replaces an instance's existing health check. The registration is kept, and so is an operator's drain. */
   changeProbe(key: string, probe: ProbePlan): void {
     this.#probes.set(key, probe);
     const local = this.#located.get(key);
@@ -257,7 +257,7 @@ export class DataPlane {
       this.#startProbe(local, this.#monitor.healthOf(key) === "healthy" ? PROVEN : UNPROVEN);
   }
 
-  /** Tells the control plane if the agent's admin ports or the services of its inbound listeners have changed. */
+  /** Notifies the control plane if the agent's admin ports or the services of its inbound listeners have changed. */
   announceChanges(): void {
     if (this.#announced === undefined) return;
     const { hello: former, watch } = this.#announced;
@@ -272,7 +272,7 @@ export class DataPlane {
     this.#registrations?.relabel(key, labels);
   }
 
-  /** Applies new routes, subscriptions and settings of services to the requests that begin from now on. */
+  /** Applies new routes, subscriptions and service settings to subsequent requests. */
   reconfigure(
     changes: Required<
       Pick<DataPlaneOptions, "config" | "routes" | "routeHosts" | "trustForwardedFor" | "upstreams">
@@ -288,7 +288,7 @@ export class DataPlane {
     this.#subscribe();
   }
 
-  /** Sets the health of an instance that reports it itself instead of being probed. */
+  /** Sets the health of an instance that reports its own health instead of being probed. */
   setHealth(key: string, health: Health, detail: string): void {
     this.#registrations?.healthChanged(key, health, detail);
   }
@@ -320,7 +320,7 @@ export class DataPlane {
     await this.#saver.stop();
   }
 
-  /** What is missing, in words. Empty once every configured service is known, from a server or from disk. */
+  /** Returns the reasons why the data plane is not ready. Empty once all configured services are loaded. */
   whyNotReady(): string[] {
     if (this.#watch === undefined) return ["the listener is not open yet"];
     const { subscribe, subscribeAll } = this.#options.config;
@@ -361,7 +361,7 @@ export class DataPlane {
     if (probe === undefined) this.#monitor.remove(key);
     else if (changed === undefined) this.#monitor.add(key, probe, state);
     else {
-      // The host is the one at which the program was found.
+      // // Keep the host at which the application was located.
       const target = { ...changed.target, host: probe.target.host };
       this.#monitor.add(key, { ...probe, ...changed, target }, state);
     }
@@ -373,13 +373,13 @@ export class DataPlane {
     this.#located.delete(key);
   }
 
-  /** A gateway reports under the name of its Route, unless a service has that name. */
+  /** Returns the name under which a gateway reports traffic: its Route's name, unless a service has that name. */
   #gateway(): string | undefined {
     const { gatewayRoute: key } = this.#options;
     return key && this.table.entry(key)?.set.endpoints().length === 0 ? key : undefined;
   }
 
-  /** The service that the requests come from, if the local instances are all of one. */
+  /** Returns the calling service if all local instances belong to one service, otherwise `""`. */
   #source(): string {
     if (this.#deps.source !== undefined) return this.#deps.source();
     const services = new Set(this.instances().map(({ key }) => key.slice(0, key.lastIndexOf("/"))));

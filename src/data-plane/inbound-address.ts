@@ -13,16 +13,19 @@ import { MeshError } from "../core/model/mesh-error.ts";
 import { speaksMeshTls, withMeshTlsMark } from "../core/model/mesh-tls.ts";
 import type { LocalNetwork } from "../ports/local-network.ts";
 
-/** The value of `inbound` that lets callers connect to the program itself, also in a program that has joined. */
+/** The `inbound` value that lets callers connect directly to the application, even if the process has joined the mesh. */
 export const NO_INBOUND = "none";
 
-/** A local instance, and where the requests for it are taken. */
+/** A local instance, and the inbound listener that receives its requests. */
 export interface InboundInstance extends LocalInstance {
-  /** `10.0.0.7:18081`; port 0 lets the system choose, and `auto` the agent. `undefined`: others connect to the program itself. */
+  /**
+   * The listen address, like `10.0.0.7:18081`. Port 0: the OS chooses. `auto`: the agent chooses. `undefined`: no
+   * listener.
+   */
   readonly inbound?: string | undefined;
-  /** Its settings say `inbound: none`. */
+  /** Whether the instance's settings contain `inbound: none`. */
   readonly isDirect?: boolean;
-  /** Capture keeps other machines from the program's own ports. */
+  /** Whether traffic capture blocks other machines from the application's own ports. */
   readonly isPortClosed?: boolean;
 }
 
@@ -34,9 +37,8 @@ export interface InboundSurroundings {
 }
 
 /**
- * Replaces `inbound: auto` by a free port at the address by which other machines reach this one. With an identity
- * that is the default, and the instance is marked as taking mutual TLS.
- *
+ * Resolves `inbound: auto` to a free port on the address at which other machines reach this one. In a process with an
+ * identity, `auto` is the default, and the instance is marked as accepting mutual TLS.
  * @throws MeshError INVALID_ARGUMENT for `auto` when no address is given, and no route leads to a control plane.
  */
 export async function withInboundAddress(
@@ -44,7 +46,7 @@ export async function withInboundAddress(
   context: InboundSurroundings,
 ): Promise<InboundInstance> {
   const { inbound, isDirect, instance } = local;
-  // A program with the mark in its own metadata takes mutual TLS itself.
+  // // An application whose own metadata has the mesh TLS mark terminates mutual TLS itself.
   const staysDirect = isDirect || instance.address.kind === "unix" || speaksMeshTls(instance);
   let placed = local;
   if (inbound === AUTO) placed = await atOwnAddress(local, context);
@@ -57,7 +59,7 @@ export async function withInboundAddress(
   return { ...placed, instance: { ...placed.instance, metadata } };
 }
 
-/** What an inbound listener hides from callers and operators: the program's port numbers, and the address that the program sees. */
+/** Returns labels for the facts that an inbound listener hides: the application's ports, and the source address it sees. */
 export function inboundLabels({
   inbound,
   instance: { ports },
@@ -94,7 +96,7 @@ function checkSourceAddress(
     refuse(`cannot reach the application at ${programHost}; use an address of the same network`);
 }
 
-/** The program stays where its settings say, which may be another host. */
+/** Adds the default inbound listener. The application keeps its configured address, which may be on another host. */
 async function byDefault(
   local: InboundInstance,
   context: InboundSurroundings,
@@ -106,14 +108,17 @@ async function byDefault(
     programHost: local.addressChoice === undefined ? address.value : LOOPBACK,
     ...(isElsewhere && { addressChoice: "default" }),
   };
-  // Without a route the address is chosen later, as for an instance without an inbound port.
+  // // Without a route to the control plane, the address is chosen later, as for instances without a listener.
   return atOwnAddress(behind, context).catch(() => ({
     ...behind,
     inbound: "0.0.0.0:0",
   }));
 }
 
-/** Loopback only where the control plane is reached there: a secured one refuses it from any other address. */
+/**
+ * Places the listener on this machine's address. Uses loopback only if the control plane is local, because a secured
+ * control plane rejects loopback addresses from other machines.
+ */
 async function atOwnAddress(
   local: InboundInstance,
   { controlPlanes, network }: InboundSurroundings,
@@ -134,7 +139,7 @@ function isOwn({ kind, value }: Address, network: LocalNetwork): boolean {
   return isThisMachine(value) || (kind === "ip" && network.has(value));
 }
 
-/** A host name may resolve differently here, and an address behind NAT cannot be bound: then all interfaces listen. */
+/** Returns the host to bind. Host names and NAT addresses cannot be bound reliably, so they yield all interfaces. */
 function listenHost(address: Address, network: LocalNetwork): string {
   const { value } = address;
   if (value.includes(":")) return isOwn(address, network) ? `[${value}]` : "[::]";

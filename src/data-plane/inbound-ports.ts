@@ -9,7 +9,7 @@ import type { MeshSecurity } from "./mesh-security.ts";
 import { InboundPath, type InboundPathOptions } from "./request/inbound-path.ts";
 import { servedTraffic } from "./telemetry/traffic-reporter.ts";
 
-/** The ports by which callers reach one local instance: one for each port of its program, or none without `inbound`. */
+/** The inbound listeners of one local instance: one per application port, or none without `inbound`. */
 export class InboundPorts {
   readonly listeners: readonly (InboundListenerSpec & { readonly handler: InboundPath })[];
   readonly #local: InboundInstance;
@@ -44,7 +44,7 @@ export class InboundPorts {
     }));
   }
 
-  /** The instance as others reach it. @param addresses that were bound, in the order of `listeners` */
+  /** Returns the instance with its listeners' ports. @param addresses the bound addresses, in the order of `listeners` */
   registered(addresses: readonly string[]): LocalInstance {
     const { instance } = this.#local;
     const ports = instance.ports.map((port, i) => {
@@ -54,20 +54,20 @@ export class InboundPorts {
     return { ...this.#local, instance: { ...instance, ports } };
   }
 
-  /** Sends the requests to where the program was found. */
+  /** Points the listeners at the host on which the application was located. */
   located({ programHost = LOOPBACK }: LocalInstance): void {
     if (this.listeners.length === 0) return;
     this.#security?.watchPorts({ ...this.#local, programHost });
     for (const { handler } of this.listeners) handler.programIsAt(programHost);
   }
 
-  /** What the instance served since the last call. */
+  /** Returns the traffic that the instance served since the last call. */
   takeServed(): ServiceTraffic[] {
     return this.listeners.flatMap(({ handler }) => servedTraffic(handler.program, handler.counter));
   }
 }
 
-/** A port that the system chose is taken again after a restart, because callers learn of no other while the control plane is down. */
+/** Reuses an OS-assigned port after a restart, because callers cannot learn a new port while the control plane is down. */
 function placeOf(listen: string, formerPort: number | undefined) {
   if (formerPort === undefined || !listen.endsWith(":0")) return { listen };
   return { listen: `${listen.slice(0, -1)}${formerPort}`, mayMove: true };

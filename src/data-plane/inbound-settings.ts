@@ -24,14 +24,14 @@ export const sourceAddressField = z
 
 /** An entry of an agent's `instances`. */
 export const inboundInstanceSchema = instanceSchema.extend({
-  // Where the agent takes the requests for it, so that it can report the load.
+  // // The address at which the agent receives the instance's requests, so that it can report the load.
   inbound: inboundField.optional(),
   sourceAddress: sourceAddressField.optional(),
 });
 
 export type InboundInstanceSettings = z.infer<typeof inboundInstanceSchema>;
 
-/** Others reach the instance where the agent listens for it, unless its settings name another address. */
+/** Sets the instance's advertised address to that of its inbound listener, unless the settings name another address. */
 export function advertised(entry: InboundInstanceSettings): InboundInstanceSettings {
   const { inbound, address = LOOPBACK } = entry;
   if (inbound === undefined || inbound === AUTO || inbound === NO_INBOUND) return entry;
@@ -39,7 +39,7 @@ export function advertised(entry: InboundInstanceSettings): InboundInstanceSetti
   return isOpen ? { ...entry, address: withoutPort(inbound) } : entry;
 }
 
-/** Probes go to the program itself, which may accept connections of this machine only. */
+/** Applies the inbound settings to an instance. Probes go to loopback, since the application may listen only there. */
 export function behindInbound(
   given: LocalInstance,
   { inbound, sourceAddress }: Pick<InboundInstanceSettings, "inbound" | "sourceAddress">,
@@ -76,7 +76,7 @@ function problemOf(entry: InboundInstanceSettings, inbound: string): string | un
   return `${inbound} is no address to connect to: add that of this machine, for example address: 10.0.0.7, or auto`;
 }
 
-/** Accepts connections at all addresses of the machine. */
+/** Whether the address is a wildcard that listens on all interfaces. */
 function isAnyAddress(inbound: string): boolean {
   return /^(?:0\.0\.0\.0|\[[0:]+\])$/.test(withoutPort(inbound));
 }

@@ -15,10 +15,10 @@ import type { InstanceSettings } from "./settings-schema.ts";
 
 type ProbeSettings = NonNullable<InstanceSettings["probe"]>;
 
-/** An instance that needs more than 1 s for a probe counts as failing. */
+/** The default probe settings. A probe that takes more than 1 s fails. */
 const DEFAULT_PROBE = { interval: 2_000, timeout: 1_000, rise: 2, fall: 3 } as const;
 
-/** Reads the `instances` of a configuration. Reports all mistakes at once. */
+/** Parses the `instances` of a configuration, and collects all validation errors. */
 export function localInstances(
   settings: readonly InstanceSettings[],
   namespace: string,
@@ -102,11 +102,11 @@ function probeOf(
   meshHost: string,
 ): ProbePlan | undefined {
   if (probe?.none === true || address.kind === "unix") return undefined;
-  // Many frameworks reject unknown hosts, so a probe names the service and not the address.
+  // // Many frameworks reject unknown hosts, so the probe's Host header is the service name, not the address.
   return probePlan({ host: meshHost, ...(probe ?? DEFAULT_PROBE) }, address.value, port);
 }
 
-/** @param port unless the settings name another */
+/** @param port the default port, used unless the probe settings name another */
 export function probePlan(probe: ProbeSettings, host: string, port: number): ProbePlan {
   const { interval, timeout, rise, fall, http, grpc, headers = {} } = probe;
   const at = { host, port: probe.port ?? port };

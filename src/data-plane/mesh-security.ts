@@ -8,18 +8,18 @@ import { openPortsOf } from "./open-ports.ts";
 import { AccessGate, type AccessGateDependencies } from "./request/access-gate.ts";
 import type { ServiceTable } from "./upstream/service-table.ts";
 
-/** Seconds between two looks at where the programs listen. */
+/** The seconds between checks for application ports that bypass the inbound listener. */
 const PORT_CHECK_SECONDS = 5;
 
 interface Dependencies extends AccessGateDependencies {
   readonly network: LocalNetwork | undefined;
 }
 
-/** Applies trust and access rules in a program that has an identity. */
+/** Applies trust and access rules in a process that has a mesh identity. */
 export class MeshSecurity {
   readonly #table: ServiceTable;
   readonly #deps: Dependencies;
-  /** By key: the programs behind inbound ports. */
+  /** The applications behind inbound listeners, by instance key. */
   readonly #programs = new Map<string, LocalInstance>();
   readonly #openPorts: ServiceTraffic[] = [];
   #seconds = 0;
@@ -44,7 +44,7 @@ export class MeshSecurity {
     this.#unsubscribe?.();
   }
 
-  /** The gate for local instances of a service. The service is watched from now on, for its rules. */
+  /** Returns the access gate for a service's local instances, and subscribes to the service to receive its rules. */
   gateOf(service: ServiceKey): AccessGate {
     const known = this.#gates.get(service);
     if (known !== undefined) return known;
@@ -58,14 +58,14 @@ export class MeshSecurity {
     return gate;
   }
 
-  /** The inbound ports of an instance as an earlier run saved them. Call it after `gateOf`. */
+  /** Returns an instance's inbound ports as saved by the previous run. Call this after `gateOf`. */
   formerPorts(service: ServiceKey, id: string): readonly Port[] {
     const entry = this.#table.entry(service);
     const saved = entry?.origin === "saved" ? entry.upstream.loadOf(id)?.endpoint : undefined;
     return saved !== undefined && speaksMeshTls(saved) ? saved.ports : [];
   }
 
-  /** Reports the program while other machines can reach it around its inbound port. */
+  /** Starts to check and report whether other machines can reach the application without passing its inbound listener. */
   watchPorts(program: LocalInstance): void {
     this.#programs.set(program.key, program);
   }
@@ -74,7 +74,7 @@ export class MeshSecurity {
     this.#programs.delete(key);
   }
 
-  /** Call it each second, because certificates expire. @returns the callers since the last call */
+  /** Call this every second, because certificates expire. @returns reports of callers and open ports since the last call */
   secondPassed(): ServiceTraffic[] {
     if (this.#seconds++ % PORT_CHECK_SECONDS === 0) void this.#checkPorts();
     const callers = [...this.#gates.values()].flatMap((gate) => {

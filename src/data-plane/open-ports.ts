@@ -5,8 +5,9 @@ import type { LocalNetwork } from "../ports/local-network.ts";
 import type { InboundInstance } from "./inbound-address.ts";
 
 /**
- * Where other machines can reach a program without passing its inbound port, unless a firewall stops them.
- * @returns `ID at HOST:PORT` for each
+ * Finds the addresses at which other machines can bypass an application's inbound listener, unless a firewall stops
+ * them.
+ * @returns `ID at HOST:PORT` for each address
  */
 export async function openPortsOf(
   { instance, programHost = LOOPBACK, isPortClosed }: InboundInstance,

@@ -9,10 +9,13 @@ const ALLOW_ORIGIN = "access-control-allow-origin";
 const ALLOW_CREDENTIALS = "access-control-allow-credentials";
 const EXPOSE_HEADERS = "access-control-expose-headers";
 
-/** The rule decides, whatever the service says. */
+/** The CORS headers that are removed from the service's response, because the rule overrides them. */
 const REMOVED: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS, EXPOSE_HEADERS]);
 
-/** With credentials, browsers read `*` as the name of a header, so the service's own list is all that they can use. */
+/**
+ * The headers to remove if `exposeHeaders` is `*` with credentials. Browsers then read `*` literally, so the service's
+ * own list is kept.
+ */
 const REMOVED_WITH_STAR: ReadonlySet<string> = new Set([ALLOW_ORIGIN, ALLOW_CREDENTIALS]);
 
 const NO_PERMISSION = {
@@ -24,7 +27,7 @@ const NO_PERMISSION = {
 /** Source: Gateway API, HTTPCORSFilter. */
 const DEFAULT_MAX_AGE_SECONDS = 5;
 
-/** Answers preflights, and tells browsers which pages may read a response. Source: Fetch standard, CORS protocol. */
+/** The CORS filter: answers preflight requests and adds CORS response headers. Source: Fetch standard, CORS protocol. */
 export const open: OpenFilter<"cors"> = ({ spec }) => {
   const { allowOrigins, allowCredentials = false, exposeHeaders = [] } = spec;
   const allowed = new RegExp(`^(?:${allowOrigins.map(patternOf).join("|")})$`, "i");
@@ -51,15 +54,18 @@ export const open: OpenFilter<"cors"> = ({ spec }) => {
   };
 };
 
-/** No pattern takes the origin `null`, which every sandboxed page has. */
+/** Converts an allowed origin to a regular expression. None matches `null`, the origin of every sandboxed page. */
 function patternOf(origin: string): string {
   if (origin === "*") return "[a-z][a-z\\d+.-]*://[^\\s,/]+";
-  // Browsers leave the default port out.
+  // // Browsers omit the default port.
   const plain = origin.replace(/^(http:.*):80$|^(https:.*):443$/i, "$1$2");
   return plain.replace(/[.+[\]]/g, "\\$&").replace("*", "[\\w.-]+");
 }
 
-/** Browsers do not take `*` for credentials or for Authorization, so it repeats what they ask for. */
+/**
+ * Builds the preflight's allow headers. `*` echoes the request, as browsers ignore `*` for credentials and
+ * Authorization.
+ */
 function grants(spec: CorsSpec, exchange: Exchange, method: string): HeaderList {
   const { allowMethods = [], allowHeaders = [], maxAge = DEFAULT_MAX_AGE_SECONDS } = spec;
   const listed = (names: readonly string[], asked: string) =>

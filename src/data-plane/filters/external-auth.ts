@@ -14,18 +14,18 @@ import type { OwnResponse } from "../../ports/exchange.ts";
 import type { CallResponse } from "../../ports/filter-dependencies.ts";
 import { type FilterContext, type OpenFilter, UNDECIDED } from "./filter.ts";
 
-/** Leaves a service the time to renew a session at its identity provider. */
+/** The default timeout leaves the auth service time to renew a session at its identity provider. */
 const DEFAULT_TIMEOUT = "5s";
 
-/** Enough for a login page. */
+/** The size limit for the auth service's response, enough for a login page. */
 const MAX_BODY_BYTES = 256 * 1_024;
 
-/** By `accept`, a service tells a browser that it can redirect from a script that it cannot. */
+/** Headers that the auth service always receives. `accept` lets it distinguish redirectable browsers from scripts. */
 const ALWAYS_SENT = ["authorization", "cookie", "accept"];
 
 const WARNINGS_PER_SECOND = 0.1;
 
-/** Asks a service of the mesh about each request, without its body. Only 2xx lets it in. */
+/** The external auth filter: sends each request's headers to a mesh service, and admits the request only on 2xx. */
 export const open: OpenFilter<"externalAuth"> = (use, context) => {
   const { spec, service: own, rule } = use;
   const { path = "/", port, allowedHeaders = [], allowedResponseHeaders = [] } = spec;
@@ -71,7 +71,7 @@ export const open: OpenFilter<"externalAuth"> = (use, context) => {
   };
 };
 
-/** The headers that oauth2-proxy, Authelia and their like expect of a proxy. A client's own never take their place. */
+/** Builds the auth request's headers, as oauth2-proxy and Authelia expect them. Client headers cannot override them. */
 function question({ exchange, clientAddress }: FilterContext, sent: readonly string[]): HeaderList {
   const path = withoutQuery(exchange.path);
   const own: HeaderList = [
@@ -88,7 +88,7 @@ function question({ exchange, clientAddress }: FilterContext, sent: readonly str
   return withDefaults(own, theirs).filter(([, value]) => value !== "");
 }
 
-/** The client gets the service's response, such as a redirect to its login. */
+/** Relays the auth service's rejection to the client, for example a redirect to the login page. */
 function refusal(
   { status, headers: given, body }: CallResponse,
   { rule, owner }: FilterUse,

@@ -10,7 +10,7 @@ import {
   type Verdict,
 } from "./filter.ts";
 
-/** Each is loaded with the first request that needs it. */
+/** The filter modules, each loaded lazily by the first request that needs it. */
 const FILES: { readonly [Field in FilterField]: () => Promise<{ open: OpenFilter<Field> }> } = {
   requestId: () => import("./request-id.ts"),
   networks: () => import("./networks.ts"),
@@ -21,10 +21,10 @@ const FILES: { readonly [Field in FilterField]: () => Promise<{ open: OpenFilter
   response: () => import("./fixed-response.ts"),
 };
 
-/** These also see a request that is refused anyway, so that a page can read the refusal and a log can trace it. */
+/** The filters that also run for rejected requests, so that browsers can read the error and logs can trace it. */
 const FOR_ALL: readonly FilterField[] = ["requestId", "networks", "cors"];
 
-/** Takes requests through the filters of their rules. */
+/** Runs requests through the filters of their rules. */
 export class FilterChain {
   readonly #context: FilterRuntime;
   readonly #loaded = new Map<FilterField, OpenFilter<FilterField>>();
@@ -34,7 +34,7 @@ export class FilterChain {
     this.#context = context;
   }
 
-  /** @param done called once, and at once unless a filter waits. A filter that fails refuses the request. */
+  /** @param done called once, synchronously unless a filter waits. A filter that throws rejects the request. */
   run(
     uses: readonly FilterUse[],
     filterContext: FilterContext,

@@ -15,37 +15,37 @@ import type { CallResult, FilterDependencies, OwnCall } from "../../ports/filter
 import type { Log } from "../../ports/log.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 
-/** What ends a request; `undefined` lets it go on. */
+/** A filter's result: a response that ends the request, or `undefined` to continue. */
 export type Verdict = OwnResponse | undefined;
 
-/** Returns a promise only when it has to wait. */
+/** Applies one filter to a request. Returns a promise only if the filter has to wait. */
 export type Filter = (filterContext: FilterContext) => Verdict | Promise<Verdict>;
 
-/** What each filter's file exports as `open`. It is called once for each rule. */
+/** The factory that each filter module exports as `open`. It is called once per rule. */
 export type OpenFilter<Field extends FilterField> = (
   use: FilterUse<Field>,
   context: FilterRuntime,
 ) => Filter;
 
-/** One for all filters of a process. */
+/** The dependencies that all filters of a process share. */
 export interface FilterRuntime {
   readonly clock: Clock;
   readonly log: Log;
   readonly deps: FilterDependencies;
   readonly newId: () => string;
-  /** Asks a service of the mesh, as any request does. */
+  /** Calls a mesh service through the normal request path. */
   call(to: Pick<RouteMatch, "namespace" | "service" | "port">, call: OwnCall): Promise<CallResult>;
 }
 
-/** One request on its way through filters. */
+/** The state of one request while it passes through the filters. */
 export class FilterContext {
   readonly exchange: Exchange;
   readonly trustedProxies: TrustedProxies;
-  /** What its rules add to the response. */
+  /** The headers that the request's rules add to the response. */
   readonly ruleHeaders: HeaderList;
-  /** By the filters. */
+  /** The message changes that the filters have made so far. */
   changes: MessageChanges | undefined;
-  /** Of its verified token. */
+  /** The claims of the request's verified token. */
   claims: Claims | undefined;
 
   constructor(exchange: Exchange, trustedProxies: TrustedProxies, ruleHeaders: HeaderList = []) {
@@ -54,12 +54,12 @@ export class FilterContext {
     this.ruleHeaders = ruleHeaders;
   }
 
-  /** Behind trusted proxies, the one that they passed on, which may be any text. */
+  /** The client's address. Behind trusted proxies it is the forwarded address, which may be arbitrary text. */
   get clientAddress(): string {
     return clientAddressOf(this.exchange, this.trustedProxies);
   }
 
-  /** What is added to the response is also added to an error of the mesh. */
+  /** Records message changes. Added response headers also apply to errors that the mesh generates. */
   change(changes: MessageChanges): void {
     this.changes = bothChanges(this.changes, changes);
     const { exchange } = this;
@@ -68,7 +68,7 @@ export class FilterContext {
   }
 }
 
-/** @param why the rest of a sentence that begins with the rule */
+/** Builds a 401 or 403 response. @param why completes the sentence "the rule NAME …" */
 export function denial(
   { rule, owner }: FilterUse,
   status: 401 | 403,
@@ -86,7 +86,7 @@ export function denial(
   };
 }
 
-/** For a request that a guard cannot judge. The log has the cause, which may name what is inside. */
+/** The response when an auth filter cannot decide. The cause is only logged, because it may reveal internal details. */
 export const UNDECIDED: OwnResponse = {
   status: 503,
   reason: "UA",

@@ -2,7 +2,7 @@ import { grpcCodeOfAnswer } from "../../core/resilience/grpc-status.ts";
 import { withDefaults } from "../../core/routing/message-changes.ts";
 import type { OpenFilter } from "./filter.ts";
 
-/** Responds in place of a service. */
+/** The fixed response filter: answers the request without calling a service. */
 export const open: OpenFilter<"response"> = ({ spec, rule }) => {
   const { status = 200, body = "", contentType = "text/plain; charset=utf-8" } = spec;
   const type =

@@ -23,12 +23,12 @@ import {
 } from "./filter.ts";
 import { KeySet } from "./key-set.ts";
 
-/** How long a key that was withdrawn still counts. */
+/** The default refresh interval of signing keys, which bounds how long a revoked key is accepted. */
 const DEFAULT_REFRESH = "5m";
 
 const DEFAULT_SKEW = "30s";
 
-/** Key sets outlast changes of Routes. One that is forgotten stays with the rules that have it. */
+/** The size of the key set cache, which survives Route changes. Rules keep using a key set that was evicted. */
 const MAX_KEY_SETS = 64;
 
 const keySets = new WeakMap<FilterRuntime, Map<string, KeySet>>();
@@ -62,7 +62,7 @@ export const open: OpenFilter<"jwt"> = (use, context) => {
     if (token === "") return missing;
     for (const verifier of all) {
       const claims = verifier.known(token);
-      // Issuers may share their keys, as the tenants of one provider do.
+      // // Check the issuer too, because issuers such as the tenants of one provider may share keys.
       if (claims?.["iss"] === verifier.issuer) return verifier.judge(filterContext, claims);
     }
     if (others.length === 0) return first.verify(filterContext, token);
@@ -119,7 +119,7 @@ function refusal(use: FilterUse, status: 401 | 403, error: string, why: string):
   ]);
 }
 
-/** This only selects the keys. The issuer is compared again after the signature has been verified. */
+/** Reads a token's issuer without verification, only to select the keys. The issuer is checked again afterwards. */
 function unverifiedIssuer(token: string): unknown {
   try {
     return JSON.parse(Buffer.from(token.split(".", 2)[1] ?? "", "base64url").toString()).iss ?? "";

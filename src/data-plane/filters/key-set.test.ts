@@ -6,7 +6,7 @@ import { KeySet, MAX_KEY_AGE_MS } from "./key-set.ts";
 
 const REFRESH_MS = 60_000;
 
-/** A key set is a list of key ids, and a token is the id of its key. */
+/** Creates a fake key server, for which a key set is a list of key ids and a token is the id of its key. */
 function aKeyServer() {
   const clock = new FakeClock();
   const warnings: string[] = [];
@@ -56,7 +56,7 @@ function aKeyServer() {
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test("a new key counts at once, and a withdrawn one ends with the next download, also for a cached token", async () => {
+test("a new signing key is accepted at once, and a revoked key is rejected after the next download, even for a cached token", async () => {
   const { clock, server, start } = aKeyServer();
   const { ask } = start();
   expect(await ask("a")).toBe("good");
@@ -69,7 +69,7 @@ test("a new key counts at once, and a withdrawn one ends with the next download,
   expect(await ask("a")).toBe("unknown-key");
 });
 
-test("after a quiet time, the first request waits for the present keys", async () => {
+test("after an idle period, the first request waits for fresh signing keys", async () => {
   const { clock, server, start } = aKeyServer();
   const { ask } = start();
   await ask("a");
@@ -78,7 +78,7 @@ test("after a quiet time, the first request waits for the present keys", async (
   expect(await ask("a")).toBe("unknown-key");
 });
 
-test("a flood of unknown keys causes one download in five seconds", async () => {
+test("a flood of unknown key ids causes at most one download per five seconds", async () => {
   const { clock, server, start } = aKeyServer();
   const { ask } = start();
   for (let i = 0; i < 500; i++) {
@@ -88,7 +88,7 @@ test("a flood of unknown keys causes one download in five seconds", async () => 
   expect(server.downloads).toBe(12);
 });
 
-test("a slow key server holds up no token of a known key, and at most 5,000 others", async () => {
+test("a slow key server delays no token with a known key, and at most 5,000 other requests", async () => {
   const { server, start } = aKeyServer();
   server.keys = "a,b";
   const { ask } = start();
@@ -103,7 +103,7 @@ test("a slow key server holds up no token of a known key, and at most 5,000 othe
   expect(new Set(await Promise.all(waiting))).toEqual(new Set(["good"]));
 });
 
-test("while the key server is down, its keys count for a day, also after a restart", async () => {
+test("while the key server is down, cached keys stay valid for a day, even across a restart", async () => {
   const { clock, server, start } = aKeyServer();
   server.keys = undefined;
   const first = start();
@@ -118,7 +118,7 @@ test("while the key server is down, its keys count for a day, also after a resta
   expect([await ask("a"), await start().ask("a")]).toEqual(["undecided", "undecided"]);
 });
 
-test("a clock that is behind the key server's is named, and not followed", async () => {
+test("if the local clock is behind the key server's, the server's time is used and a warning is logged", async () => {
   const { clock, server, warnings, start } = aKeyServer();
   server.aheadMs = 3_600_000;
   const { keys, ask } = start();
@@ -127,7 +127,7 @@ test("a clock that is behind the key server's is named, and not followed", async
   expect(warnings).toEqual([expect.stringContaining("clock differs")]);
 });
 
-test("a token that only ends like a cached one is verified by itself", async () => {
+test("a token that shares only its suffix with a cached token is verified separately", async () => {
   const { server, start } = aKeyServer();
   const { ask } = start();
   const signature = "s".repeat(100);

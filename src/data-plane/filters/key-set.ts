@@ -11,25 +11,28 @@ import type {
 } from "../../ports/filter-dependencies.ts";
 import type { FilterRuntime } from "./filter.ts";
 
-/** While the key server is down, its last keys count for this long; as long as saved endpoints do. */
+/** How long cached keys stay valid while the key server is down. Saved endpoints have the same limit. */
 export const MAX_KEY_AGE_MS = 24 * 3_600_000;
 
-/** Visitors choose key ids, and each unknown one asks for a download. */
+/** Limits the download rate, because clients control key ids and each unknown id triggers a download. */
 const DOWNLOADS_PER_SECOND = 0.2;
 const DOWNLOAD_BURST = 3;
 
 const LIMITS = { timeoutMs: 3_000, maxBodyBytes: 1_024 * 1_024 };
 
-/** Requests that wait for a download may take half of a process's requests in flight, as a service may. More are judged without it. */
+/**
+ * The most requests that may wait for a download: half of the process's in-flight limit, as for one service. Further
+ * requests use the cached keys.
+ */
 const MAX_WAITING = 5_000;
 
-/** The tokens of one of the cache's two generations: about 5,000 of the usual size. */
+/** The capacity of each of the token cache's two generations: about 5,000 typical tokens. */
 const MAX_CACHED_CHARACTERS = 4 * 1_024 * 1_024;
 
-/** Date has whole seconds, and a response may have been on its way for some. */
+/** The tolerated clock offset. The Date header has one-second resolution, and a response may take seconds to arrive. */
 const MAX_CLOCK_OFFSET_MS = 30_000;
 
-/** Hashing a whole token is slow, so the cache finds it by the end of its signature, and then compares all of it. */
+/** The length of the token suffix that is the cache key. Hashing a whole token is slow; a hit is compared in full. */
 const INDEXED_CHARACTERS = 32;
 
 interface VerifiedToken {
@@ -37,7 +40,7 @@ interface VerifiedToken {
   readonly claims: Claims;
 }
 
-/** One content of a key set, with the tokens that it has verified. They are forgotten together. */
+/** One version of a key set, with a cache of the tokens that it has verified. Both are discarded together. */
 class Keys {
   readonly text: string;
   readonly #keys: VerifyingKeys;
@@ -70,13 +73,13 @@ class Keys {
     this.#characters += token.length;
     if (this.#characters > MAX_CACHED_CHARACTERS)
       [this.#older, this.#recent, this.#characters] = [this.#recent, new Map(), token.length];
-    // Copied, because a slice would keep its request's whole head alive.
+    // // Copy the token, because a string slice would retain the whole request head.
     const copy = token.split(".").join(".");
     this.#recent.set(copy.slice(-INDEXED_CHARACTERS), { token: copy, claims });
   }
 }
 
-/** The signing keys at one URL. Requests drive its downloads, so it has no timer, and ends with the rules that use it. */
+/** Downloads and caches the signing keys at one URL. Requests trigger the downloads, so no timer needs to be stopped. */
 export class KeySet {
   readonly #url: URL;
   readonly #context: FilterRuntime;
@@ -87,37 +90,37 @@ export class KeySet {
   #download: Promise<void> | undefined;
   #isFailing = false;
   #waiting = 0;
-  /** The key server's time less the monotonic one. */
+  /** The key server's wall clock minus the local monotonic clock. */
   #serverOffsetMs = Number.NEGATIVE_INFINITY;
   #isClockWrong = false;
 
-  /** @param url with the namespace, if it names a service */
+  /** @param url must include the namespace if its host is a mesh service */
   constructor(url: URL, context: FilterRuntime) {
     this.#url = url;
     this.#context = context;
   }
 
-  /** The later of this machine's time and the key server's: a clock that is behind must not revive tokens. */
+  /** Returns the later of the local and the key server's time, so that a slow clock does not accept expired tokens. */
   wallMs(): number {
     const { clock } = this.#context;
     return Math.max(clock.wallMs(), clock.nowMs() + this.#serverOffsetMs);
   }
 
-  /** The claims of a token that the present keys have verified before. */
+  /** Returns the cached claims of a token that the current keys have already verified. */
   known(token: string, refreshMs: number): Claims | undefined {
     const ageMs = this.#ageMs;
     if (ageMs >= refreshMs && this.#keys !== undefined) this.#startDownload();
     return this.#isUsable(ageMs, refreshMs) ? this.#keys?.known(token) : undefined;
   }
 
-  /** @returns `undefined` when only the key server could tell, and does not */
+  /** @returns `undefined` if the result depends on keys that the key server has not delivered */
   async verify(token: string, refreshMs: number): Promise<Claims | SignatureFault | undefined> {
     await this.#opened();
     const hasWaited = !this.#isUsable(this.#ageMs, refreshMs) && (await this.#renewed());
     const keys = this.#keys;
     if (keys === undefined || !this.#isUsable(this.#ageMs, refreshMs)) return undefined;
     let result = await keys.verify(token);
-    // An issuer may also replace a key under its former id.
+    // // A bad signature also triggers a download, because an issuer may replace a key and keep its id.
     if (result !== "unknown-key" && result !== "bad-signature") return result;
     if (!hasWaited) await this.#renewed();
     if (this.#keys !== keys) result = (await this.#keys?.verify(token)) ?? result;
@@ -129,7 +132,7 @@ export class KeySet {
     return this.#context.clock.nowMs() - this.#fetchedAtMs;
   }
 
-  /** After a quiet time, the first requests wait for the present keys. */
+  /** Whether keys of this age may still be used. After an idle period, requests must wait for fresh keys. */
   #isUsable(ageMs: number, refreshMs: number): boolean {
     return ageMs < (this.#isFailing ? MAX_KEY_AGE_MS : 2 * refreshMs);
   }
@@ -139,14 +142,14 @@ export class KeySet {
       const { text = "", fetchedAtWallMs = 0 } = tools.load(this.#url.href) ?? {};
       const { clock } = this.#context;
       const ageMs = clock.wallMs() - fetchedAtWallMs;
-      // A file from the future is of unknown age.
+      // // Ignore saved keys with a future timestamp, because their age is unknown.
       if (ageMs >= 0 && this.#take(tools, text)) this.#fetchedAtMs = clock.nowMs() - ageMs;
       return tools;
     });
     return this.#tools;
   }
 
-  /** @returns whether it has waited for a download */
+  /** Starts a download if the rate limit allows it, and waits for it. @returns whether this call waited */
   async #renewed(): Promise<boolean> {
     this.#startDownload();
     if (this.#download === undefined || this.#waiting >= MAX_WAITING) return false;
@@ -174,7 +177,7 @@ export class KeySet {
       });
   }
 
-  /** @returns the problem; `""` for none */
+  /** Downloads the keys. @returns an error message, or `""` on success */
   async #fetch(): Promise<string> {
     const { clock, log } = this.#context;
     const tools = await this.#opened();

@@ -2,7 +2,7 @@ import { GRPC_RESOURCE_EXHAUSTED } from "../../core/resilience/grpc-status.ts";
 import type { OwnResponse } from "../../ports/exchange.ts";
 import type { OpenFilter } from "./filter.ts";
 
-/** Refuses a body that is declared too long at once, and any other when it has become so. */
+/** The body size filter: rejects an oversized declared length at once, and a streamed body when it exceeds the limit. */
 export const open: OpenFilter<"maxBody"> = ({ spec: maxBytes, rule }) => {
   const refusal: OwnResponse = {
     status: 413,

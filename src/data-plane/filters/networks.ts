@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { TrustedProxies as Networks } from "../request/client-address.ts";
 import { denial, type OpenFilter } from "./filter.ts";
 
-/** Admits clients by their address. One without a known address is in no network, and may be in a denied one. */
+/** The network filter: admits clients by IP address. A client without a valid address is always rejected. */
 export const open: OpenFilter<"networks"> = (use) => {
   const allowed = use.spec.allow && new Networks(use.spec.allow);
   const denied = use.spec.deny && new Networks(use.spec.deny);

@@ -7,7 +7,7 @@ const REMOVED: ReadonlySet<string> = new Set([HEADER]);
 /** Covers the ids of the common load balancers, and nothing that would need escaping in a log. */
 const PLAIN_ID = /^[\w.:/+=@-]{1,128}$/;
 
-/** Gives request and response an id. Only that of a trusted proxy is kept, so that a visitor cannot pose as another request. */
+/** The request id filter: adds an id to request and response. Only a trusted proxy's id is kept, to prevent spoofing. */
 export const open: OpenFilter<"requestId"> =
   (_, { newId }) =>
   (filterContext) => {

@@ -5,7 +5,7 @@ import type { Admitted } from "../request/access-gate.ts";
 import { clientAddressOf, type TrustedProxies } from "../request/client-address.ts";
 import type { Origins, ServiceLimits } from "./service-limits.ts";
 
-/** Callers are known by their certificates only. */
+/** Describes request origins at an inbound listener, which identifies callers only by their certificates. */
 function originsOf(trusted: (() => TrustedProxies) | undefined): Origins {
   return {
     place: "instances",
@@ -15,20 +15,20 @@ function originsOf(trusted: (() => TrustedProxies) | undefined): Origins {
   };
 }
 
-/** The program behind an inbound listener. */
+/** The application behind an inbound listener, as the limiter sees it. */
 export interface LimitedProgram {
   readonly inFlight: number;
   send(exchange: Exchange, admitted: Admitted | undefined): void;
   refuse(exchange: Exchange, response: OwnResponse, admitted: Admitted | undefined): void;
 }
 
-/** Applies a service's rates and its concurrency limit at one inbound listener. */
+/** Applies a service's rate limits and concurrency limit at one inbound listener. */
 export class InboundLimiter {
   readonly #limitsOf: () => ServiceLimits | undefined;
   readonly #program: LimitedProgram;
   readonly #clock: Clock;
   readonly #origins: Origins;
-  /** The oldest first, each with the function that sends it. */
+  /** The waiting requests, oldest first, each with the function that sends it. */
   readonly #queue = new Map<Exchange, () => void>();
   #isSending = false;
 
@@ -46,7 +46,7 @@ export class InboundLimiter {
 
   admit(exchange: Exchange, admitted: Admitted | undefined): void {
     const limits = this.#limitsOf();
-    // The limit may have been raised.
+    // // Send queued requests first, in case the concurrency limit was raised.
     this.slotFreed();
     const refusal = limits?.refusal(
       exchange,
@@ -60,7 +60,7 @@ export class InboundLimiter {
   }
 
   slotFreed(): void {
-    // A request may end while it is sent.
+    // // Guard against re-entry: a request may end synchronously while it is being sent.
     if (this.#queue.size === 0 || this.#isSending) return;
     this.#isSending = true;
     try {

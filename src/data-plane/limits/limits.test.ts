@@ -18,7 +18,7 @@ const request = (key = "", more = {}) =>
 const passes = (limits: ServiceLimits, { path = "/", key = "", atMs = 0 } = {}) =>
   limits.refusal(request(key), path, CALLERS, atMs) === undefined;
 
-test("a rate allows its burst, and then says when the next request may come", () => {
+test("a rate limit allows its burst, and then responds with 429 and a retry delay", () => {
   const limits = limitsOf({ rates: [{ name: "all", perSecond: 0.5, burst: 2 }] });
   expect([passes(limits), passes(limits)]).toEqual([true, true]);
   expect(limits.refusal(request("", { traffic: "grpc" }), "/", CALLERS, 500)).toMatchObject({
@@ -31,14 +31,14 @@ test("a rate allows its burst, and then says when the next request may come", ()
   expect([passes(limits, { atMs: 2_000 }), passes(limits, { atMs: 2_000 })]).toEqual([true, false]);
 });
 
-test("a key that is over its rate takes nothing of the rate of all", () => {
+test("a request that exceeds its per-key limit consumes no token of the overall limit", () => {
   const each = { name: "each", perSecond: 1, per: "header:x-key" };
   const limits = limitsOf({ rates: [{ name: "all", perSecond: 2 }, each] });
   const results = [..."aaaabc"].map((key) => passes(limits, { key }));
   expect(results).toEqual([true, false, false, false, true, false]);
 });
 
-test("a busy key is not forgotten among many others", () => {
+test("the rate limiter does not evict a busy key during a flood of other keys", () => {
   const limits = limitsOf({ rates: [{ name: "each", perSecond: 1, per: "header:x-key" }] });
   let allowed = 0;
   for (let i = 0; i < 30_000; i++) {
@@ -54,21 +54,21 @@ test.each([
   ["/x/../%6Cogin", false],
   ["/x/..;/login", false],
   ["/logins", true],
-])("after /login has used its rate, %s passes: %s", (path, is) => {
+])("after the rate limit of /login is exhausted, %s passes: %s", (path, is) => {
   const matches = [{ path: { prefix: "/login" } }];
   const limits = limitsOf({ rates: [{ name: "login", perSecond: 1, matches }] });
   passes(limits, { path: "/login" });
   expect(passes(limits, { path })).toBe(is);
 });
 
-test("a change of one rate does not refill another", () => {
+test("adding a rate limit does not refill the tokens of another", () => {
   const all = { name: "all", perSecond: 1 };
   const former = limitsOf({ rates: [all] });
   passes(former);
   expect(passes(limitsOf({ rates: [{ name: "new", perSecond: 9 }, all] }, former))).toBe(false);
 });
 
-test("a document of a later release is refused with its field", () => {
+test("an unsupported Limits document is rejected with the path of the invalid field", () => {
   expect(readLimits(ORDERS, '{"rates":[{"name":"a","perSecond":-1}]}', undefined)).toContain(
     "spec.rates.0.perSecond",
   );
@@ -95,7 +95,7 @@ function aListener(spec: LimitsSpec) {
   return { clock, seen, admit, end };
 }
 
-test("requests beyond the concurrency limit wait in order, briefly, and not too many", () => {
+test("requests beyond the concurrency limit are queued in order, with a bounded wait and queue length", () => {
   const { clock, seen, admit, end } = aListener({ concurrency: { max: 1, queue: 2, wait: "1s" } });
   for (const path of "abcd") admit(path);
   end();
@@ -105,7 +105,7 @@ test("requests beyond the concurrency limit wait in order, briefly, and not too 
   expect(seen).toEqual(["a", "refused d", "b", "refused c", "e"]);
 });
 
-test("an inbound listener limits each verified caller, and leaves the callers' rates to them", () => {
+test("an inbound listener limits each verified caller, and does not apply caller-side limits", () => {
   const each = { name: "each", perSecond: 1, per: "caller", at: "instances" } as const;
   const { seen, admit } = aListener({ rates: [each, { name: "all", perSecond: 1 }] });
   for (const name of ["web", "web", "cart"]) admit(name, `spiffe://weir/ns/default/svc/${name}`);

@@ -19,7 +19,7 @@ import { withoutQuery } from "../../core/routing/request-target.ts";
 import { normalMatch } from "../../core/routing/rule-path.ts";
 import type { Exchange, OwnResponse } from "../../ports/exchange.ts";
 
-/** Long enough for a slot to come free in a burst, and short against a caller's timeout. */
+/** The default queue wait: long enough for a slot to free up in a burst, and short compared with a caller's timeout. */
 const DEFAULT_WAIT_MS = 500;
 
 export interface Concurrency {
@@ -28,10 +28,10 @@ export interface Concurrency {
   readonly waitMs: number;
 }
 
-/** What a place knows of a request's origin. */
+/** How the place that enforces a limit identifies a request's caller and address. */
 export interface Origins {
   readonly place: LimitPlace;
-  /** `NAMESPACE/SERVICE`; `""` when it is not known. */
+  /** Returns the calling service as `NAMESPACE/SERVICE`; `""` if it is unknown. */
   callerOf(exchange: Exchange): string;
   addressOf(exchange: Exchange): string;
 }
@@ -47,11 +47,11 @@ export class ServiceLimits {
   readonly json: string;
   readonly rates: readonly Rate[];
   readonly concurrency: Concurrency | undefined;
-  /** Requests that found no slot. */
+  /** The number of requests that the concurrency limit rejected. */
   overflowCount: number;
   readonly #service: ServiceKey;
 
-  /** @param former its unchanged rates keep their tokens and shares */
+  /** @param former the previous limits, whose unchanged rates keep their tokens and shares */
   constructor(service: ServiceKey, json: string, spec: LimitsSpec, former?: ServiceLimits) {
     this.#service = service;
     this.json = json;
@@ -65,9 +65,9 @@ export class ServiceLimits {
   }
 
   /**
-   * Takes a token of every rate that matches, or of none.
+   * Takes a token from every matching rate limit, or takes none and returns a 429 response.
    * @param target the path with its query, as the service sees it
-   * @param claims of a verified token: with them it applies the rates that count by a claim, and without them the others
+   * @param claims a verified token's claims. If given, only per-claim limits apply; otherwise only the other limits.
    */
   refusal(
     exchange: Exchange,
@@ -86,7 +86,7 @@ export class ServiceLimits {
     }
     const refusing = asked.filter(({ waitMs }) => waitMs > 0).sort((a, b) => b.waitMs - a.waitMs);
     const [worst] = refusing;
-    // What another rate refuses is no demand: a share for it would go unused.
+    // // A request that another limit rejects does not count as demand, because its share would go unused.
     for (const { allowance } of worst ? refusing : asked) allowance.count++;
     if (worst === undefined) {
       for (const { limiter, allowance } of asked) limiter.take(allowance, nowMs);
@@ -109,7 +109,7 @@ export class ServiceLimits {
   }
 }
 
-/** @returns the reason for a document that this release cannot apply */
+/** @returns the limits, or an error message if this release cannot apply the document */
 export function readLimits(
   service: ServiceKey,
   json: string,
@@ -136,7 +136,7 @@ function rateOf(service: ServiceKey, spec: RateSpec): Rate {
   };
 }
 
-/** @returns `undefined` for a request that the rate does not count */
+/** @returns the request's bucket key, or `undefined` if the rate limit does not apply to the request */
 function keyFor(
   { limiter, index, claim }: Rate,
   exchange: Exchange,
@@ -152,7 +152,7 @@ function keyFor(
   return per ? keyOf(per, exchange, target, origins) : "";
 }
 
-/** By the normalised path, so that `//login` is no way around a limit. One that servers resolve differently matches all. */
+/** Matches on the normalised path, so that `//login` cannot bypass a limit. An ambiguous path matches every limit. */
 function isMatched(
   index: MatchIndex<true>,
   exchange: Exchange,

@@ -3,7 +3,7 @@ import { splitServiceKey } from "../../core/model/names.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ServiceTable } from "../upstream/service-table.ts";
 
-/** An agent's part in shared rates: it reports its demand, and keeps the shares that it gets. */
+/** The agent's side of shared rate limits: reports the local demand, and applies the shares that it receives. */
 export class SharedLimits {
   readonly #table: ServiceTable;
   readonly #clock: Clock;
@@ -16,8 +16,8 @@ export class SharedLimits {
   }
 
   /**
-   * Call it only while there is a control plane: without one, shares stay as they are.
-   * @param isOfAllRates for a process that shares even those with its agent's other processes
+   * Returns the demand since the last call. Call this only while connected, so that shares stay fixed during an outage.
+   * @param isOfAllRates also report unshared caller-side limits, which the processes of one agent divide among them
    */
   takeDemand(isOfAllRates = false): (LimitDemand & { rate: number; isShared: boolean })[] {
     const nowMs = this.#clock.nowMs();
