@@ -26,7 +26,7 @@ export interface DataPlaneOptions {
   readonly accessLog?: AccessLog;
   /** Returns the addresses of this process's metrics endpoints. Default: none. */
   readonly metrics?: () => Pick<AgentHello, "metricsAddress" | "meshMetricsAddress">;
-  /** For a gateway: the Route that is applied to its requests first. */
+  /** For a gateway: the first of its configured Routes, which names the gateway in reports. */
   readonly gatewayRoute?: ServiceKey | undefined;
   /** Networks of proxies whose X-Forwarded-For is trusted. Default: none. */
   readonly trustForwardedFor?: readonly string[];
