@@ -9,18 +9,18 @@ import type { HeadFault } from "../../http1/request-head.ts";
 import { PROXY_CHALLENGE } from "../../listener/credentials.ts";
 import type { ClientTokens } from "../client-tokens.ts";
 
-/** Each proxy appends an entry to X-Forwarded-For. More than this indicate a loop. */
+/** The maximum number of X-Forwarded-For entries. Each proxy adds one, so more indicate a loop. */
 const MAX_PROXIES = 32;
 
 /** The parts of a request's head that admission checks, for any version of HTTP. */
 export interface AdmittedHead {
   readonly method: string;
   readonly target: string;
-  /** `""` if the request names none. */
+  /** The requested host; `""` if the request has none. */
   readonly host: string;
   readonly forwardedFor: string;
   readonly proxyAuthorization: string;
-  /** Cached result of `admit`, because heads are reused for identical requests. */
+  /** The cached result of `admitRequestHead`, because heads are reused for identical requests. */
   admitted: RequestTarget | Refusal | undefined;
 }
 

@@ -21,8 +21,8 @@ import { ResponseRelay } from "./response-relay.ts";
 const HOLD_MS = 20;
 
 /**
- * What an attempt waits for: a connection, the response's head, the rest of a short response, the rest of
- * a long one, or the rest of an upload that was answered early.
+ * An attempt's phases, which wait in turn for: a connection, the response's head, the rest of a short response, the
+ * rest of a long response, and the rest of an upload after an early response.
  */
 type Phase = "connecting" | "asked" | "held" | "relaying" | "uploading" | "over";
 
@@ -31,11 +31,11 @@ export interface AttemptContext {
   readonly client: ExchangeClient;
   readonly head: RequestHead;
   readonly upload: RequestUpload;
-  /** The client has closed its sending side, which is passed on to the endpoint. */
+  /** Whether the client has half-closed. The half-close is forwarded to the endpoint. */
   readonly isHalfClosed: boolean;
-  /** Header lines of the agent itself, for the final response. */
+  /** Header lines that the agent adds to the final response. */
   readonly addedLines: string;
-  /** Request and response are complete. */
+  /** Called when both the request and the response are complete. */
   answered(): void;
   /** The endpoint accepted an upgrade to another protocol. */
   switched(connection: RequestCarrier, meter: ConnectionMeter): void;
@@ -44,7 +44,7 @@ export interface AttemptContext {
 /** One attempt to get a response from one endpoint. */
 export class Attempt implements ConnectionWaiter, ConnectionUser {
   readonly response: ResponseRelay;
-  /** Whether a reused connection closed without a response, because the endpoint was closing it already. */
+  /** Whether a reused connection closed without a response, because the endpoint was already closing it. */
   isStale = false;
   readonly #context: AttemptContext;
   readonly #pool: RequestPool;
@@ -113,7 +113,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
   received(bytes: Buffer): boolean {
     const { client, upload } = this.#context;
     if (this.#phase === "uploading") {
-      // Bytes after the response belong to no client.
+      // The response is complete, so further bytes from the endpoint are unexpected.
       this.#finish();
       return true;
     }
@@ -169,7 +169,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     if (this.#phase === "asked") this.#listener.clientEnded?.();
   }
 
-  /** The client will send nothing more. */
+  /** Forwards the client's half-close to the endpoint. */
   endRequest(): void {
     this.#connection?.end();
   }
@@ -204,10 +204,10 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     }
   }
 
-  /** Ends the attempt. A response that the client has received in part is broken off. */
+  /** Fails the attempt. If the client has received part of the response, its connection is aborted. */
   fail(end: AttemptEnd, detail: string): void {
     const { isRelayed, isUndelimited, status } = this.response;
-    // The client must not take the partial response for a complete one.
+    // The client must not mistake the partial response for a complete one.
     if (isRelayed) this.#context.client.cut(isUndelimited);
     const isTruncated = isRelayed && end !== "client-gone";
     this.#end(isTruncated ? "truncated" : end, isRelayed ? status : 0, detail);
@@ -222,7 +222,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     this.#isReused = connection.answeredCount > 0;
     this.#enter("asked", this.#timeoutMs);
     upload.sendTo(connection, this.#headText);
-    // Reading the client was paused during a long body.
+    // Resume the client, which may have been paused during a long body.
     if (!upload.isComplete && !upload.isHeldBack) client.resume();
     if (isHalfClosed) connection.end();
   }
@@ -232,7 +232,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     if (report !== undefined) this.#listener.reported(report);
   }
 
-  /** Acts on the state of the response. */
+  /** Advances the attempt according to the response's state. */
   #follow(): void {
     const { state, fault } = this.response;
     const { upload, head, client } = this.#context;
@@ -292,7 +292,7 @@ export class Attempt implements ConnectionWaiter, ConnectionUser {
     else this.fail(next, `no connection within ${limits.connectTimeoutMs} ms`);
   }
 
-  /** The response is overdue, unless the client is still sending its body. */
+  /** Handles the response timeout, which is extended while the client is still sending its body. */
   #headOverdue(): void {
     const { upload, client, head } = this.#context;
     if (!upload.isComplete && upload.pace.isMoving(this.#timeoutMs)) {

@@ -13,15 +13,15 @@ import { admit, badRequest } from "./admission.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 import { Http1Exchange } from "./http1-exchange.ts";
 
-/** The idle timeout that clients are told. Longer than most clients keep connections, so that they close first. Source: nginx. */
+/** The idle timeout announced to clients. Longer than most clients' own, so that they close first. Source: nginx. */
 const KEEP_ALIVE_SECONDS = 75;
 
-/** A client that goes by the announced timeout may send just before it, and a busy machine delays that request. */
+/** The real idle timeout. It exceeds the announced one, because a busy machine may delay a last-moment request. */
 export const KEPT_IDLE_MS = (KEEP_ALIVE_SECONDS + 10) * 1_000;
 
 /**
- * Closing the connection of a refused client that is still sending would lose its response. So the client is
- * read until it is silent for this long, up to a total limit. Source: nginx' lingering close.
+ * A rejected client that is still sending would lose its response if the connection closed. So its input is discarded
+ * until it is silent for this long, up to MAX_LINGER_MS. Source: nginx's lingering close.
  */
 const LINGER_SILENCE_MS = 5_000;
 const MAX_LINGER_MS = 30_000;
@@ -29,7 +29,7 @@ const MAX_LINGER_MS = 30_000;
 const KEEP_LINES = `connection: keep-alive\r\nkeep-alive: timeout=${KEEP_ALIVE_SECONDS}\r\n\r\n`;
 const CLOSE_LINES = "connection: close\r\n\r\n";
 
-/** Applies until a request's service sets its own. Source: Envoy's default stream idle timeout. */
+/** Applies until a request's service provides its own idle timeout. Source: Envoy's default stream idle timeout. */
 const DEFAULT_IDLE_TIMEOUT_MS = 300_000;
 
 /** Larger heads are not cached, because there are many idle connections. */
@@ -59,13 +59,13 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
   idleTimeoutMs = DEFAULT_IDLE_TIMEOUT_MS;
   readonly #context: RelayContext;
   readonly #socket: Socket;
-  /** `undefined` unless the port is public. */
+  /** On a public port, whether the peer is a trusted proxy; `undefined` on other ports. */
   readonly #isTrusted: boolean | undefined;
   readonly #stopReading: () => void;
   #phase: Phase = "idle";
   /** Duration of the current phase, as counted by `waited`. */
   #waitedMs = 0;
-  /** How long no bytes moved between two requests, and the byte count at that time. */
+  /** How long no bytes have been transferred between requests. `#moved` is the byte count at the last check. */
   #silentMs = 0;
   #moved = 0;
   #answeredCount = 0;
@@ -115,7 +115,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     if (this.#silentMs >= LINGER_SILENCE_MS || this.#waitedMs >= MAX_LINGER_MS) this.cut();
   }
 
-  /** The next response asks the client to close the connection. */
+  /** Makes the next response ask the client to close the connection. */
   drain(): void {
     this.#isDraining = true;
   }
@@ -146,7 +146,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#socket.resume();
   }
 
-  /** Called after a complete response. The next request may follow, unless it was the last one. */
+  /** Called after a complete response. Reads the next request, or closes the connection after the last response. */
   answered(): void {
     this.#exchange = undefined;
     this.#answeredCount += 1;
@@ -178,7 +178,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   /**
    * Closes the connection after all written bytes are sent.
-   * @param isSending the client may send more, which is read and ignored: unread bytes would reset the connection.
+   * @param isSending the client may send more, which is read and discarded because unread bytes would cause a reset.
    */
   close(isSending = true): void {
     this.#enter("closing");
@@ -218,7 +218,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     else this.#read(Buffer.concat([unread, bytes]));
   };
 
-  /** Parses requests and passes on their bodies, as far as possible now. */
+  /** Parses requests and forwards their bodies, and buffers the bytes that cannot be handled yet. */
   #read(bytes: Buffer, isBorrowed = false): void {
     this.#isReading = true;
     let at = 0;
@@ -237,7 +237,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
 
   #keep(unread: Buffer): void {
     this.#unread = unread;
-    // Pipelined requests wait at the client.
+    // Apply backpressure to further pipelined requests.
     if (this.#phase === "answer" && this.#unread.length > MAX_HEAD_BYTES) this.pause();
   }
 
@@ -281,7 +281,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#isLast = !head.keepsConnection;
     const exchange = new Http1Exchange(this.#context.pools, this, head, target);
     this.#exchange = exchange;
-    // Sends the head together with the part of the body that came with it.
+    // Take the body bytes that arrived with the head first, so that both are sent together.
     const next = exchange.take(bytes, headEnd);
     startRequest(this.#context.admission.requests, handler, exchange);
     return next;
@@ -303,7 +303,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     this.#exchange?.clientClosed();
   };
 
-  /** Stops using the connection, which another relay takes over. */
+  /** Detaches from the socket and returns it, so that another relay can take it over. */
   #leave(): Socket {
     const socket = this.#socket;
     this.#stopReading();
@@ -315,7 +315,7 @@ export class ClientConnection implements ExchangeClient, ClientRelay {
     return socket;
   }
 
-  /** Refuses invalid requests and unknown clients, and ignores everything that follows. */
+  /** Rejects an invalid request or an unauthenticated client, and closes the connection. */
   #refuseConnection(refusal: Refusal): void {
     this.#context.handler.rejected?.({
       ...refusal,

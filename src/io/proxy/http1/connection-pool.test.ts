@@ -32,7 +32,7 @@ function next(pool: Http1Pool): Promise<EndpointConnection> {
   });
 }
 
-/** Sends a request, and resolves when the endpoint responds. Can pause reading then. */
+/** Sends a request, and resolves when the endpoint responds. Pauses reading then, unless `readsOn`. */
 function ask(connection: EndpointConnection, readsOn: boolean): Promise<void> {
   return new Promise((resolve) => {
     const received = (): boolean => {

@@ -19,18 +19,18 @@ import { ResponseHeads } from "./response-head.ts";
 export interface ConnectionWaiter<Carrier = RequestCarrier> extends Waiter {
   connected(connection: Carrier): void;
   connectFailed(error: Error): void;
-  /** Ends the wait of a late request, because the endpoint is overloaded. */
+  /** Fails a request that has waited too long, because the endpoint is overloaded. */
   foundNoRoom(): void;
 }
 
 /** Provides connections to one endpoint for HTTP/1.1 requests. */
 export interface RequestPool extends WaitedPool {
   readonly heads: ResponseHeads;
-  /** @returns a connection, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
+  /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: ConnectionWaiter, limits: AttemptLimits): RequestCarrier | undefined;
   /** Removes a waiter that no longer needs a connection. */
   forget(waiter: ConnectionWaiter): void;
-  /** Returns a connection that can be reused. */
+  /** Returns a reusable connection to the pool. */
   release(connection: RequestCarrier, keepAliveSeconds?: number): void;
 }
 
@@ -43,16 +43,16 @@ const MAX_IDLE_SWEEPS = 4;
 /** Upper limit for the timeout in an endpoint's Keep-Alive header. */
 const MAX_KEEP_ALIVE_SECONDS = 60;
 
-/** How long connections are not reused after an endpoint has closed a returned one at once. */
+/** For how many sweeps reuse is disabled after an endpoint closed a connection right after its first response. */
 const DISTRUST_SWEEPS = 60;
 
 /**
- * TLS handshakes under way at once. Each costs as much as dozens of requests, so a burst is served sooner by the
- * connections that are open already.
+ * The limit of concurrent TLS handshakes. Each costs as much as dozens of requests, so the open connections serve a
+ * burst sooner.
  */
 const MAX_HANDSHAKES = 16;
 
-/** How often a full pool looks for streams while requests wait. This is a small part of the connect timeout. */
+/** How often a full pool exempts long-lived streams from its limit. Much shorter than the connect timeout. */
 const STREAM_CHECK_MS = 50;
 
 /** HTTP/1.1 connections to one process of an endpoint. The most recently used one is reused first. */
@@ -65,16 +65,16 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   readonly #all = new Set<EndpointConnection>();
   /** The WebSockets and event streams among `#all`. They do not count against the limit, and are not reused. */
   readonly #longLived = new Set<EndpointConnection>();
-  /** TLS connections to an agent, each of which carries many of `#all`. */
+  /** Multiplexed TLS connections to an agent. Each carries many of the connections in `#all` as streams. */
   readonly #shared = new Map<EndpointConnection, MuxClient>();
-  /** Whether the next TLS connection is expected to be such a one, so that one handshake is enough. */
+  /** Whether the next TLS connection is expected to be multiplexed, so that one handshake is enough. */
   #mayShare: boolean;
   readonly #waiting = new PoolWaiters<ConnectionWaiter<EndpointConnection>>(() =>
     performance.now(),
   );
   readonly #pace = new StreamPace();
   #connecting = 0;
-  /** When the limit last kept a connection from opening. */
+  /** When the connection limit last prevented a new connection. */
   #fullAtMs = Number.NEGATIVE_INFINITY;
   /** Remaining sweeps in which connections are not reused. */
   #distrustSweeps = 0;
@@ -93,7 +93,10 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.target = target;
   }
 
-  /** A full pool replaces each connection that closes, so the count at one moment would not show that the limit made a request wait. */
+  /**
+   * Whether the limit was hit recently. The current count would not show that, because connections close and are
+   * replaced.
+   */
   isFull({ connectTimeoutMs }: AttemptLimits): boolean {
     return this.#streamCheck !== undefined || performance.now() - this.#fullAtMs < connectTimeoutMs;
   }
@@ -106,7 +109,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     return this.#all.size === 0 && this.#waiting.size === 0 && this.#shared.size === 0;
   }
 
-  /** @returns a connection, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
+  /** @returns a connection, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(
     waiter: ConnectionWaiter<EndpointConnection>,
     limits: AttemptLimits,
@@ -129,10 +132,10 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.#waiting.delete(waiter);
   }
 
-  /** Returns a connection that can be reused. */
+  /** Returns a reusable connection to the pool. */
   release(connection: EndpointConnection, keepAliveSeconds = MAX_IDLE_SWEEPS + 1): void {
     connection.user = undefined;
-    // It may have been paused for a slow client.
+    // The connection may have been paused for a slow client.
     connection.resume();
     connection.answeredCount++;
     connection.streamSinceMs = undefined;
@@ -164,7 +167,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
   /** Closes connections that were idle for too long. */
   sweep(): void {
     if (this.#distrustSweeps > 0) this.#distrustSweeps--;
-    // The requests of another process may be waiting for the permits of streams.
+    // Requests of another process may be waiting for the permits that long-lived streams hold.
     if (this.#permits.mustYield(false)) this.#exemptStreams();
     for (const shared of this.#shared.values()) shared.closeIfUnused();
     for (const connection of this.#idle.splice(0)) {
@@ -216,7 +219,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     this.#connecting--;
     // A busy endpoint frees its open connections, so the waiters continue until their own timeouts.
     if (connection.timedOutWhileBusy) return;
-    // Only one waiter fails, because each of the others has its own pending connection; unless they were to share this one.
+    // Fail only one waiter, because each has its own pending connection, unless all were to share this connection.
     const isForAll = this.#mayShare && "encrypted" in connection.socket;
     const failed = isForAll ? this.#waiting.takeAll() : [this.#waiting.takeNext()];
     const why = error ?? new Error("the connection was closed before it was open");
@@ -251,7 +254,7 @@ export class Http1Pool implements ConnectionPool, PermitHolder, ConnectionOwner,
     return this.#mayShare ? 1 : MAX_HANDSHAKES;
   }
 
-  /** Keeps streams from holding every connection while short requests wait. */
+  /** Exempts long-lived streams from the connection limit, so that they cannot starve short requests. */
   #exemptStreams(): void {
     clearTimeout(this.#streamCheck);
     this.#streamCheck = undefined;

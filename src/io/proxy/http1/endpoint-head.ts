@@ -11,7 +11,7 @@ export interface RequestOrigin {
   readonly host: string;
   /** The client's IP address; `""` on a unix socket. */
   readonly address: string;
-  /** What the client used to connect to this proxy. */
+  /** The scheme that the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
   readonly caller?: Caller | undefined;
 }
@@ -44,7 +44,7 @@ export function endpointHead(
 
 const TRACEPARENT_LINE = /\r\ntraceparent:[^\r]*/i;
 
-/** @param head for an endpoint. @returns it with this `traceparent` in place of the client's, or in addition. */
+/** Sets the `traceparent` header in an endpoint's request head, replacing the client's if present. */
 export function withTraceparent(head: string, traceparent: string): string {
   const line = `\r\ntraceparent: ${traceparent}`;
   if (TRACEPARENT_LINE.test(head)) return head.replace(TRACEPARENT_LINE, line);

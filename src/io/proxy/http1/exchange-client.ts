@@ -3,11 +3,11 @@ import type { Refusal } from "../../http1/refusal.ts";
 import type { LazyTimer } from "../lazy-timer.ts";
 import type { AnswerSink } from "./response-relay.ts";
 
-/** A client's connection, as an exchange uses it. */
+/** The view of a client's connection that an exchange needs. */
 export interface ExchangeClient extends AnswerSink {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
-  /** What the client used to connect to this proxy. */
+  /** The scheme that the client used to connect to this proxy. */
   readonly scheme: "http" | "https";
   readonly caller?: Caller | undefined;
   /** Timer of the current exchange. */
@@ -23,7 +23,7 @@ export interface ExchangeClient extends AnswerSink {
   refuse(refusal: Refusal, isLast: boolean, isHead: boolean): void;
   /** The exchange is complete, and the connection can be reused. */
   answered(): void;
-  /** Passes the exchange the bytes again that it did not take. */
+  /** Resumes reading, and offers the exchange the buffered bytes that it has not consumed. */
   readOn(): void;
   resume(): void;
   /** Closes the sending side. The client can still send. */

@@ -29,8 +29,8 @@ import { ShadowCopy } from "./shadow-copy.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /**
- * A client that has closed its sending side may have left, or may wait for its response. The endpoint is notified
- * as it would be without the agent, but after a delay in which most responses arrive.
+ * A client that half-closes may have left, or may be waiting for its response. The half-close is forwarded to the
+ * endpoint only after this delay, within which most responses arrive.
  */
 const HALF_CLOSE_GRACE_MS = 1_000;
 
@@ -155,7 +155,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     const headText = traceparent === undefined ? ownText : withTraceparent(ownText, traceparent);
     const pool = this.#pools.forRequest(target, head.upgrade);
     client.idleTimeoutMs = limits.idleTimeoutMs;
-    // The client's own agent has waited already.
+    // The client's own agent has already applied the half-close grace period.
     if (listener.ownReport !== undefined) this.#halfCloseGraceMs = 0;
     this.#attempt = new Attempt(this, pool, limits, headText, timeoutMs, listener);
     this.#attempt.response.changes = route.changes?.response;
@@ -213,7 +213,7 @@ export class Http1Exchange implements Exchange, AttemptContext {
     this.client.cut(true);
   }
 
-  /** Takes bytes from the client. @returns the position after those that belong to this exchange. */
+  /** Consumes bytes from the client. @returns the position after the bytes that belong to this exchange. */
   take(bytes: Buffer, from: number): number {
     if (this.#tunnel !== undefined) {
       this.#tunnel.send(bytes.subarray(from));

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { KeptBody } from "./kept-body.ts";
 
 test.each([[[5]], [[1, 1, 40_000]], [[65_536]], [[40_000, 20_000, 100_000, 3]]])(
-  "pieces of %j bytes are copied, and stay apart from other bodies",
+  "ReplayBuffer copies pieces of %j bytes without mixing them with other bodies",
   (sizes) => {
     const bodies = [new KeptBody(), new KeptBody(), new KeptBody()];
     for (const round of [0, 100]) {

@@ -4,12 +4,12 @@
  */
 export const MAX_REPLAYED_BYTES = 64 * 1024;
 
-/** 4 MiB: enough for that many uploads at a time. */
+/** The number of pooled buffers: 4 MiB, enough for 64 concurrent uploads. */
 const MAX_SPARE_BUFFERS = 64;
 
 const NOTHING = Buffer.alloc(0);
 
-/** Of `MAX_REPLAYED_BYTES` each. New ones for each upload would keep the garbage collector busy. */
+/** Pooled buffers of `MAX_REPLAYED_BYTES` each. Allocating one per upload would load the garbage collector. */
 const spare: Buffer[] = [];
 
 /** A copy of a request's body, as far as it has arrived. */
@@ -17,7 +17,7 @@ export class KeptBody {
   length = 0;
   #buffer: Buffer = NOTHING;
 
-  /** Borrowed until the next change. */
+  /** A view of the body, valid until the next `add` or `clear`. */
   get bytes(): Buffer {
     return this.length === this.#buffer.length
       ? this.#buffer

@@ -31,7 +31,7 @@ export class RequestUpload {
     return this.pace.bytes > 0;
   }
 
-  /** Whether the body has a connection to go to. */
+  /** Whether the body is being sent to an endpoint connection. */
   get isSending(): boolean {
     return this.#connection !== undefined;
   }
@@ -41,7 +41,7 @@ export class RequestUpload {
     return this.#framing.fault;
   }
 
-  /** No part of the body is passed on from then. */
+  /** Whether the body exceeds `maxBytes`. If so, no further part of it is forwarded. */
   get isTooLarge(): boolean {
     return this.#framing.leastBytes > this.maxBytes;
   }
@@ -52,7 +52,7 @@ export class RequestUpload {
     return this.isHeldBack;
   }
 
-  /** Takes borrowed bytes from the client. @returns the position after those that belong to the body. */
+  /** Consumes borrowed bytes from the client. @returns the position after the bytes that belong to the body. */
   take(bytes: Buffer, from: number): number {
     const end = this.#framing.take(bytes, from);
     if (end === from || this.fault !== "" || this.isTooLarge) return end;
@@ -64,7 +64,7 @@ export class RequestUpload {
     return end;
   }
 
-  /** Calls `use` with the body as it was framed, once it is complete, unless it is no longer kept. */
+  /** Calls `use` with the complete body, including its framing, unless the body is too large or was discarded. */
   whenWhole(use: (body: Buffer) => void): void {
     this.#onWhole = this.isComplete ? undefined : use;
     if (
@@ -83,7 +83,7 @@ export class RequestUpload {
     if (this.#kept.length > MAX_REPLAYED_BYTES) this.forget();
   }
 
-  /** Stops sending, because the attempt is over. Another one may start. */
+  /** Stops sending because the attempt has ended. Another attempt may follow. */
   detach(): void {
     this.#connection = undefined;
     this.isHeldBack = false;

@@ -36,7 +36,7 @@ test.each([
     keeps: true,
   },
 ])(
-  "$status with $lines has a body of the kind $kind",
+  "a response with status $status and headers $lines has the body kind $kind",
   ({ status = 200, lines, request, kind, keeps }) => {
     const head = read([`HTTP/1.1 ${status} OK`, ...lines], request);
     expect(head).toMatchObject({ fault: "", keepsConnection: keeps });
@@ -55,7 +55,7 @@ test.each([
   { lines: ["HTTP/2 200"], text: "not HTTP/1.1" },
   { lines: ["HTTP/1.1 200 \x07"], text: "control character" },
   { lines: ["HTTP/1.1 200 OK", "no header"], text: "space in a header's name" },
-])("$lines is refused: $text", ({ lines, text }) => {
+])("the response head $lines is rejected: $text", ({ lines, text }) => {
   expect(read(lines).fault).toContain(text);
 });
 

@@ -10,7 +10,7 @@ export interface AnsweredRequest {
   readonly isHead: boolean;
   /** An HTTP/1.0 client, which does not understand chunked bodies. */
   readonly isOld: boolean;
-  /** The client itself asked for a report of the endpoint's load, so it gets that, too. */
+  /** Whether the client requested a load report itself. If so, the endpoint's report is forwarded. */
   readonly asksForReport: boolean;
 }
 
@@ -36,12 +36,12 @@ export class ResponseHead {
   keepAliveSeconds: number | undefined;
   /** The protocol that follows a 101. */
   upgrade = "";
-  /** What the endpoint reports about its load; `""` without a report. */
+  /** The endpoint's load report; `""` without a report. */
   loadReport = "";
-  /** It comes from an agent beside the endpoint, which could not connect to it. */
+  /** Whether the response comes from the endpoint's agent, which could not connect to the endpoint. */
   isNotSent = false;
   grpcStatus: number | undefined;
-  /** Why that agent refused the request; `""` when it did not. */
+  /** Why the endpoint's agent rejected the request; `""` if it did not. */
   refusedBy = "";
   /** Why the response cannot be forwarded; `""` if it can. */
   fault = "";
@@ -114,7 +114,7 @@ export class ResponseHead {
     return reader.isPlain;
   }
 
-  /** Takes note of a field. @returns whether the client gets its line as it is. */
+  /** Interprets a field. @returns whether its line is forwarded to the client unchanged. */
   #keeps(name: KnownName): boolean {
     switch (name) {
       case "content-length":
@@ -185,7 +185,7 @@ export class ResponseHead {
   }
 }
 
-/** Caches an endpoint's latest head. Most responses repeat it, within one second even with the same Date. */
+/** Caches an endpoint's latest response head. Most responses repeat it, and Date changes only once a second. */
 export class ResponseHeads {
   #last: ResponseHead | undefined;
 
@@ -209,7 +209,7 @@ function statusLineFault(text: string, lineEnd: number, status: number): string 
   return at === lineEnd ? "" : "its first line holds a control character";
 }
 
-/** `timeout=5, max=100`. */
+/** Parses the timeout in a Keep-Alive value such as `timeout=5, max=100`. */
 function secondsOf(value: string): number | undefined {
   const seconds = /(?:^|[ ,])timeout=([0-9]{1,9})/i.exec(value)?.[1];
   return seconds === undefined ? undefined : Number(seconds);

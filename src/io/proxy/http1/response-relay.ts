@@ -25,9 +25,9 @@ function beginsLikeHttp2(bytes: Buffer, at: number): boolean {
  */
 const MAX_HELD_BYTES = 16 * 1024;
 
-/** Receives a response in the form for the client. */
+/** Receives the bytes of a response, encoded for the client. */
 export interface AnswerSink {
-  /** Header lines about the client's connection. @param isLast it must close after this response. */
+  /** Returns the connection header lines for the client. @param isLast the connection must close afterwards. */
   connectionLines(isLast: boolean): string;
   /** @param part follows the text, starting at offset `from`. It is borrowed, so copy what you keep. */
   write(text: string, part?: Buffer, from?: number): void;
@@ -62,7 +62,7 @@ export type RelayState =
   | "invalid"
   | "broken";
 
-/** While the client has received nothing. */
+/** The states in which the client has received nothing. */
 const UNSEEN: ReadonlySet<RelayState> = new Set([
   "awaited",
   "held",
@@ -78,7 +78,7 @@ export class ResponseRelay {
   status = 0;
   bytesRelayed = 0;
   fault = "";
-  /** What the endpoint reports about its load; `""` until the head has arrived, and without a report. */
+  /** The endpoint's load report; `""` before the head has arrived, or without a report. */
   loadReport = "";
   grpcStatus: number | undefined;
   /** Whether the endpoint has sent anything. */
@@ -90,9 +90,9 @@ export class ResponseRelay {
   isRequestOpen = false;
   /** Whether the client recognises the end of the response only by the end of the connection. */
   isUndelimited = false;
-  /** What a rule changes in the response's headers. */
+  /** A rule's changes to the response's headers. */
   changes: HeaderChanges | undefined;
-  /** May drop the response. */
+  /** The attempt's listener, which may decide to drop the response. */
   listener: AttemptListener | undefined;
   /** Measures the new protocol after a switch, starting with the bytes that followed the head. */
   meter: ConnectionMeter | undefined;
@@ -106,8 +106,8 @@ export class ResponseRelay {
   #pending: Buffer | undefined;
 
   /**
-   * @param heads the cache of the same endpoint.
-   * @param addedLines header lines of the agent itself, asked for when the final response begins.
+   * @param heads the endpoint's cache of response heads.
+   * @param addedLines returns the header lines that the agent adds; called when the final response begins.
    */
   constructor(
     request: RelayedRequest,
@@ -254,7 +254,7 @@ export class ResponseRelay {
     return this.changes === undefined ? head.completedBy(ending) : this.#changed(lines) + ending;
   }
 
-  /** @param lines the status line, which is no field of any name, and the fields */
+  /** Applies the rule's header changes. @param lines the status line, which is never changed, and the fields */
   #changed(lines: string): string {
     if (this.changes === undefined) return lines;
     const changed = changedFields(lines, this.changes);
@@ -280,7 +280,7 @@ export class ResponseRelay {
     );
   }
 
-  /** Writes what belongs to the body, behind `head`. */
+  /** Writes `head`, followed by the bytes of `input` that belong to the body. */
   #relayBody(head: string, input: Buffer, from: number): void {
     const body = this.#body;
     const runs: number[] | undefined =

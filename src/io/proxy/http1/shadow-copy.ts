@@ -8,13 +8,13 @@ import type {
 import { LazyTimer } from "../lazy-timer.ts";
 import type { ExchangeClient } from "./exchange-client.ts";
 
-/** An HTTP/1.1 exchange, as its client drives it. */
+/** The methods of an HTTP/1.1 exchange that its client calls. */
 interface DrivenExchange extends RequestCopy {
   take(bytes: Buffer, from: number): number;
   timePassed(): void;
 }
 
-/** A copy of a complete request. To the relay it is a client that drops the response. */
+/** A mirrored copy of a complete request. It acts as a client that discards the response. */
 export class ShadowCopy implements RequestCopy, ExchangeClient {
   readonly address: string;
   readonly scheme: ExchangeClient["scheme"];
@@ -25,7 +25,7 @@ export class ShadowCopy implements RequestCopy, ExchangeClient {
   idleTimeoutMs = 0;
   readonly #exchange: DrivenExchange;
 
-  /** @param origin of the request. @param body as HTTP/1.1 frames it */
+  /** @param origin the original request's client. @param body with its HTTP/1.1 framing */
   constructor(
     origin: Pick<ExchangeClient, "address" | "scheme">,
     open: (client: ExchangeClient) => DrivenExchange,

@@ -4,8 +4,8 @@ import type { ResponseBlock } from "./response-block.ts";
 const WRONG_BODY = "its body is not as long as its Content-Length says";
 
 /**
- * Checks the order of a response: interim responses (1xx), the head, a body of the announced length, trailers. Others
- * are not forwarded, because recipients could interpret them differently. Source: RFC 9113, 8.1.
+ * Validates the order of a response: interim responses (1xx), head, a body of the announced length, trailers. Malformed
+ * responses are not forwarded, because recipients could interpret them differently. Source: RFC 9113, 8.1.
  */
 export class AnswerOrder {
   /** Whether the final response's head has arrived. */
@@ -18,7 +18,7 @@ export class AnswerOrder {
     return this.hasHead && this.#bodyLeft === 0;
   }
 
-  /** @param method of the request. @returns what is wrong; `""` if nothing is. */
+  /** Validates a header block. @param method the request's method. @returns the problem, or `""` if valid. */
   headers(block: ResponseBlock, isEnd: boolean, method: string): string {
     const { status, fault } = block;
     if (fault !== "") return fault;
@@ -34,7 +34,7 @@ export class AnswerOrder {
     return isEnd && isMismatch(this.#bodyLeft, true) ? WRONG_BODY : "";
   }
 
-  /** @returns what is wrong; `""` if nothing is. */
+  /** Validates a DATA frame. @returns the problem, or `""` if valid. */
   data(byteCount: number, isEnd: boolean): string {
     if (!this.hasHead) return "its body comes before its head";
     this.#bodyLeft -= byteCount;

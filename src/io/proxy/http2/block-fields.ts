@@ -2,10 +2,10 @@ import type { HeaderChanges } from "../../../core/routing/message-changes.ts";
 import { literalField } from "./block-builder.ts";
 import { HeaderReader } from "./header-reader.ts";
 
-/** Counts for each field in the size of a header list. Source: RFC 9113, 6.5.2. */
+/** The overhead that each field adds to the size of a header list. Source: RFC 9113, 6.5.2. */
 const FIELD_OVERHEAD_BYTES = 32;
 
-/** The fields of a self-contained block. */
+/** Yields the fields of a header block that does not use the HPACK dynamic table. */
 export function* fieldsIn(block: Buffer): Generator<readonly [name: string, value: string]> {
   const reader = new HeaderReader();
   reader.begin(block, 0, block.length);
@@ -20,7 +20,7 @@ export function listBytes(block: Buffer): number {
   return bytes;
 }
 
-/** @returns a self-contained block as a rule changes it. */
+/** Applies a rule's header changes to a header block that does not use the HPACK dynamic table. */
 export function changedBlock(block: Buffer, { removed, added, leading }: HeaderChanges): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;
@@ -42,7 +42,7 @@ export function changedBlock(block: Buffer, { removed, added, leading }: HeaderC
 
 const changeReader = new HeaderReader();
 
-/** @returns a self-contained block in which the fields of this name have another value. */
+/** Replaces the value of all fields named `name` in a header block that does not use the HPACK dynamic table. */
 export function withValue(block: Buffer, name: string, value: string): Buffer {
   const parts: Buffer[] = [];
   let runStart = 0;

@@ -10,7 +10,7 @@ test.each([
   { value: "1e3", length: Number.NaN },
   { value: "", length: Number.NaN },
   { value: "1234567890123456", length: Number.NaN },
-])("Content-Length: $value means $length bytes", ({ value, length }) => {
+])("Content-Length: $value is parsed as $length", ({ value, length }) => {
   expect(contentLength(value, UNKNOWN_LENGTH)).toBe(length);
 });
 
@@ -26,6 +26,6 @@ test.each([
   { what: "a body that is too short", left: 1, isEnd: true, isWrong: true },
   { what: "a body that is too long", left: -1, isEnd: false, isWrong: true },
   { what: "no announced length", left: UNKNOWN_LENGTH, isEnd: true, isWrong: false },
-])("$what is a mismatch: $isWrong", ({ left, isEnd, isWrong }) => {
+])("$what is a Content-Length mismatch: $isWrong", ({ left, isEnd, isWrong }) => {
   expect(isMismatch(left, isEnd)).toBe(isWrong);
 });

@@ -5,7 +5,7 @@ export const UNKNOWN_LENGTH = Number.POSITIVE_INFINITY;
 
 export const WRONG_LENGTH = "Content-Length is repeated, or not a whole number";
 
-/** @param known length from an earlier Content-Length. @returns NaN for a repeated or invalid one. */
+/** @param known the length from an earlier Content-Length. @returns NaN for a repeated or invalid header. */
 export function contentLength(value: string, known: number): number {
   return known === UNKNOWN_LENGTH && LENGTH.test(value) ? Number(value) : Number.NaN;
 }

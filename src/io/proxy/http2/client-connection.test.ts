@@ -69,7 +69,7 @@ function request(id: number, method = "GET", path = "/"): Frame {
   return { type: HEADERS, flags: END_HEADERS | END_STREAM, id, payload };
 }
 
-/** Closes the connection. */
+/** A frame that causes a protocol error, which closes the connection. */
 const FAULT: Frame = { type: PUSH_PROMISE, flags: 0, id: 1, payload: Buffer.alloc(4) };
 
 test("a client that does not read cannot accumulate responses", async () => {
@@ -83,7 +83,7 @@ test("a client that does not read cannot accumulate responses", async () => {
   expect(client.writableLength).toBeLessThan(5 * 1024 * 1024);
 });
 
-test("bytes after a protocol error are not taken for requests", () => {
+test("bytes after a protocol error are not parsed as requests", () => {
   const { client, exchanges } = connect();
   client.say([request(1)]);
   expect(exchanges).toHaveLength(1);
@@ -92,7 +92,7 @@ test("bytes after a protocol error are not taken for requests", () => {
   expect(exchanges).toHaveLength(1);
 });
 
-test("a finished connection is closed when its client does not read the end", () => {
+test("a finished connection is destroyed if its client never reads the last frames", () => {
   const { client, connection } = connect();
   client.say([FAULT]);
   expect(client.destroyed).toBe(false);
@@ -100,11 +100,11 @@ test("a finished connection is closed when its client does not read the end", ()
   expect(client.destroyed).toBe(true);
 });
 
-test("a client whose machine is gone is noticed, even while a call is silent", () => {
+test("TCP keep-alive is enabled on client connections, to detect dead machines", () => {
   expect(connect().client.keepAliveDelayMs).toBe(30_000);
 });
 
-/** What grpc-go sends for each message that it receives, to size its windows. */
+/** The frames that grpc-go sends for each received message, to size its flow-control windows. */
 const SIZING: readonly Frame[] = [
   { type: WINDOW_UPDATE, flags: 0, id: 0, payload: Buffer.from([0, 0, 0, 1]) },
   { type: PING, flags: 0, id: 0, payload: Buffer.alloc(8) },
@@ -114,7 +114,7 @@ test.each([
   { what: "sends messages", sent: 1, received: 0, isOpen: true },
   { what: "receives messages", sent: 0, received: 1, isOpen: true },
   { what: "carries nothing", sent: 0, received: 0, isOpen: false },
-])("pings beside a stream that $what leave it open: $isOpen", ({ sent, received, isOpen }) => {
+])("a connection with many pings and a stream that $what stays open: $isOpen", ({ sent, received, isOpen }) => {
   const { client, connection } = connect();
   client.say([{ ...request(1, "POST"), flags: END_HEADERS }]);
   const stream = connection.streams.get(1);
@@ -137,7 +137,7 @@ test("a client that cancels thousands of calls at once keeps its other streams",
   );
   expect([...connection.streams.values()].map(({ id }) => id)).toEqual([1]);
   expect(client.writable).toBe(true);
-  // It was told to use another connection for new ones.
+  // The client has received a GOAWAY, so this new stream is ignored.
   client.say([request(9_001)]);
   while (connection.admission.streams.stats.waiting > 0) await turn();
   expect(exchanges).toHaveLength(3_001);

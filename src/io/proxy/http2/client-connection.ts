@@ -39,15 +39,12 @@ import { type TickUser, ticker } from "./ticker.ts";
 import { agentBudget, MAX_CLIENT_BUDGET, WindowBudget } from "./window-budget.ts";
 
 /**
- * Equals the agent's limit for all requests. With a lower one, clients with many long streams would wait for another
- * stream without any error.
+ * Equals the agent's limit for all requests. With a lower limit, clients with many long streams would silently wait for
+ * a free stream.
  */
 const MAX_STREAMS = 10_000;
 
-/**
- * Limits the responses that wait for a client which does not read, because their services have already finished.
- * Reached by a thousand blocked streams.
- */
+/** Limits the response bytes buffered for a client that does not read. A thousand blocked streams reach it. */
 const MAX_HELD_BYTES = 64 * 1024 * 1024;
 
 /** Long, because gRPC clients keep channels for days, and would have to reconnect. Source: Envoy's default. */
@@ -77,14 +74,14 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   readonly #outlines: ShedOutlines;
   #prefaceLeft = PREFACE.length;
   #guard = new FloodGuard();
-  /** The highest stream that was accepted, that the client has opened, and that this side has reset or ignored. */
+  /** The highest stream ids that were accepted, opened by the client, and reset or ignored by this side. */
   #lastId = 0;
   #openedId = 0;
   #resetId = 0;
   #idleMs = 0;
-  /** `pinging`: a GOAWAY was sent, and the client may have opened streams before it received it. */
+  /** The shutdown state: `pinging` after the first GOAWAY, which still allows new streams; `told` after the final one. */
   #leaving: "" | "pinging" | "told" = "";
-  /** Written bytes are still sent, but nothing more is read. */
+  /** Whether the connection is closing: written bytes are still sent, but nothing more is read. */
   #isOver = false;
 
   /** @param bytes received so far, starting with the preface. */
@@ -133,7 +130,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
   drain(): void {
     if (this.#leaving !== "") return;
     this.#leaving = "pinging";
-    // Streams that the client opens before it has received this are still accepted. Source: RFC 9113, 6.8.
+    // Streams that the client opens before it receives this GOAWAY are still accepted. Source: RFC 9113, 6.8.
     this.goAway(MAX_STREAM_ID, NO_ERROR);
     this.output.frame(PING, 0, 0, EIGHT_BYTES, 0, EIGHT_BYTES.length);
   }
@@ -161,7 +158,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     if (request === undefined) throw unreadable(this.reader);
     const isShed = isShedOnArrival(this.admission.streams, request);
     this.#open(id, request, isEnd, isShed);
-    // The outline of a request with a wrong token would make valid requests fail with that error.
+    // Do not cache a request with an invalid token, because matching valid requests would get its error.
     if (isShed && request.admitted !== undefined) this.#outlines.remember(bytes, from, to);
   }
 
@@ -261,7 +258,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#leave(FLOOD);
   }
 
-  /** Without new streams, resets cannot become a flood. */
+  /** Counts a stream reset towards the flood limit, unless the final GOAWAY already prevents new streams. */
   protected override aborted(): void {
     if (this.#leaving !== "told") this.wasted(COST_OF_RESET);
   }
@@ -283,7 +280,7 @@ export class Http2ClientConnection extends Http2Connection implements ClientRela
     this.#lost(message);
   }
 
-  /** Takes no more streams, and closes after the last one. */
+  /** Stops accepting streams, and closes the connection after the last open stream. */
   #leave(reason = ""): void {
     if (this.#leaving === "told") return;
     this.#leaving = "told";

@@ -81,7 +81,7 @@ function isAsked({ connection }: Request): boolean {
   return connection !== undefined;
 }
 
-test("requests share a connection until it is full, and then another one", async () => {
+test("requests share an HTTP/2 connection until it is full, and then open another", async () => {
   const { pool, sockets } = await poolTo(2);
   const requests = Array.from({ length: 5 }, () => new Request(pool));
   await waitUntil("four are asked", () => requests.filter(isAsked).length === 4);
@@ -116,7 +116,7 @@ test("no more connections are opened to an endpoint that accepts no streams for 
   expect(sockets).toHaveLength(1);
 });
 
-test("all requests fail that wait for an endpoint which sends nothing", async () => {
+test("all waiting requests fail if the endpoint sends no settings", async () => {
   const { pool } = await poolTo(undefined);
   const limits = { ...LIMITS, connectTimeoutMs: 200 };
   const requests = [new Request(pool, limits), new Request(pool, limits)];
@@ -140,7 +140,7 @@ test("a connection gets no new streams after a GOAWAY", async () => {
   const { pool, sockets } = await poolTo(10);
   const [first, second] = [new Request(pool), new Request(pool)];
   await waitUntil("both are asked", () => isAsked(first) && isAsked(second));
-  // It has processed the first stream only.
+  // This GOAWAY says that only the first stream was processed.
   const payload = Buffer.from([0, 0, 0, 1, 0, 0, 0, 0]);
   sockets[0]?.write(frameBytes({ type: GOAWAY, flags: 0, id: 0, payload }));
   await waitUntil("the second is refused", () => second.isRefused);
@@ -177,7 +177,7 @@ test("a connection whose writes fail gets no stream", async () => {
   expect(sockets).toHaveLength(2);
 });
 
-test("a connection rests after many resets, so that its server does not close it", async () => {
+test("a connection gets no new streams for a while after many resets, so that its server does not close it", async () => {
   const { pool } = await poolTo(10);
   const lasting = new Request(pool);
   await waitUntil("it is asked", () => isAsked(lasting));
@@ -186,7 +186,7 @@ test("a connection rests after many resets, so that its server does not close it
   await waitUntil("the next is asked", () => isAsked(next));
   expect(next.connection).not.toBe(lasting.connection);
   expect(lasting.lostBecause).toBe("");
-  // With all connections open, a resting one is better than none.
+  // At the connection limit, a connection in its cooldown is still used.
   expect(lasting.connection?.hasRoom).toBe(true);
   next.connection?.leave();
   next.stream?.reset(8);
@@ -195,7 +195,7 @@ test("a connection rests after many resets, so that its server does not close it
   expect(lasting.connection?.hasRoom).toBe(true);
 });
 
-test("an upload that takes the server's whole window blocks no later request", async () => {
+test("an upload that uses the server's whole window does not block later requests", async () => {
   const { pool } = await poolTo(10);
   const first = new Request(pool);
   await waitUntil("it is asked", () => isAsked(first));

@@ -12,7 +12,7 @@ import { type Http2ConnectionOwner, Http2EndpointConnection } from "./endpoint-c
 export interface StreamWaiter extends Waiter {
   connected(connection: Http2EndpointConnection): void;
   connectFailed(error: Error): void;
-  /** Ends the wait of a late request, because the endpoint is overloaded. */
+  /** Fails a request that has waited too long, because the endpoint is overloaded. */
   foundNoRoom(): void;
 }
 
@@ -71,7 +71,7 @@ export class Http2Pool
     return isLimited || this.#open.size >= maxConnectionsPerEndpoint;
   }
 
-  /** @returns a connection with room, or `undefined`: then `waiter` is called when there is one, or when connecting failed. */
+  /** @returns a connection with room, or `undefined` if `waiter` will be called later with a connection or an error. */
   take(waiter: StreamWaiter, limits: AttemptLimits): Http2EndpointConnection | undefined {
     if (this.#waiting.size === 0 && this.#allowsStream()) {
       for (const connection of this.#open.values()) if (connection.hasRoom) return connection;
@@ -87,7 +87,7 @@ export class Http2Pool
     this.#waiting.delete(waiter);
   }
 
-  /** Call it for an open stream that failed because the agent beside the endpoint is overloaded. */
+  /** Lowers the concurrency limit. Call it when a stream fails because the endpoint's agent is overloaded. */
   lowerStreamLimit(): void {
     this.#limit.requestShed(this.#streamCount());
   }
@@ -149,7 +149,7 @@ export class Http2Pool
   }
 
   changed(connection: Http2EndpointConnection): void {
-    // The overload has ended for this caller, so a later burst must not meet the limit.
+    // The pool is idle, so lift the overload limit before it can throttle a later burst.
     if (this.#limit.isActive && this.#waiting.size + this.#streamCount() === 0) this.#limit.end();
     this.#fill(connection);
     if (this.#limit.isActive) {

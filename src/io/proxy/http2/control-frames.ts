@@ -27,7 +27,7 @@ interface Shape {
   hasLength(length: number, flags: number): boolean;
 }
 
-/** By frame type. Source: RFC 9113, 6. */
+/** The valid form of each control frame, by frame type. Source: RFC 9113, 6. */
 const SHAPES: Readonly<Record<number, Shape>> = {
   [PRIORITY]: { name: "PRIORITY", hasStream: true, hasLength: (length) => length === 5 },
   [RST_STREAM]: { name: "RST_STREAM", hasStream: true, hasLength: (length) => length === 4 },
@@ -42,7 +42,7 @@ const SHAPES: Readonly<Record<number, Shape>> = {
   [WINDOW_UPDATE]: { name: "WINDOW_UPDATE", hasLength: (length) => length === 4 },
 };
 
-/** @throws ConnectionFault for a frame of the wrong form. Unknown types have any form. */
+/** @throws ConnectionFault for a malformed frame. Frames of unknown types are not checked. */
 export function checkControlFrame(type: number, flags: number, id: number, length: number): void {
   if (type === PUSH_PROMISE)
     throw new ConnectionFault(PROTOCOL_ERROR, "server push is not allowed");

@@ -16,7 +16,7 @@ export function copyBytes(
   for (let i = from, j = at; i < to; i++, j++) target[j] = source[i] ?? 0;
 }
 
-/** A call of `Buffer.compare` costs more than comparing a hundred bytes here. */
+/** Whether the range starts with `prefix`. A loop, because calling `Buffer.compare` costs more than 100 comparisons. */
 export function startsWithBytes(bytes: Buffer, from: number, to: number, prefix: Buffer): boolean {
   const { length } = prefix;
   if (to - from < length) return false;

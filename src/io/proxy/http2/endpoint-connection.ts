@@ -22,7 +22,7 @@ import type { WindowBudget } from "./window-budget.ts";
 
 /** Receives the response to one request. */
 export interface AnswerUser extends StreamUser {
-  /** Of the client that sent the request. */
+  /** The flow-control budget of the client that sent the request. */
   readonly budget: WindowBudget;
   /** How long the whole connection may be silent before the endpoint is probed. */
   readonly maxSilenceMs: number;
@@ -37,24 +37,27 @@ export interface Http2ConnectionOwner {
   /** The endpoint's settings have arrived, so streams can be opened. */
   ready(connection: Http2EndpointConnection): void;
   lowerStreamLimit(): void;
-  /** The room for streams has changed, or the connection takes no more. */
+  /** Called when the connection's capacity for streams changes, or it stops accepting streams. */
   changed(connection: Http2EndpointConnection): void;
 }
 
 /** Start of the response of a server without HTTP/2. */
 const HTTP1 = "HTTP/1.";
 
-/** Below the limit of most endpoints, because streams of a connection fail together and often share one CPU core. */
+/**
+ * The stream limit per connection. Lower than most endpoints allow, because the streams fail together and often share a
+ * CPU core.
+ */
 const MAX_SHARED_STREAMS = 100;
 
 /**
- * Servers close a connection with all its streams after too many resets: Netty after 200 in 30 s. After this many, a
- * connection takes no streams for that time, so that its open ones cannot exceed the limit either.
+ * Servers close a connection after too many resets (Netty: 200 in 30 s). After this many, a connection gets no new
+ * streams for 30 s, so that even resetting its open streams stays within that limit.
  */
 const MAX_RESETS = 100;
 const REST_SWEEPS = 30;
 
-/** With more unsent frames, new streams would only wait behind them. */
+/** A connection with more unsent bytes gets no new streams, because they would only queue behind those bytes. */
 const MAX_QUEUED_BYTES = 1024 * 1024;
 
 /** Real header lists are smaller than this multiple of their encoded size, so that most need not be measured. */
@@ -79,14 +82,14 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   #restSweeps = 0;
   #sentBytesAtSweep = 0;
   readonly #owner: Http2ConnectionOwner;
-  /** Runs until the endpoint's settings arrive. */
+  /** Cancels the timeout for the endpoint's first SETTINGS frame. */
   readonly #cancelReadyTimeout: () => void;
   #isReady = false;
   readonly #users = new StreamTable<AnswerUser>();
   #nextId = 1;
   /** Value of `#nextId` when the endpoint last sent something. */
   #lastHeardId = 1;
-  /** Takes no more streams, because one side ended the connection. */
+  /** Whether the connection accepts no more streams, because either side is closing it. */
   #isLeaving = false;
 
   /** @param readyTimeoutMs limits the wait for the endpoint's settings, which servers send at once. */
@@ -118,8 +121,8 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
   }
 
   /**
-   * A head above the endpoint's limit must not be sent, because some servers close the whole connection for it.
-   * @returns why it is too large; `""` if it is not.
+   * Checks a head against the endpoint's size limit, because some servers close the connection on a larger head.
+   * @returns the problem, or `""` if the head fits.
    */
   headFault(block: Buffer): string {
     const limit = this.#maxHeaderBytes;
@@ -171,7 +174,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     if (stream.id >= this.#lastHeardId) this.leave();
   }
 
-  /** Takes no more streams, and closes after the last one. */
+  /** Stops opening streams, and closes the connection after the last open stream. */
   leave(): void {
     this.#isLeaving = true;
     if (this.streams.size === 0) this.connection.destroy();
@@ -215,7 +218,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
 
   secondPassed(): void {
     if (this.#restSweeps > 0) this.#restSweeps--;
-    // One unread upload can take the whole window of a server that shares it between streams.
+    // One unread upload can use up the whole connection window of a server.
     const isStalled = this.sendWindow <= 0 && this.sentBytes === this.#sentBytesAtSweep;
     if (isStalled) this.#restSweeps ||= 1;
     this.#sentBytesAtSweep = this.sentBytes;
@@ -231,7 +234,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     );
     if (overdue.length === 0) return;
     const step = liveness.check();
-    // Empty settings must be acknowledged like a ping, but gRPC servers do not close the connection for them.
+    // An empty SETTINGS frame is acknowledged like a ping, but gRPC servers do not close the connection for it.
     if (step === "probe") this.output.frame(SETTINGS, 0, 0, NOTHING, 0, 0);
     if (step !== "give-up") return;
     this.leave();
@@ -260,7 +263,7 @@ export class Http2EndpointConnection extends Http2Connection implements Connecti
     this.#lose(detail, 0, false);
   }
 
-  /** @param isRefused the endpoint has not processed the streams above `lastId`. */
+  /** Fails the streams above `lastId`. @param isRefused the endpoint has not processed those streams. */
   #lose(detail: string, lastId: number, isRefused: boolean): void {
     for (const stream of this.streams.values()) {
       if (stream.id <= lastId) continue;

@@ -26,7 +26,7 @@ export type FieldKind =
   | "x-forwarded-proto"
   | "x-weir-reason"
   | "x-weir-refused-by"
-  /** The header that names the caller, in any spelling that servers take for it. */
+  /** The header that names the caller, in any spelling that servers treat as equivalent. */
   | "caller"
   /** Applies to a client and its next proxy only. */
   | "proxy"

@@ -8,12 +8,12 @@ function spendAll(guard: FloodGuard, cost?: number): number {
   return count;
 }
 
-test("a peer may cause much cost at once, but not for ever", () => {
+test("the flood guard allows a limited burst of useless frames", () => {
   expect(spendAll(new FloodGuard())).toBe(10_000);
   expect(spendAll(new FloodGuard(), COST_OF_RESET)).toBe(333);
 });
 
-test("time and finished requests reduce the cost, at most to zero", () => {
+test("time and finished requests refill the flood allowance, up to the burst limit", () => {
   const guard = new FloodGuard();
   guard.secondPassed();
   guard.earn();

@@ -1,11 +1,11 @@
-/** Cost that a peer may cause at once, and per second. */
+/** The flood allowance: its maximum, and its refill per second. */
 const BURST = 10_000;
 const EACH_SECOND = 1_000;
 
 /** Each finished request covers the cost of the pings and window updates around it. */
 const EARNED_BY_REQUEST = 20;
 
-/** The same for each piece of a body, in either direction: grpc-go answers one with a ping and two small window updates. */
+/** The allowance earned per body piece in either direction. grpc-go responds to each with a ping and two window updates. */
 const EARNED_BY_DATA = 4;
 
 /**
@@ -16,7 +16,7 @@ export const COST_OF_RESET = 30;
 
 export const FLOOD = "too many useless frames: pings, settings, empty frames, or reset streams";
 
-/** Weighs a client's frames without any progress against its useful work. */
+/** A token bucket against frame floods: useless frames drain it, and useful work and time refill it. */
 export class FloodGuard {
   #left = BURST;
 
@@ -31,7 +31,7 @@ export class FloodGuard {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_REQUEST);
   }
 
-  /** Counts a piece of a body. A stream may last for days, and finish nothing meanwhile. */
+  /** Counts a piece of a body, because a stream may last for days without finishing a request. */
   earnByData(): void {
     this.#left = Math.min(BURST, this.#left + EARNED_BY_DATA);
   }

@@ -12,10 +12,10 @@ const BUFFER_BYTES = 64 * 1024;
  */
 const NO_TABLE = Buffer.from([0x20]);
 
-/** Free buffers. They return as soon as the kernel has taken their bytes, which is usually at once. */
+/** Free buffers. A buffer is returned as soon as the kernel has copied its bytes, which is usually at once. */
 const spares: Buffer[] = [];
 
-/** As many as one turn of the event loop fills under load. */
+/** The maximum number of free buffers: as many as one event loop turn fills under load. */
 const MAX_SPARES = 96;
 
 /** Outputs that were written to in this turn of the event loop. */
@@ -110,7 +110,7 @@ export class FrameOutput {
     if (!this.#socket.writable) return;
     const bytes = buffer.subarray(0, length);
     const release = (): void => void (spares.length < MAX_SPARES && spares.push(buffer));
-    // Behind other bytes it waits in a queue, which TLS makes common.
+    // If other bytes are queued, which is common with TLS, the buffer is released only after its write.
     if (this.#socket.writableLength > 0) this.#socket.write(bytes, (error) => error || release());
     else if (writeOut(this.#socket, bytes)) release();
     this.isBlocked = isFull(this.#socket);

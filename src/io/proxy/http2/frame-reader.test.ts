@@ -50,7 +50,7 @@ function read(frames: readonly Frame[], pieceBytes = Number.POSITIVE_INFINITY) {
     for (let at = 0; at < bytes.length; at += pieceBytes) {
       const piece = Buffer.from(bytes.subarray(at, at + pieceBytes));
       reader.read(piece);
-      // The bytes were borrowed.
+      // Overwrite the piece, to prove that the reader does not keep borrowed bytes.
       piece.fill(0x21);
     }
   } catch (error) {
@@ -80,7 +80,7 @@ const MIXED_HEARD = [
   'headers 5 "e" end',
 ];
 
-test("frames are parsed the same in any pieces", () => {
+test("frames are parsed identically however their bytes are split", () => {
   const size = Buffer.concat(MIXED.map(frameBytes)).length;
   for (let pieceBytes = 1; pieceBytes <= size; pieceBytes++) {
     expect(read(MIXED, pieceBytes)).toEqual({ heard: MIXED_HEARD, code: undefined });
@@ -157,8 +157,8 @@ test.each([
     ],
     code: ENHANCE_YOUR_CALM,
   },
-])("$what ends with error $code", ({ frames, code }) => {
-  // Large frames are tried in few pieces, others in all.
+])("reading $what gives the error code $code", ({ frames, code }) => {
+  // Try several piece sizes, from single bytes to the whole input.
   for (const pieceBytes of [1, 9, 10, 1_000, 100_000])
     expect(read(frames, pieceBytes).code).toBe(code);
 });

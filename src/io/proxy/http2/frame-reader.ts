@@ -24,7 +24,7 @@ const MAX_BLOCK_BYTES = 128 * 1024;
 /** Limits the frames of a header block, because they may be empty. */
 const MAX_CONTINUATIONS = 32;
 
-/** Node takes smaller buffers from its own pool. */
+/** The minimum size that uses a spare buffer. Node allocates smaller buffers from its own pool. */
 const MIN_SPARE_BYTES = 4 * 1024;
 
 /** Free buffers for an incomplete frame. Nearly every full frame straddles two TLS records. */
@@ -59,7 +59,7 @@ export class FrameReader {
     this.#user = user;
   }
 
-  /** @param bytes are only lent. @throws ConnectionFault */
+  /** @param bytes valid only during the call. @throws ConnectionFault */
   read(bytes: Buffer, start = 0): void {
     let at = this.#partial === undefined ? start : this.#complete(bytes, start);
     while (bytes.length - at >= FRAME_HEAD_BYTES) {

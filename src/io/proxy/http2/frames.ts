@@ -63,7 +63,7 @@ const ERROR_NAMES = [
   "HTTP_1_1_REQUIRED",
 ];
 
-/** An error code for people. */
+/** Returns the name of an HTTP/2 error code. */
 export function errorName(code: number): string {
   return ERROR_NAMES[code] ?? `error ${code}`;
 }

@@ -10,12 +10,12 @@ test.each([
   ["1000000n", 1],
   ["0n", 0],
   ["99999999H", 99_999_999 * 3_600_000],
-])("%s is %d ms", (text, timeoutMs) => {
+])("the grpc-timeout %s is parsed as %d ms", (text, timeoutMs) => {
   expect(grpcTimeoutMs(text)).toBeCloseTo(timeoutMs, 6);
 });
 
 test.each(["", "S", "5", "5s", "-5S", "1.5S", " 5S", "5S ", "123456789S", "5SS", "0x5S"])(
-  "%j is not a valid timeout",
+  "%j is not a valid grpc-timeout",
   (text) => {
     expect(grpcTimeoutMs(text)).toBe(Number.POSITIVE_INFINITY);
   },
@@ -27,6 +27,6 @@ test.each([
   [99_999_999, "99999999m"],
   [100_000_000, "100000S"],
   [99_999_999 * 3_600_000 - 5_000, "99999999H"],
-])("%d ms are written as %s", (timeoutMs, text) => {
+])("a timeout of %d ms is formatted as the grpc-timeout %s", (timeoutMs, text) => {
   expect(grpcTimeoutText(timeoutMs)).toBe(text);
 });

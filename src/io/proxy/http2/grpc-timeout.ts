@@ -19,7 +19,7 @@ export function grpcTimeoutMs(text: string): number {
   return Number(digits) * unit;
 }
 
-/** The value of `grpc-timeout` for a finite time, rounded up. A time that is over becomes the shortest one. */
+/** Formats a finite timeout as a `grpc-timeout` value, rounded up. An expired timeout becomes 1 ms. */
 export function grpcTimeoutText(timeoutMs: number): string {
   for (const unit of ["m", "S", "M"]) {
     const count = Math.ceil(Math.max(1, timeoutMs) / (UNITS[unit] ?? 1));

@@ -54,7 +54,7 @@ const ANSWERS = [
   ],
 ];
 
-/** The table for responses has 256 bytes, so that old entries are evicted. */
+/** Sets the dynamic table to 256 bytes for the response examples, so that old entries are evicted. */
 const REMEMBERS_256_BYTES = "3fe101";
 
 test.each([
@@ -159,7 +159,7 @@ test.each([
   expect(reader.hasControls).toBe(false);
 });
 
-test("a field is portable unless it refers to an earlier one", () => {
+test("a field is portable to other connections unless it refers to the dynamic table", () => {
   const reader = new HeaderReader();
   const isPortable = (hex: string) => {
     read(reader, hex);

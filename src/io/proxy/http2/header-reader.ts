@@ -3,10 +3,10 @@ import { HeaderTable } from "./header-table.ts";
 import { codedControls, decodeHuffman, isControlCode } from "./huffman.ts";
 import { STATIC_FIELDS } from "./static-table.ts";
 
-/** Larger numbers are no valid length or index. */
+/** The upper bound for a valid length or index. */
 const MAX_NUMBER = 2 ** 24;
 
-/** Programs use a few hundred names. The limit keeps clients with random names from filling the memory. */
+/** The size of the name cache. Real programs use a few hundred names, but a client could send random ones. */
 const MAX_KNOWN_NAMES = 1_000;
 const MAX_KNOWN_NAME_BYTES = 100;
 
@@ -46,7 +46,7 @@ export class HeaderReader {
   readonly #table = new HeaderTable();
   #bytes: Buffer = Buffer.alloc(0);
   #end = 0;
-  /** The value if it is decoded; otherwise its position is set. */
+  /** The current field's value, once decoded. Until then, `#valueStart` holds its position. */
   #value: string | undefined;
   #valueStart = 0;
   #isCoded = false;
@@ -156,7 +156,7 @@ export class HeaderReader {
     return true;
   }
 
-  /** Also checks values that are copied unread. An invalid one would end the endpoint's connection for all clients. */
+  /** Validates every value, even if it is only copied: an invalid value would close the endpoint's shared connection. */
   #checkValue(): boolean {
     const bytes = this.#bytes;
     if (this.#isCoded) {
