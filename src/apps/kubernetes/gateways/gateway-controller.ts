@@ -7,29 +7,29 @@ import type { ControllerDependencies, ControllerPart } from "../controller-part.
 import { ClusterView, type Snapshot } from "./cluster-view.ts";
 import { Reconciler, type ReconcilerSettings } from "./reconciler.ts";
 
-/** Objects that are applied together are translated together. */
+/** The debounce delay, so that objects applied together are translated together. */
 const GATHER_MS = 50;
 const RETRY_MS = 1_000;
-/** Finds what no watch reports: changes of Routes in Weir, and certificates that expire. */
+/** The resync interval, which catches changes that no watch reports: edited Weir Routes and expiring certificates. */
 const RESYNC_MS = 10_000;
-/** A Service that no route names any more stays imported so long, while callers still have the former rules. */
+/** How long an unreferenced Service stays imported, because callers may still use the previous rules. */
 const LINGER_MS = 10_000;
-/** The import of a Service is that far ahead of the first Route that names it, so that callers do not find it empty. */
+/** The delay between importing a Service and writing the first Route to it, so that callers find its endpoints. */
 const IMPORT_MS = 250;
 
 export interface GatewayControllerSettings extends Omit<ReconcilerSettings, "need"> {
   readonly controlPlane: readonly string[];
-  /** Gets all Services that routes need in Weir, as `NAMESPACE/NAME`; the first time only when all routes are known. */
+  /** Receives the Services that routes need in Weir, as `NAMESPACE/NAME`. First called once all routes are known. */
   readonly require: (services: ReadonlySet<string>) => void;
 }
 
-/** Serves the Gateway API: one reconciliation at a time, after each change and now and then. */
+/** Implements the Gateway API. Runs one reconciliation at a time, after each change and periodically. */
 export class GatewayController implements ControllerPart {
   readonly #settings: GatewayControllerSettings;
   readonly #deps: ControllerDependencies;
   readonly #view: ClusterView;
   readonly #reconciler: Reconciler;
-  /** When each Service was last named. */
+  /** The time at which a route last referenced each Service. */
   readonly #needed = new Map<string, number>();
   #named: ReadonlySet<string> | undefined;
   #weir: ControlPlaneApi | undefined;
@@ -84,7 +84,7 @@ export class GatewayController implements ControllerPart {
     await this.#turns.finished();
   }
 
-  /** Makes sure that a turn begins within this time, or right after the one that runs then. */
+  /** Schedules a reconciliation within this delay, or right after the reconciliation that is running by then. */
   #within(delayMs: number): void {
     const { clock } = this.#deps;
     const atMs = clock.nowMs() + delayMs;

@@ -4,7 +4,10 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { CertificateCheck } from "./core/listeners.ts";
 import { keyOf, type Secret } from "./core/objects.ts";
 
-/** The check with which a gateway starts, so that no Secret can keep one from starting. A good Secret is parsed once. */
+/**
+ * Validates Secrets as a gateway does at startup, so that a bad Secret cannot block a gateway. Caches valid results
+ * until expiry.
+ */
 export function certificateCheck(clock: Clock): CertificateCheck {
   const goodUntilMs = new WeakMap<Secret, number>();
   return (secret) => {

@@ -17,22 +17,25 @@ import {
   workloadOf,
 } from "./core/workload.ts";
 
-/** The same object is not written again sooner: two controllers of different releases must not replace pods in turn without pause. */
+/**
+ * The minimum delay before an identical write is repeated, so that controllers of different releases do not keep
+ * replacing each other's pods.
+ */
 const REWRITE_AFTER_MS = 10_000;
 
 export interface ProvisionerSettings {
   readonly controllerName: string;
-  /** Of a new Deployment. Later, the number is the user's or an autoscaler's. */
+  /** The replica count of a new Deployment. Afterwards, the user or an autoscaler controls the count. */
   readonly replicas: number;
   /** @returns `undefined` when no image is set */
   readonly pods: () => Omit<WorkloadSettings, "controllerName"> | undefined;
 }
 
-/** Writes the objects that run Gateways. Kubernetes deletes them with their Gateway. */
+/** Writes the objects that run Gateways. Kubernetes garbage-collects the objects when their Gateway is deleted. */
 export class Provisioner {
   readonly #settings: ProvisionerSettings;
   readonly #deps: ControllerDependencies;
-  /** The last write of each object, by its uid. The metadata has a digest of the rest. */
+  /** The last write of each object, by UID. `content` holds the metadata, which includes a digest of the other fields. */
   readonly #written = new Map<string, { content: string; atMs: number }>();
 
   constructor(settings: ProvisionerSettings, deps: ControllerDependencies) {
@@ -40,7 +43,7 @@ export class Provisioner {
     this.#deps = deps;
   }
 
-  /** A Gateway that has become invalid keeps its Service, and so its address. @throws MeshError */
+  /** Creates or updates a Gateway's objects. An invalid Gateway keeps its Service, and so its address. @throws MeshError */
   async provision(plan: GatewayPlan, { workloads }: Snapshot): Promise<Provisioned> {
     const { controllerName, pods } = this.#settings;
     const settings = pods();

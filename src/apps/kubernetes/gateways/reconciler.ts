@@ -14,16 +14,16 @@ import { foreignRoute, type Translation, translate } from "./core/translate.ts";
 import { Provisioner, type ProvisionerSettings } from "./provisioner.ts";
 import { checkRule, readRoutes, writeRoutes } from "./weir-routes.ts";
 
-/** Calls to the API server at a time. */
+/** The maximum number of concurrent calls to the API server. */
 const PARALLEL_WRITES = 8;
 
 export interface ReconcilerSettings extends ProvisionerSettings {
   readonly clusterName: string | undefined;
-  /** Gets the Services that Routes name, before those are written. */
+  /** Receives the Services that the Routes reference, before the Routes are written. */
   readonly need: (services: ReadonlySet<string>) => Promise<void>;
 }
 
-/** Brings Weir's Routes, the Gateways' objects and every status in line with one snapshot. It writes only what differs. */
+/** Reconciles Weir Routes, Gateway workloads and statuses with one cluster snapshot. Writes only the differences. */
 export class Reconciler {
   readonly #settings: ReconcilerSettings;
   readonly #deps: ControllerDependencies;
@@ -35,7 +35,7 @@ export class Reconciler {
     this.#provisioner = new Provisioner(settings, deps);
   }
 
-  /** @returns the translation, and the failures that left the rest undisturbed. @throws MeshError when Weir cannot be used */
+  /** @returns the translation, and the non-fatal failures. @throws MeshError if a call to Weir's control plane fails */
   async reconcile(
     snapshot: Snapshot,
     weir: ControlPlaneApi,
@@ -91,7 +91,7 @@ export class Reconciler {
   ): Promise<void> {
     const { gateway, documents } = plan;
     const failure = await this.#provisioner.provision(plan, snapshot).catch((error: unknown) => {
-      // Another writer was quicker; that is no news for the Gateway's owner.
+      // // A write conflict is retried, and is not reported in the Gateway's status.
       if (!(error instanceof MeshError) || error.code === "ETAG_MISMATCH") throw error;
       return error;
     });
@@ -109,7 +109,7 @@ export class Reconciler {
       throw new Error(`Gateway ${keyOf(gateway)}: ${failure.message}`);
   }
 
-  /** A compare-and-set, so that it loses nothing that another controller wrote. */
+  /** Writes an object's status with compare-and-set, so that another controller's changes are not lost. */
   async #report(
     kind: KubernetesKind,
     { metadata, status: former = {} }: KubernetesObject & { readonly status?: object },
@@ -124,7 +124,7 @@ export class Reconciler {
       return;
     const body = { metadata: { resourceVersion: metadata.resourceVersion }, status };
     await this.#deps.kubernetes.patch(kind, metadata, body, "status").catch((error: unknown) => {
-      // The object has changed, and its watch is about to say so.
+      // // The object has changed or was deleted; its watch event triggers another reconciliation.
       const isOutdated =
         error instanceof MeshError && ["ETAG_MISMATCH", "RESOURCE_NOT_FOUND"].includes(error.code);
       if (!isOutdated) throw error;

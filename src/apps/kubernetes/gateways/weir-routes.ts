@@ -12,16 +12,16 @@ export interface StoredRoutes {
   readonly foreign: ReadonlySet<string>;
 }
 
-/** Errors that concern one Route, and that a retry does not end. */
+/** Error codes that affect a single Route, and that a retry cannot fix. */
 const REFUSALS = ["INVALID_ARGUMENT", "PERMISSION_DENIED", "LIMIT_REACHED"];
 
-/** Why Weir would refuse a rule, if so. */
+/** Returns why Weir would reject a rule, or `undefined` if the rule is valid. */
 export function checkRule(rule: RuleSpec): string | undefined {
   const [issue] = routeSchema.safeParse({ rules: [rule] }).error?.issues ?? [];
   return issue && `${issue.path.slice(2).join(".")} ${issue.message}`;
 }
 
-/** Reads all Routes. @param managedBy marks those of this controller */
+/** Reads all Weir Routes. @param managedBy the value that marks this controller's Routes */
 export async function readRoutes(
   { resources }: ControlPlaneApi,
   managedBy: string,
@@ -39,8 +39,8 @@ export async function readRoutes(
 }
 
 /**
- * Makes this controller's Routes the wanted ones. Each write is a compare-and-set, so it replaces nothing that was not read.
- * @returns why Weir refused a Route, by its key. @throws MeshError when it is worth reading and trying again
+ * Writes and deletes this controller's Routes to match `wanted`. Each write is a compare-and-set.
+ * @returns the reason for each rejected Route, by key. @throws MeshError if the caller should reread and retry
  */
 export async function writeRoutes(
   { resources }: ControlPlaneApi,

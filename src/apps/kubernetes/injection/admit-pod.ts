@@ -10,7 +10,10 @@ import { LIMIT_RANGE, type LimitRange } from "./core/limit-range.ts";
 import type { Pod } from "./core/pod.ts";
 import { servicesOfPod, takesServiceFromCluster } from "./core/selecting-service.ts";
 
-/** `kubectl apply` often makes a Deployment a moment before its Service. The API server waits 10 s for a webhook. */
+/**
+ * Retry delays for finding a pod's Service, which `kubectl apply` often creates just after the Deployment. Webhooks
+ * time out after 10 s.
+ */
 const SERVICE_WAITS_MS = [250, 750, 1_000];
 
 export interface AdmissionDependencies {
@@ -19,7 +22,7 @@ export interface AdmissionDependencies {
   readonly log: Log;
 }
 
-/** Decides about a new pod of that namespace. While its Services cannot be read, it is refused, and its owner tries again. */
+/** Handles the admission of a new pod. Rejects the pod if the Services cannot be read; the pod's owner then retries. */
 export async function admitPod(
   pod: Pod,
   injection: Injection & { readonly namespace: string },
@@ -36,14 +39,17 @@ export async function admitPod(
   }
   const limitRanges = lacksAgent(pod) ? await limitRangesOf(namespace, deps) : [];
   const admission = admit(pod, { ...injection, services, limitRanges });
-  // The warnings that a ReplicaSet gets are shown nowhere.
+  // // Log the warnings, because users never see admission warnings sent to a ReplicaSet.
   const { name, generateName } = pod.metadata ?? {};
   for (const warning of admission.warnings ?? [])
     deps.log.warn({ pod: `${namespace}/${name ?? generateName}` }, warning);
   return admission;
 }
 
-/** Without them, the API server refuses at worst a pod that it names. */
+/**
+ * Lists a namespace's LimitRanges, or none on failure. At worst, the API server then rejects the pod with its own
+ * error.
+ */
 function limitRangesOf(
   namespace: string,
   { kubernetes, log }: AdmissionDependencies,

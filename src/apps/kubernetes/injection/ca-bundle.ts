@@ -11,7 +11,7 @@ export const WEBHOOKS = {
   plural: "mutatingwebhookconfigurations",
 };
 
-/** For so long, pods are refused after a tool has replaced the configuration. */
+/** The check interval. After a tool replaces the webhook configuration, pods are rejected for up to this long. */
 const CHECK_MS = 5_000;
 
 interface Configuration extends KubernetesObject {
@@ -25,8 +25,8 @@ interface Dependencies {
 }
 
 /**
- * Keeps the webhook's CA in that MutatingWebhookConfiguration, whose manifest cannot hold it.
- * @returns after the first attempt; ends that
+ * Keeps the webhook's CA in the named MutatingWebhookConfiguration, whose manifest cannot contain the CA.
+ * @returns a function that stops the periodic check, after the first attempt has finished
  */
 export async function keepCaBundle(
   name: string,

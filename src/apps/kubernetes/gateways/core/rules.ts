@@ -59,7 +59,7 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
     return valid.length === 0 ? [] : { name, matches: valid, backends: [references.failing] };
   });
   const isWhole = faults.length === given.length;
-  // The specification prescribes how the second message begins.
+  // // The specification requires the "Dropped Rule" prefix for partially invalid routes.
   const text = faults.map((fault) => `${isWhole ? "rule" : "Dropped Rule"} ${fault}`).join("; ");
   const problem = text === "" ? undefined : unsupported(text);
   return {
@@ -69,14 +69,14 @@ export function translateRoute(cluster: Cluster, route: Route, check: RuleCheck)
   };
 }
 
-/** Resolves the references of one route, and notes what they name. */
+/** Resolves the backend references of one route, and records the referenced Services. */
 class References {
   readonly services = new Set<string>();
-  /** The first. */
+  /** The first reference that could not be resolved. */
   unresolved: Problem | undefined;
-  /** Stands for an invalid backend. To gRPC, 503 is UNAVAILABLE. */
+  /** The response that replaces an invalid backend. gRPC maps 503 to UNAVAILABLE. */
   readonly failing: BackendSpec;
-  /** Stands for no backend. To gRPC, 404 is UNIMPLEMENTED. */
+  /** The response for a rule without backends. gRPC maps 404 to UNIMPLEMENTED. */
   readonly missing: BackendSpec;
   readonly #resolve: (reference: Reference) => ResolvedBackend | Problem;
 
@@ -169,7 +169,7 @@ function mirrorOf({ backendRef, percent, fraction }: MirrorFilter, references: R
 
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
 
-/** Weir's longest timeout stands for zero, which means none. Source of the format: GEP-2257. */
+/** Converts a GEP-2257 duration. Zero means no timeout, and maps to Weir's longest timeout. */
 function durationOf(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   const parts = [...text.matchAll(/(\d+)(ms|s|m|h)/g)];

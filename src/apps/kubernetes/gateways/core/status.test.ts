@@ -42,7 +42,7 @@ function statusOf(gateway: Gateway, provisioned: Partial<Provisioned> = {}, obje
   return gatewayStatus(plan, { ...running, ...provisioned }, "now");
 }
 
-/** Those that are not as they should be. */
+/** Summarises the conditions that report a problem. */
 function faults(conditions: readonly Condition[] = []): string {
   const odd = conditions.filter(({ type, reason }) => reason !== type && reason !== "NoConflicts");
   return odd.map(({ type, status, reason }) => `${type}=${status}/${reason}`).join(" ");
@@ -73,7 +73,7 @@ test.each([
     https("good", { allowedRoutes: { kinds: [{ group: "x", kind: "HTTPRoute" }] } }),
     `ResolvedRefs=False/InvalidRouteKinds ${OFF}`,
   ],
-])("the listener %j has %j", (listener, wanted) => {
+])("the listener %j reports the problem conditions %j", (listener, wanted) => {
   const grants = [aGrant("Gateway", "Secret", "good")];
   expect(
     faults(statusOf(aGateway([listener, HTTP]), {}, { grants }).listeners[0]?.conditions),
@@ -110,16 +110,16 @@ test.each([
     { problem: { reason: "NoResources", message: "quota" } },
     "Programmed=False/NoResources",
   ],
-])("the Gateway %j with %j has %j", (gateway, provisioned, wanted) => {
+])("the Gateway %j with the workload state %j reports the problem conditions %j", (gateway, provisioned, wanted) => {
   expect(faults(statusOf(gateway, provisioned).conditions)).toBe(wanted);
 });
 
-test("a Gateway stays programmed through a rollout that it did not cause", () => {
+test("a Gateway stays Programmed during a pod rollout that no Gateway change caused", () => {
   const gateway = { ...aGateway(), status: statusOf(aGateway()) };
   expect(statusOf(gateway, { deployment: aDeployment({ replicas: 3 }) })).toEqual(gateway.status);
 });
 
-test("a Gateway has the addresses of its Service, and counts each route once", () => {
+test("a Gateway's status lists its Service's addresses, and counts each attached route once", () => {
   const routes = [
     aRoute("web", [to("a")], { parentRefs: [{ name: "edge" }, { name: "edge", port: 80 }] }),
   ];
@@ -137,7 +137,7 @@ test("a Gateway has the addresses of its Service, and counts each route once", (
   ]);
 });
 
-test("a class with parameters is refused, and so are its Gateways", () => {
+test("a GatewayClass with parametersRef is rejected, and so are its Gateways", () => {
   const own = { ...CLASS, spec: { ...CLASS.spec, parametersRef: { name: "a" } } };
   expect(faults(classStatus(own, "now").conditions)).toBe("Accepted=False/InvalidParameters");
   expect(faults(statusOf(aGateway(), {}, { classes: [own] }).conditions)).toContain(
@@ -145,7 +145,7 @@ test("a class with parameters is refused, and so are its Gateways", () => {
   );
 });
 
-test("a route keeps the entries of others in their place, and the times of conditions that stay", () => {
+test("a route status keeps other controllers' entries in place, and the transition times of unchanged conditions", () => {
   const statusAt = (route: Route, now: string) =>
     routeStatus(route, translated({ routes: [route] }).verdicts.get(route) ?? [], CONTROLLER, now);
   const theirs = {

@@ -14,11 +14,11 @@ import {
 } from "./objects.ts";
 import type { ParentVerdict } from "./translate.ts";
 
-/** Each function returns the fields of a status that this controller sets. Lists keep the entries of others. */
+/** The condition types that this controller sets. Status updates preserve the entries of other controllers. */
 
 const OWN_TYPES = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"];
 
-/** The API server refuses a status with a message above 32,768 characters. */
+/** Messages are truncated, because the API server rejects a status message above 32,768 characters. */
 const MAX_MESSAGE = 4_096;
 
 function condition(type: string, problem: Problem | undefined): Condition {
@@ -26,7 +26,7 @@ function condition(type: string, problem: Problem | undefined): Condition {
   return { type, status: "False", ...problem };
 }
 
-/** @param now in RFC 3339; the time of those whose status changes */
+/** Merges the wanted conditions into the former ones. @param now the RFC 3339 time for conditions whose status changes */
 function stamped(
   { metadata }: KubernetesObject,
   former: readonly Condition[] | undefined,
@@ -43,7 +43,7 @@ function stamped(
   return inPlace(former ?? [], own, isOwn, (a, b) => a.type === b.type);
 }
 
-/** Replaces this controller's entries where they are, so that two controllers do not reorder a list in turn. */
+/** Replaces this controller's entries in place, so that two controllers do not keep reordering a list. */
 function inPlace<Entry>(
   former: readonly Entry[],
   own: readonly Entry[],
@@ -56,7 +56,7 @@ function inPlace<Entry>(
   return [...new Set([...kept, ...own])];
 }
 
-/** Those whose tests in the conformance suite pass, in the order that the specification asks for. */
+/** The features whose conformance tests pass, in the order that the specification requires. */
 const FEATURES = [
   "GRPCRoute",
   "GRPCRouteNamedRouteRule",
@@ -119,11 +119,11 @@ function isSameParent(a: Reference, b: Reference): boolean {
   return fields.every((field) => a[field] === b[field]);
 }
 
-/** What runs for a Gateway. */
+/** The Deployment and Service that run a Gateway. */
 export interface Provisioned {
   readonly deployment: Deployment | undefined;
   readonly service: Service | undefined;
-  /** Why its objects or its Routes could not be written, if so. */
+  /** Why the Gateway's Kubernetes objects or Weir Routes could not be written, if a write failed. */
   readonly problem: Problem | undefined;
 }
 
@@ -185,7 +185,10 @@ function listenerConditions(
   ];
 }
 
-/** A change of the Gateway is programmed when all pods have it. A rollout for another reason, such as a new image, changes nothing. */
+/**
+ * Returns why a Gateway is not Programmed yet. A Gateway change must reach all pods; other rollouts, such as a new
+ * image, do not count.
+ */
 function whyPending(
   { gateway }: GatewayPlan,
   { deployment, problem }: Provisioned,
@@ -207,7 +210,7 @@ function whyPending(
   return { reason: "Pending", message: "its pods are being replaced" };
 }
 
-/** A status holds no more. */
+/** The maximum number of addresses in a Gateway status. */
 const MAX_ADDRESSES = 16;
 
 function addressesOf(service: Service | undefined): { type: string; value: string }[] {

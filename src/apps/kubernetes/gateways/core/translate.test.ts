@@ -17,7 +17,7 @@ import type { Route, RouteRule } from "./objects.ts";
 const EDGE = "shop/edge-weir-80";
 const OF_A = { parentRefs: [{ group: "", kind: "Service", name: "a" }] };
 
-/** The backends that an agent finds for a URL. */
+/** The backends that an agent selects for a URL. */
 function backendsAt(objects: Objects, url: string, key = EDGE): string {
   const spec = JSON.stringify(translated(objects).documents.get(key));
   const rules = readRules(key as ServiceKey, [{ kind: "Route", spec }]);
@@ -42,7 +42,7 @@ const since = (year: number, route: Route): Route => ({
   metadata: { ...route.metadata, creationTimestamp: `${year}-01-01T00:00:00Z` },
 });
 
-describe("a request belongs to the narrowest listener of its port", () => {
+describe("a request is routed by the most specific listener on its port", () => {
   const hosts = { exact: "a.example.com", wild: "*.example.com" };
   const listeners = Object.entries(hosts).map(([name, hostname]) => ({ ...HTTP, name, hostname }));
   const on = (sectionName: string) => ({ parentRefs: [{ name: "edge", sectionName }] });
@@ -60,10 +60,10 @@ describe("a request belongs to the narrowest listener of its port", () => {
     ["x.y.example.com/", "shop/b"],
     ["example.com/", "shop/a, shop/b"],
     ["other.com/", "status 404"],
-  ])("%s goes to %s", (url, backends) => expect(backendsAt(objects, url)).toBe(backends));
+  ])("with overlapping listeners, a request for %s is routed to %s", (url, backends) => expect(backendsAt(objects, url)).toBe(backends));
 });
 
-test("of equal matches the older route's counts, then the first by name, in any order of the lists", () => {
+test("among equal matches the oldest route wins, then the first by name, regardless of input order", () => {
   const routes = [
     since(2021, aRoute("a", [to("a")])),
     since(2020, aRoute("c", [to("a")])),
@@ -75,7 +75,7 @@ test("of equal matches the older route's counts, then the first by name, in any 
   );
 });
 
-describe("a backend", () => {
+describe("backend references", () => {
   const ports = [
     { name: "web", port: 80 },
     { name: "tls", port: 443, appProtocol: "https" },
@@ -96,7 +96,7 @@ describe("a backend", () => {
       "RefNotPermitted",
     ],
     [{ name: "a", namespace: "other" }, [aGrant("HTTPRoute", "Service")], "other/a", undefined],
-  ])("%o with the grants %j is %s", (reference, grants, backend, reason) => {
+  ])("the backend reference %o with the grants %j resolves to %s", (reference, grants, backend, reason) => {
     const route = aRoute("web", [
       {
         backendRefs: [
@@ -112,7 +112,7 @@ describe("a backend", () => {
   });
 });
 
-describe("a rule that Weir cannot serve is named, and fails its requests", () => {
+describe("unsupported rules", () => {
   const mirror = { type: "RequestMirror", requestMirror: { backendRef: { name: "b", port: 80 } } };
   const framing = {
     type: "RequestHeaderModifier",
@@ -133,7 +133,7 @@ describe("a rule that Weir cannot serve is named, and fails its requests", () =>
       },
       "linear time",
     ],
-  ])("%j", (fields, text) => {
+  ])("an unsupported rule with %j is reported in the status, and fails its requests", (fields, text) => {
     const rule = at("/x", { ...to("a"), ...fields });
     const route = aRoute("web", [to("b"), rule]);
     expect(backendsAt({ routes: [route] }, "x/x")).toBe("status 500");
@@ -141,7 +141,7 @@ describe("a rule that Weir cannot serve is named, and fails its requests", () =>
     expect(verdictOf(aRoute("web", [rule]))?.refusal?.reason).toBe("UnsupportedValue");
   });
 
-  test("an extension, or no backend", () => {
+  test("a rule with an ExtensionRef filter or without backends responds with 500", () => {
     const filters = [{ type: "ExtensionRef", extensionRef: { kind: "Auth", name: "login" } }];
     for (const rule of [{ ...to("a"), filters }, {}])
       expect(backendsAt({ routes: [aRoute("web", [rule])] }, "x/")).toBe("status 500");
@@ -168,13 +168,13 @@ test.each([
     },
     false,
   ],
-])("a listener for %j takes a route of another namespace: %s", (namespaces, isTaken) => {
+])("a listener with allowed namespaces %j accepts a route from another namespace: %s", (namespaces, isTaken) => {
   const gateways = [aGateway([{ ...HTTP, allowedRoutes: { namespaces } }])];
   const { refusal } = verdictOf(aRoute("other/web", [to("other/a")]), { gateways }) ?? {};
   expect(refusal?.reason).toBe(isTaken ? undefined : "NotAllowedByListeners");
 });
 
-test("a parent that takes no route says why, and those of other controllers get no verdict", () => {
+test("a parent that rejects a route reports the reason, and other controllers' parents get no status", () => {
   const reasonOf = (spec: Partial<Route["spec"]>, objects: Objects = {}) =>
     verdictOf(aRoute("web", [to("a")], spec), objects)?.refusal?.reason;
   const hostnames = ["a.example.com"];
@@ -193,7 +193,7 @@ test("a parent that takes no route says why, and those of other controllers get 
   expect(translated({ classes }).documents.size).toBe(0);
 });
 
-test("routes beyond the size of a Weir Route are refused, the newest first", () => {
+test("when routes exceed the size limit of a Weir Route, the newest routes are rejected", () => {
   const hostnames = Array.from({ length: 16 }, (_, i) => `${i}.example.com`);
   const rules = hostnames.map((_, i) => at(`/${"x".repeat(300)}${i}`, to("a")));
   const routes = [2020, 2021, 2022].map((year) =>
@@ -208,7 +208,7 @@ test("routes beyond the size of a Weir Route are refused, the newest first", () 
   expect(JSON.stringify(documents.get(EDGE)).length).toBeLessThan(256 * 1_024);
 });
 
-test("routes of one name get different names for their rules", () => {
+test("routes with the same name get distinct rule names", () => {
   const routes = [
     aRoute("web", [to("a")]),
     { ...aRoute("web", [to("b")]), kind: "GRPCRoute" as const },
@@ -220,7 +220,7 @@ test("routes of one name get different names for their rules", () => {
 });
 
 describe("a route whose parent is a Service", () => {
-  test("becomes that service's Route", () => {
+  test("a route whose parent is a Service becomes that service's Weir Route", () => {
     const objects = { routes: [aRoute("web", [at("/new", to("b")), at("/old", to("a"))], OF_A)] };
     const found = ["a/new", "a/old", "a/"].map((url) => backendsAt(objects, url, "shop/a"));
     expect(found).toEqual(["shop/b", "all", "status 404"]);
@@ -240,7 +240,7 @@ describe("a route whose parent is a Service", () => {
     [{ parentRefs: [{ ...parent, name: "many", port: 81 }] }, [], "all ports"],
     [{ ...OF_A, hostnames: ["a"] }, [], "leave hostnames out"],
     [OF_A, ["shop/a"], "another author"],
-  ])("is refused with %j and the Routes %j of others", (spec, foreign, text) => {
+  ])("a route to a Service parent is rejected with the spec %j and the foreign Weir Routes %j", (spec, foreign, text) => {
     const route = aRoute("web", [to("b")], spec);
     const { verdicts, documents } = translated({ routes: [route], services, foreign });
     expect(verdicts.get(route)?.[0]?.refusal?.message).toContain(text);

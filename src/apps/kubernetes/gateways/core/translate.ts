@@ -15,32 +15,32 @@ import {
 import { RouteDocument } from "./route-document.ts";
 import { type RuleCheck, type TranslatedRoute, translateRoute } from "./rules.ts";
 
-/** What a translation needs to know beyond the cluster's objects. */
+/** The inputs of a translation other than the cluster's objects. */
 export interface Context {
-  /** As in the classes that it serves. */
+  /** The `controllerName` of the GatewayClasses that this controller serves. */
   readonly controllerName: string;
-  /** Marks its Weir Routes. */
+  /** The `managedBy` value that marks this controller's Weir Routes. */
   readonly managedBy: string;
-  /** The Weir Routes that others wrote, as `NAMESPACE/NAME`. */
+  /** The Weir Routes that this controller does not manage, as `NAMESPACE/NAME`. */
   readonly foreign: ReadonlySet<string>;
   readonly checkRule: RuleCheck;
   readonly checkCertificate: CertificateCheck;
 }
 
-/** What became of a route at one of its parents. */
+/** The result of attaching a route to one of its parents. */
 export interface ParentVerdict extends Pick<TranslatedRoute, "refusal" | "unresolved" | "dropped"> {
   readonly parentRef: Reference;
 }
 
 export interface Translation {
-  /** Those of this controller. */
+  /** The GatewayClasses of this controller. */
   readonly classes: readonly GatewayClass[];
   readonly gateways: readonly GatewayPlan[];
-  /** For every route; none for the parents of other controllers. */
+  /** Each route's results by parent. Parents that belong to other controllers are omitted. */
   readonly verdicts: ReadonlyMap<Route, readonly ParentVerdict[]>;
-  /** The Weir Routes that should exist, by `NAMESPACE/NAME`. None is among `foreign`. */
+  /** The Weir Routes that should exist, by `NAMESPACE/NAME`. Excludes Routes that others manage. */
   readonly documents: ReadonlyMap<string, RouteSpec>;
-  /** The Services that Weir must know, as `NAMESPACE/NAME`. */
+  /** The Services that must be imported into Weir, as `NAMESPACE/NAME`. */
   readonly services: ReadonlySet<string>;
 }
 
@@ -86,7 +86,7 @@ function planOf(
   return { gateway, refusal, listeners, documents };
 }
 
-/** The specification's order for ties. */
+/** Sorts routes in the specification's tie-breaking order: by age, then by name. */
 function oldestFirst(a: Route, b: Route): number {
   const rank = (one: Route) => `${one.metadata.creationTimestamp} ${keyOf(one)} ${one.kind}`;
   return rank(a) < rank(b) ? -1 : 1;
@@ -140,7 +140,7 @@ class Parents {
   }
 }
 
-/** The problem of an object whose Weir Route is taken. */
+/** The `Conflicted` problem for an object whose Weir Route is managed by someone else. */
 export function foreignRoute(key: string): Problem {
   const message = `the Weir Route ${key} has another author, and stays as it is; delete it to apply these rules`;
   return { reason: "Conflicted", message };

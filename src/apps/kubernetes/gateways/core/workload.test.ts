@@ -25,7 +25,7 @@ function workloadFor(gateway: Gateway) {
   });
 }
 
-test("the pods get settings that `weir gateway` takes, and the certificates of valid listeners", () => {
+test("a Gateway's pods get valid `weir gateway` settings, and the certificates of valid listeners", () => {
   const listeners = [
     https("other/good", { hostname: "a.example.com" }),
     https("good"),
@@ -58,7 +58,7 @@ test("the pods get settings that `weir gateway` takes, and the certificates of v
   expect(workloadFor(aGateway([https("bad")]))).toEqual({});
 });
 
-test("an object is current with defaults added, and not after a field was removed", () => {
+test("a workload object is up to date despite added defaults, but not after a field was removed", () => {
   const [plain, labelled] = [{}, { labels: { team: "blue" } }].map(
     (infrastructure) => workloadFor(aGateway([HTTP], { infrastructure })).Service,
   );
@@ -75,7 +75,7 @@ test("an object is current with defaults added, and not after a field was remove
   ]);
 });
 
-test("Gateways whose names are no labels get different names that are", () => {
+test("Gateway names that are not DNS labels map to distinct, valid workload names", () => {
   const names = ["a.b", "a-b", "1st", "x".repeat(253), "x".repeat(252)];
   const gateways = names.map((name) => ({ ...aGateway(), metadata: { name, namespace: "shop" } }));
   expect(new Set(gateways.map(workloadName)).size).toBe(names.length);

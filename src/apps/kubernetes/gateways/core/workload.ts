@@ -13,16 +13,16 @@ import { PROBE_PORT, SERVICE_TYPE } from "./listeners.ts";
 import { labelFor, portRoute, workloadName } from "./names.ts";
 import { type Gateway, GROUP, type Secret } from "./objects.ts";
 
-/** On all that is made for a Gateway, with their name as its value. */
+/** The label on every object created for a Gateway. Its value is the workload name. */
 export const WORKLOAD_LABEL = "weir.mesh/gateway";
 
-/** The controller that made an object. */
+/** The annotation that names the controller that created an object. */
 const CONTROLLER = "weir.mesh/gateway-controller";
 
-/** Tells that a field is no longer wanted, which a comparison with the wanted ones cannot. */
+/** The annotation with a hash of the desired fields. It detects removed fields, which a subset comparison misses. */
 const DIGEST = "weir.mesh/digest";
 
-/** In the order in which they are written, so that no pod waits for one. */
+/** The kinds in write order. The Deployment is last, so that its pods do not wait for the other objects. */
 export const WORKLOAD_KINDS = ["ServiceAccount", "Secret", "Service", "Deployment"] as const;
 
 export type WorkloadKind = (typeof WORKLOAD_KINDS)[number];
@@ -38,10 +38,10 @@ export interface WorkloadSettings extends ControlPlaneOfPods {
 
 const CERTIFICATES = { name: "certificates", mountPath: "/etc/weir/certificates", readOnly: true };
 
-/** A pod that is deleted takes connections for so long, while load balancers and nodes learn of it. */
+/** How long a deleted pod keeps accepting connections, while load balancers and nodes learn of the deletion. */
 const LINGER_SECONDS = 10;
 
-/** The objects that run a Gateway; none for one without a valid listener. The Deployment has no `replicas`. */
+/** Builds the objects that run a Gateway, or none if no listener is valid. The Deployment omits `replicas`. */
 export function workloadOf(
   plan: GatewayPlan,
   settings: WorkloadSettings,
@@ -56,7 +56,7 @@ export function workloadOf(
     protocol: "TCP",
   }));
   const secrets = listeners.flatMap(({ isServed, certificates }) => (isServed ? certificates : []));
-  // A copy, because a pod can mount no Secret of another namespace.
+  // // Copy the certificates, because a pod cannot mount a Secret from another namespace.
   const files = secrets.flatMap((secret) =>
     ["crt", "key"].map((part) => [`${fileName(secret)}.${part}`, secret.data?.[`tls.${part}`]]),
   );
@@ -127,9 +127,9 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
   };
   return {
     serviceAccountName: name,
-    // The variables of a Service named `weir` would be read as settings.
+    // // Service link variables of a Service named `weir` would be read as WEIR_ settings.
     enableServiceLinks: false,
-    // Requests in flight get 20 s after the hook.
+    // // Requests in flight get 20 s after the preStop hook.
     terminationGracePeriodSeconds: LINGER_SECONDS + 30,
     securityContext: { sysctls: [{ name: "net.ipv4.ip_unprivileged_port_start", value: "0" }] },
     containers: [container],
@@ -137,13 +137,13 @@ function podOf(plan: GatewayPlan, settings: WorkloadSettings, hasCertificates: b
   };
 }
 
-/** Nothing of routes, and nothing of a certificate's content: changes of those replace no pod. */
+/** Builds the pods' settings. They omit route rules and certificate contents, so changing those does not replace pods. */
 function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
   const { namespace } = gateway.metadata;
   const ports = [...documents.keys()].map((port) => {
     const certificates = listeners
       .filter(({ spec, isServed }) => isServed && spec.port === port)
-      // The first certificate is for clients that name no host.
+      // // The first certificate is the default for clients without SNI.
       .sort((a, b) => Number(b.host === "*") - Number(a.host === "*"))
       .flatMap(({ spec, certificates: secrets }) =>
         secrets.map((secret) => {
@@ -163,13 +163,13 @@ function gatewaySettings({ gateway, listeners, documents }: GatewayPlan) {
   };
 }
 
-/** The name of the Gateway that this controller made an object for; `undefined` for any other object. */
+/** The name of the Gateway that owns an object; `undefined` unless this controller created the object. */
 export function ownerOf(metadata: ObjectMeta, controllerName: string): string | undefined {
   if (metadata.annotations?.[CONTROLLER] !== controllerName) return undefined;
   return metadata.ownerReferences?.find(({ kind }) => kind === KINDS.Gateway.kind)?.name;
 }
 
-/** Whether `actual` has all that `wanted` has. The API server adds defaults, and others may add fields and entries. */
+/** Whether `wanted` is a deep subset of `actual`. The API server and other controllers may add fields and entries. */
 export function contains(actual: unknown, wanted: unknown): boolean {
   if (typeof wanted !== "object" || wanted === null) return actual === wanted;
   if (Array.isArray(wanted))

@@ -16,7 +16,7 @@ export function lacksAgent(pod: Pod): boolean {
   return !hasAgent && pod.metadata?.labels?.[AGENT_LABEL] === "true";
 }
 
-/** Gives an agent to a pod that asks for one and has none. It needs no name of the pod, which may not have one yet. */
+/** Injects an agent into a pod that requests one and has none. Works without the pod's name, which may not be set yet. */
 export function admit(pod: Pod, injection: Injection): Admission {
   if (!lacksAgent(pod)) return { allowed: true };
   try {
@@ -30,7 +30,7 @@ export function admit(pod: Pod, injection: Injection): Admission {
   }
 }
 
-/** Source: RFC 6901, 3. */
+/** Escapes one JSON Pointer segment. Source: RFC 6901, 3. */
 function pointerStep(step: string | number): string {
   return `/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }

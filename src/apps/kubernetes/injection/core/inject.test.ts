@@ -45,7 +45,7 @@ function injected(pod: Pod, target: Parameters<typeof inject>[1] = TARGET) {
 const CALLER = { spec: { containers: [{ name: "app" }] } };
 
 describe("an injected pod", () => {
-  it("starts its other containers, init containers too, only when the agent is ready", () => {
+  it("an injected pod starts its other containers, including init containers, only when the agent is ready", () => {
     const { pod, agent } = injected(aPod({ spec: { initContainers: [{ name: "migrate" }] } }));
     expect(agent).toMatchObject({
       name: "weir-agent",
@@ -57,7 +57,7 @@ describe("an injected pod", () => {
     });
   });
 
-  it("holds back the program's SIGTERM for a drain of at most half its grace period", () => {
+  it("an injected pod delays the program's SIGTERM for a drain of at most half the grace period", () => {
     const { agent, app, settings } = injected(aPod({ app: { lifecycle: {} } }));
     expect(agent.lifecycle.preStop.exec.command).toContain(settings.sidecar.leaveFile);
     expect(app.lifecycle.preStop.httpGet).toEqual({
@@ -72,12 +72,12 @@ describe("an injected pod", () => {
     [{ containers: [{ name: "app", securityContext: { runAsUser: 6000 } }] }, 6000],
     [{ securityContext: { runAsUser: 0 } }, 1000],
     [{ securityContext: { runAsUser: 5000 }, shareProcessNamespace: true }, 1000],
-  ])("with %j runs its agent as %i", (spec, user) => {
+  ])("a pod with %j runs its agent as user %i", (spec, user) => {
     const { agent } = injected({ spec: { ...CALLER.spec, ...spec } });
     expect(agent.securityContext.runAsUser).toBe(user);
   });
 
-  it("may serve at the port of a native sidecar", () => {
+  it("an injected pod can register the port of a native sidecar", () => {
     const ports = [{ name: "front", containerPort: 8081 }];
     const spec = { initContainers: [{ name: "proxy", restartPolicy: "Always", ports }] };
     const named = injected(aPod({ spec, annotations: { port: "front" } }));
@@ -85,7 +85,7 @@ describe("an injected pod", () => {
     expect(injected(aPod({ spec })).warnings).toEqual([expect.stringContaining("port 8080")]);
   });
 
-  it("completes as a job, since the agent is a native sidecar and delays nothing", () => {
+  it("a Job pod can complete, because the agent is a native sidecar and adds no hooks", () => {
     const { pod, agent, app, settings } = injected(CALLER);
     expect([agent.restartPolicy, pod.spec.containers.length]).toEqual(["Always", 1]);
     expect([app.lifecycle, agent.lifecycle, settings.instances]).toEqual([
@@ -95,7 +95,7 @@ describe("an injected pod", () => {
     ]);
   });
 
-  it("registers its port with its labels, and joins by a token for Weir alone", () => {
+  it("an injected pod registers its port and labels, and joins with a token whose audience is Weir", () => {
     const { pod, agent, settings } = injected(aPod());
     expect(settings.instances[0].ports).toEqual([{ name: "web", port: 8080, protocol: "http1" }]);
     expect(settings.instances[0].metadata).toEqual({
@@ -108,7 +108,7 @@ describe("an injected pod", () => {
     ]);
   });
 
-  it("needs no token in a mesh without identities", () => {
+  it("an injected pod needs no token in a mesh without identities", () => {
     const { pod } = injected(aPod({ annotations: { service: "cart" } }), {
       ...TARGET,
       pin: undefined,
@@ -122,14 +122,14 @@ describe("an injected pod", () => {
     { ...CALLER, metadata: {} },
     aPod({ annotations: { upstream: "db:80,cart:8080", capture: "true" } }),
     aPod({ annotations: { upstream: "db:80" }, app: { envFrom: [{}] } }),
-  ])("stays the same when it is injected again", (pod) => {
+  ])("injecting a pod again changes nothing, except for a new image", (pod) => {
     const once = injected(pod).pod;
     expect(injected(once)).toMatchObject({ warnings: [] });
     expect(injected(once).pod).toEqual(once);
     expect(injected(once, { ...TARGET, image: "weir:2" }).agent.image).toBe("weir:2");
   });
 
-  it("keeps the program's own proxy, exceptions and hook", () => {
+  it("injection keeps a container's own proxy variables, no_proxy entries and preStop hook", () => {
     const names = ({ app }: { app: Container }) => app.env?.map(({ name }) => name);
     const own = injected(
       aPod({ app: { env: [{ name: "HTTP_PROXY" }], lifecycle: { preStop: {} } } }),
@@ -141,7 +141,7 @@ describe("an injected pod", () => {
     expect(app.env[0].value).toMatch(/^db,localhost,.*,\$\(KUBERNETES_SERVICE_HOST\),/);
   });
 
-  it("takes further ports and settings from annotations", () => {
+  it("injection reads additional ports and settings from annotations", () => {
     const ports = [
       { name: "grpc-api", containerPort: 9090 },
       { containerPort: 53, protocol: "UDP" },
@@ -158,7 +158,7 @@ describe("an injected pod", () => {
     expect(agent.resources).toEqual({});
   });
 
-  it("does not keep the autoscaler from its node, and can do without a volume", () => {
+  it("the agent's volume is marked safe to evict, and can be disabled", () => {
     const given = aPod();
     const annotations = { ...given.metadata?.annotations, [EVICTABLE]: "cache" };
     const { pod } = injected({ ...given, metadata: { annotations } });
@@ -168,7 +168,7 @@ describe("an injected pod", () => {
     expect(bare.agent.securityContext.readOnlyRootFilesystem).toBe(false);
   });
 
-  it("has its version among its metadata, however many labels come before", () => {
+  it("the version label is copied to instance metadata even when a pod has too many labels", () => {
     const many = Array.from({ length: 30 }, (_, i) => [`a${i}`, "x"]);
     const labels = { ...Object.fromEntries(many), version: "v2" };
     const { settings } = injected({ ...aPod(), metadata: { ...aPod().metadata, labels } });
@@ -184,7 +184,7 @@ describe("an injected pod", () => {
       { requests: usual, limits: { cpu: "200m", memory: "512Mi" } },
     ],
     [{ limits: { cpu: "2", memory: "1Gi" } }, { requests: same, limits: same }],
-  ])("with the resources %j keeps its quota and its class", (resources, expected) => {
+  ])("for a pod with the resources %j, the agent's resources preserve quota compliance and the QoS class", (resources, expected) => {
     const pod = aPod({ app: { resources } });
     expect(injected(pod).agent.resources).toEqual(expected);
     expect(injected(pod, { ...TARGET, agentResources: {} }).agent.resources).toEqual({});
@@ -210,13 +210,13 @@ describe("an injected pod", () => {
       { tcpSocket: { port: 83 }, successThreshold: 2, failureThreshold: 6 },
       { port: 83, rise: 2, fall: 6 },
     ],
-  ])("repeats the readiness probe %j", (readinessProbe, probe) => {
+  ])("the agent gets a copy of the readiness probe %j", (readinessProbe, probe) => {
     const { settings, warnings } = injected(aPod({ app: { readinessProbe } }));
     expect([settings.sidecar.probes, warnings]).toEqual([[{ ...timing, ...probe }], []]);
   });
 
   it.each([{ app: { readinessProbe: {} } }, { spec: { readinessGates: [{}] } }])(
-    "with %j needs the kubelet's verdict, and warns where there is none",
+    "a pod with %j needs the kubelet's readiness status, and gets a warning in a mesh without identities",
     (given) => {
       const { settings, warnings } = injected(aPod(given));
       expect([settings.sidecar.needsKubelet, warnings]).toEqual([true, []]);
@@ -225,7 +225,7 @@ describe("an injected pod", () => {
   );
 });
 
-describe("a pod with nothing but the label", () => {
+describe("a pod with only the agent label", () => {
   const aService = (name: string, ports: object[], more = {}) => ({
     metadata: { name },
     spec: { selector: { app: "stock" }, ports, ...more },
@@ -241,7 +241,7 @@ describe("a pod with nothing but the label", () => {
   };
   const grpc = { name: "grpc", port: 80, targetPort: "api" };
 
-  it("registers as the Service that selects it", () => {
+  it("a pod without annotations registers as the Service that selects it", () => {
     const others = [
       aService("headless", [grpc], { clusterIP: "None" }),
       aService("cart", [grpc], { selector: { app: "cart" } }),
@@ -260,7 +260,7 @@ describe("a pod with nothing but the label", () => {
     [[aService("a", [grpc]), aService("b", [grpc])], "the Services a, b select it"],
     [[aService("a", [grpc, { name: "http", port: 81 }])], "exactly one of its TCP ports"],
     [[aService("a", [{ port: 5432 }])], "nothing says what its port 5432 speaks"],
-  ])("guesses nothing from %j", (services, why) => {
+  ])("a pod stays unregistered with a warning when the Services %j are ambiguous", (services, why) => {
     expect(outcome(services)).toContain(why);
   });
 });
@@ -279,18 +279,18 @@ it.each<[Given, string]>([
   [{ annotations: { settings: "{" } }, "weir.mesh/settings is no YAML"],
   [{ annotations: { settings: "[]" } }, "holds a map"],
   [{ annotations: { settings: '{"listen":"a:1"}' } }, "cannot set listen"],
-])("refuses %j", (given, message) => {
+])("injection rejects a pod with %j", (given, message) => {
   expect(() => inject(aPod(given), TARGET)).toThrow(message);
 });
 
 describe("the webhook", () => {
-  it("patches a pod that asks for an agent, and leaves all others alone", () => {
+  it("the webhook patches only pods that request an agent and have none", () => {
     expect(admit(aPod(), TARGET).patch?.[0]?.path).toBe("/metadata/labels/weir.mesh~1agent");
     expect(admit(CALLER, TARGET)).toEqual({ allowed: true });
     expect(admit(injected(aPod()).pod, TARGET)).toEqual({ allowed: true });
   });
 
-  it("refuses a pod that cannot get one, rather than let it start without", () => {
+  it("the webhook rejects a pod whose injection fails, instead of admitting it without an agent", () => {
     const metadata = { ...aPod().metadata, annotations: { "weir.mesh/port": "80" } };
     expect(admit({ ...CALLER, metadata }, TARGET)).toMatchObject({
       allowed: false,
@@ -303,7 +303,7 @@ describe("a pod with upstreams", () => {
   const variable = (app: Container, name: string) =>
     app.env?.find((one) => one.name === name)?.value;
 
-  it("gets their names, and stays restricted also for a low port", () => {
+  it("upstreams become hostAliases, and a low upstream port needs no privileged container", () => {
     const given = aPod({ annotations: { upstream: "postgres:5432, web.edge:80" } });
     const { pod, settings } = injected(given, { ...TARGET, namespace: "shop" });
     expect(settings.upstream).toEqual(["postgres:5432", "web.edge:80"]);
@@ -328,7 +328,7 @@ describe("a pod with upstreams", () => {
     expect(pod.spec.initContainers).toHaveLength(1);
   });
 
-  it("never calls itself: a name on its own port is for the proxy alone", () => {
+  it("an upstream on the pod's own port is reachable only through the proxy, so the pod never calls itself", () => {
     const annotations = { upstream: "cart:8080" };
     const { pod, warnings } = injected(aPod({ annotations }));
     expect(pod.spec.hostAliases).toEqual([
@@ -340,7 +340,7 @@ describe("a pod with upstreams", () => {
     );
   });
 
-  it("with capture, gives NET_ADMIN only to a container that ends before the agent", () => {
+  it("with capture, only an init container that exits before the agent starts gets NET_ADMIN", () => {
     const { pod, agent, warnings } = injected(
       aPod({ annotations: { upstream: "cart:8080", capture: "true" } }),
     );
@@ -352,7 +352,7 @@ describe("a pod with upstreams", () => {
     expect([pod.spec.hostAliases[0].ip.slice(0, 4), warnings]).toEqual(["127.", []]);
   });
 
-  it("hides no https_proxy that may come from a ConfigMap, unless it says so", () => {
+  it("a container with envFrom gets https_proxy only if the proxy annotation is true", () => {
     const app = { envFrom: [{}] };
     expect(variable(injected(aPod({ app })).app, "https_proxy")).toBeUndefined();
     expect(
@@ -360,7 +360,7 @@ describe("a pod with upstreams", () => {
     ).toBe("http://127.0.0.1:15001");
   });
 
-  it("sends cluster DNS names to the agent after an earlier release's injection", () => {
+  it("reinjection removes the cluster DNS suffixes that an earlier release added to no_proxy", () => {
     const value =
       "db,localhost,127.0.0.1,::1,169.254.169.254,metadata.google.internal,.svc,.cluster.local";
     const env = [
@@ -377,7 +377,7 @@ describe("a pod with upstreams", () => {
     [{ upstream: "postgres" }, "weir.mesh/upstream: postgres is no upstream"],
     [{ capture: "yes" }, "weir.mesh/capture must be"],
     [{ settings: '{"upstream":[]}' }, "use weir.mesh/upstream"],
-  ])("is refused with %j", (annotations, why) => {
+  ])("injection rejects the upstream annotations %j", (annotations, why) => {
     expect(() => injected(aPod({ annotations }))).toThrow(why);
   });
 });

@@ -31,27 +31,27 @@ import { annotationsFromService } from "./selecting-service.ts";
 
 export interface Injection extends ControlPlaneOfPods {
   readonly image: string;
-  /** Of the workload, for a pod that does not name its own. */
+  /** The workload's namespace, used if the pod does not specify a namespace. */
   readonly namespace?: string | undefined;
-  /** Those of the pod's namespace. Without the annotation `weir.mesh/service`, it registers as the one that selects it. */
+  /** The Services in the pod's namespace. A pod without `weir.mesh/service` registers as the Service that selects it. */
   readonly services?: readonly ServiceObject[];
-  /** Those of the pod's namespace. They bound the agent's resources, unless a setting names these. */
+  /** The LimitRanges in the pod's namespace. They bound the agent's resources, unless resources are set explicitly. */
   readonly limitRanges?: readonly LimitRange[];
-  /** Of agents whose pods name none. */
+  /** The agent's resources for pods without a resources annotation. */
   readonly agentResources?: Resources | undefined;
-  /** `none` adds no local volume, for which `kubectl drain` needs a flag. */
+  /** `none` avoids a local volume, which would make `kubectl drain` require an extra flag. */
   readonly agentVolume?: "disk" | "none" | undefined;
-  /** @throws Error for a text that is no YAML */
+  /** @throws Error if the text is not valid YAML */
   readonly readYaml: (text: string) => unknown;
-  /** @param settings of an agent, as JSON @returns what would keep it from starting */
+  /** @param settings the agent's settings as JSON @returns why the agent would reject them, or `undefined` */
   readonly whyUnusable: (settings: string) => string | undefined;
 }
 
 export interface Injected {
-  /** To be applied in this order. */
+  /** The edits to the pod, to be applied in order. */
   readonly edits: readonly Edit[];
   readonly warnings: readonly string[];
-  /** That the agent registers. */
+  /** The service that the agent registers, if any. */
   readonly service: string | undefined;
 }
 
@@ -86,10 +86,10 @@ const ONLY_PORT =
   "the agent cannot repeat a probe or a readiness gate of this pod, and without identities cannot learn the kubelet's verdict, so it only checks that the port is open; set `probe` in the annotation weir.mesh/instance";
 
 /**
- * Adds the agent to a pod as a native sidecar, or brings the one that it has up to date.
+ * Adds the agent to a pod as a native sidecar, or updates the pod's existing agent.
  *
  * Kubernetes signals a pod's programs first and its sidecars last. So the agent's preStop hook starts the drain, and
- * each program's hook holds back its SIGTERM until the drain is over.
+ * each program's hook delays its SIGTERM until the drain completes.
  * @throws MeshError INVALID_ARGUMENT
  */
 export function inject(given: Pod, injection: Injection): Injected {
@@ -123,7 +123,7 @@ export function inject(given: Pod, injection: Injection): Injected {
     ...forPrograms("containers"),
     ...forPrograms("initContainers"),
     ...(service ? containers.flatMap((one, i) => hookEdits(one, i, warn)) : []),
-    // First, so that other init containers can call services too.
+    // // The agent comes first, so that other init containers can call services too.
     ...namedEdits(
       ["spec", "initContainers"],
       initContainers,
@@ -148,7 +148,10 @@ function portsOf(pod: Pod): number[] {
   return [...declared, ...(annotationOf(pod, "port") ?? "").split(",").map(Number)];
 }
 
-/** It ends before the agent starts, which needs no privileges then. */
+/**
+ * The init container that installs the capture rules. It exits before the agent starts, so the agent needs no
+ * privileges.
+ */
 function captureContainer({ image, args, env, resources }: ReturnType<typeof agentContainer>) {
   const capabilities = { drop: ["ALL"], add: ["NET_ADMIN"] };
   const securityContext = { ...RESTRICTED, capabilities, runAsNonRoot: false, runAsUser: 0 };
@@ -209,7 +212,7 @@ function agentContainer(
   const graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30;
   const settings = {
     id: "$(POD_NAME).$(WEIR_NAMESPACE)",
-    // The other half is the program's.
+    // // Leave at least half of the grace period for the program's own shutdown.
     drainDeadline: `${Math.min(20, graceSeconds / 2)}s`,
     ...(isCaptured(pod) && { capture: true, captureAllow: ["$(HOST_IP)"] }),
     ...mapOf("settings"),
@@ -282,7 +285,10 @@ function annotatedMap(pod: Pod, name: string, { readYaml }: Injection): object |
   return value;
 }
 
-/** With a volume, the agent must not keep the autoscaler from removing the node. Without, that of an earlier injection goes. */
+/**
+ * Adds the state volume and marks it safe to evict for the autoscaler. If the volume is disabled, removes an earlier
+ * injection's volume.
+ */
 function volumeEdits(pod: Pod, volumes: readonly { readonly name: string }[]) {
   const path = ["spec", "volumes"];
   const isState = ({ name }: { readonly name: string }): boolean => name === STATE_VOLUME;

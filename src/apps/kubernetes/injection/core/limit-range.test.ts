@@ -13,7 +13,7 @@ test.each([
     "125m 256Mi",
     "512Mi 500m",
   ],
-])("within %j, the agent requests %s and is limited to %s", (bounds, requests, limits) => {
+])("under the LimitRange %j, the agent requests %s and is limited to %s", (bounds, requests, limits) => {
   const range = { metadata: {}, spec: { limits: [{ type: "Container", ...bounds }] } };
   const texts = Object.values(withinRanges(USUAL, [range])).map((one) =>
     Object.values(one).join(" "),
@@ -21,7 +21,7 @@ test.each([
   expect(texts).toEqual([requests, limits]);
 });
 
-test("quantities have decimal and binary suffixes, or an exponent", () => {
+test("parseQuantity accepts decimal suffixes, binary suffixes and exponents", () => {
   expect(["250m", 2, "1k", "1Ki", "1e3", "1.5Gi", "much", undefined].map(amountOf)).toEqual([
     ...[0.25, 2, 1_000, 1_024, 1_000, 1.5 * 2 ** 30, Number.NaN, Number.NaN],
   ]);

@@ -4,11 +4,11 @@ import type { Pod } from "./pod.ts";
 /** How a pod reaches the control plane. */
 export interface ControlPlaneOfPods {
   readonly controlPlane: readonly string[];
-  /** Of the cluster's CA; `undefined` in a cluster without identities. */
+  /** The fingerprint of the cluster's CA; `undefined` in a cluster without identities. */
   readonly pin: string | undefined;
 }
 
-/** A container's `securityContext` that passes Pod Security `restricted`. The user is that of Weir's image. */
+/** A container `securityContext` that passes Pod Security `restricted`. The user id is the one in Weir's image. */
 export const RESTRICTED = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ["ALL"] },
@@ -19,8 +19,9 @@ export const RESTRICTED = {
 } as const;
 
 /**
- * The agent runs as the pod's user, since a policy may allow no other. It keeps that of the image where only that can write
- * its state, and where a program of the same user could read its key.
+ * The agent's security context. The agent runs as the pod's user, because a policy may require that. It keeps the
+ * image's user without a volume (only that user can write the state) or with a shared process namespace (the key would
+ * be readable).
  */
 export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
   const user = spec.securityContext?.runAsUser || spec.containers[0]?.securityContext?.runAsUser;
@@ -32,17 +33,17 @@ export function agentSecurity({ spec }: Pod, hasVolume: boolean) {
 const STATE = { name: "weir-state", mountPath: "/var/lib/weir" };
 const TOKEN = { name: "weir-token", mountPath: "/var/run/secrets/weir", readOnly: true };
 
-/** The kubelet replaces a token after 80 % of this. */
+/** The token's lifetime. The kubelet replaces a token after 80 % of its lifetime. */
 const TOKEN_SECONDS = 3_600;
 
-/** Names the local volumes of a pod that do not keep the cluster autoscaler from removing its node. */
+/** The annotation that lists the local volumes that must not stop the cluster autoscaler from removing a node. */
 export const EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
 export const STATE_VOLUME = STATE.name;
 
 /**
- * What a container of Weir's image needs to join by its pod's service account. None of it is a secret.
- * @param hasVolume without one, its state is in the container's own file system
+ * The variables and volumes with which a Weir container joins using its pod's service account. Contains no secrets.
+ * @param hasVolume if false, the state is stored in the container's own file system
  */
 export function podAccess({ controlPlane, pin }: ControlPlaneOfPods, hasVolume = true) {
   const env = [

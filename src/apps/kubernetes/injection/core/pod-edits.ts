@@ -21,7 +21,7 @@ export function metadataEdits(
   );
 }
 
-/** Replaces the entries of the same name in a list, and adds the others. @param isFirst each goes before all; default: after all */
+/** Returns edits that replace list entries by name, and add the rest. @param isFirst prepend instead of append */
 export function namedEdits(
   path: Edit["path"],
   list: readonly { readonly name: string }[] | null | undefined,

@@ -5,15 +5,15 @@ import { annotationOf, type Container, type ContainerPort, type Pod, programsOf 
 
 const PROTOCOLS = ["http1", "http2", "grpc", "tcp"];
 
-/** Leaves room within an instance's limits for the pod's name, and for what Weir and the team add. */
+/** The number of labels copied to metadata. Leaves room for the pod's name and for metadata that Weir and users add. */
 const MAX_LABELS = 24;
 
-/** Rollouts go by these, so they are never among those that do not fit. */
+/** Labels that identify a version. Rollouts depend on them, so they are copied first. */
 const VERSION_LABEL = /(^|\/)(version|pod-template-hash|controller-revision-hash)$/;
 
 /**
- * The entry of the agent's `instances` for a pod that names a service. The kubelet fills in the variables.
- * @param warn gets what may surprise
+ * Builds the agent's `instances` entry for a pod that registers a service. The kubelet expands the variables.
+ * @param warn receives warnings for the user
  * @throws MeshError INVALID_ARGUMENT
  */
 export function podInstance(pod: Pod, service: string, warn: (text: string) => void) {
@@ -69,7 +69,7 @@ function chosenPorts(
   });
 }
 
-/** Without the annotation, a port's name tells: `grpc`, `tcp-db`. */
+/** Returns the annotated protocol, or derives it from the port name's prefix, as in `grpc` or `tcp-db`. */
 function protocolOf(given: string | undefined, portName = ""): string {
   const named = portName.split("-")[0]?.replace("h2c", "http2") ?? "";
   if (given === undefined) return PROTOCOLS.includes(named) ? named : "http1";
@@ -77,7 +77,7 @@ function protocolOf(given: string | undefined, portName = ""): string {
   throw refusal(`weir.mesh/protocol: ${echo(given)} is none of ${PROTOCOLS.join(", ")}`);
 }
 
-/** Why a pod cannot get an agent. */
+/** Creates the error for a pod that cannot get an agent. */
 export function refusal(why: string): MeshError {
   return new MeshError("INVALID_ARGUMENT", why);
 }

@@ -1,6 +1,6 @@
 import { type Container, type Pod, type Probe, portNumber, programsOf } from "./pod.ts";
 
-/** Programs exempt these from authentication and logs. */
+/** The kubelet's probe headers. Programs use them to exempt probes from authentication and logging. */
 const KUBELET_HEADERS = { "user-agent": "kube-probe/1.30", accept: "*/*" };
 
 /** The limit of the agent's `rise` and `fall`. */
@@ -11,7 +11,7 @@ export interface PodProbes {
   readonly needsKubelet?: true;
 }
 
-/** The agent's copies of all that decides whether the pod is ready, as its settings `sidecar` have them. */
+/** Converts a pod's startup and readiness probes to the agent's `sidecar` settings. */
 export function podProbes(pod: Pod, servicePort: number): PodProbes {
   const copies = programsOf(pod).flatMap((container) => [
     ...(container.startupProbe ? [copyOf(container, container.startupProbe, true)] : []),
@@ -26,7 +26,7 @@ export function podProbes(pod: Pod, servicePort: number): PodProbes {
   };
 }
 
-/** @returns `undefined` for a command, and for a probe of another host. Defaults are those of Kubernetes. */
+/** Converts one probe, with Kubernetes' defaults. @returns `undefined` for an exec probe or a probe of another host */
 function copyOf(container: Container, probe: Probe, isStartup: boolean) {
   const { httpGet, grpc, tcpSocket } = probe;
   const port = portNumber(container, (httpGet ?? grpc ?? tcpSocket)?.port ?? 0);

@@ -1,25 +1,25 @@
 import { amountOf } from "./limit-range.ts";
 import { type Pod, programsOf, type Resources } from "./pod.ts";
 
-/** No limit of CPU, because throttling a proxy delays every request. */
+/** The agent's default resources. There is no CPU limit, because throttling a proxy delays every request. */
 const USUAL = { requests: { cpu: "50m", memory: "96Mi" }, limits: { memory: "512Mi" } };
 
-/** Where a limit is needed, in thousandths of a core. Below the least, an agent takes minutes to start. */
+/** CPU limits in millicores, for pods that need a limit. Below `least`, an agent takes minutes to start. */
 const CPU_LIMIT = { least: 100, most: 500, guaranteed: 250 };
 
 const GUARANTEED_MEMORY = "256Mi";
 
 /**
- * The agent's resources unless a setting names them. They keep what a quota and the pod's class of service depend on: a limit
- * of CPU on every container, and requests that equal the limits.
+ * The agent's default resources for a pod. They preserve what quotas and the pod's QoS class depend on: a CPU limit on
+ * every container, and requests that equal the limits.
  */
 export function agentResources(pod: Pod): Resources {
-  // The containers' requests must fit into those of the pod.
+  // // With pod-level resources, set none: container requests must fit within the pod's requests.
   if (pod.spec.resources?.requests ?? pod.spec.resources?.limits) return {};
   const all = programsOf(pod).map(({ resources }) => resources ?? {});
   const limits = all.map(({ limits: own }) => milliOf(own?.["cpu"]));
   if (!limits.every((limit) => limit > 0)) return USUAL;
-  // No more than a program has, so that it is within a LimitRange too.
+  // // Stay within the programs' largest CPU limit, so that the agent also fits any LimitRange.
   const cpuOf = (most: number): string =>
     `${Math.max(CPU_LIMIT.least, Math.min(most, Math.max(...limits)))}m`;
   if (!all.every(isGuaranteed))
@@ -28,7 +28,7 @@ export function agentResources(pod: Pod): Resources {
   return { requests: both, limits: both };
 }
 
-/** A missing request is the limit. */
+/** Whether resources qualify for the Guaranteed QoS class. A missing request defaults to the limit. */
 function isGuaranteed({ requests, limits }: Resources): boolean {
   const { cpu, memory } = { ...limits, ...requests };
   const hasSameMemory = memory !== undefined && `${memory}` === `${limits?.["memory"]}`;

@@ -3,22 +3,22 @@ import { hostsOf, placeUpstreams } from "../../../../core/routing/upstream-place
 import { annotationOf, type Edit, type Pod } from "./pod.ts";
 import { refusal } from "./pod-instance.ts";
 
-/** Safe by Pod Security `restricted`. */
+/** The sysctl that allows binding low ports. Pod Security `restricted` permits it. */
 const LOW_PORTS = { name: "net.ipv4.ip_unprivileged_port_start", value: "0" };
 
 export interface PodUpstreams {
-  /** For the agent's setting. */
+  /** The values for the agent's `upstream` setting. */
   readonly texts: readonly string[];
   readonly edits: readonly Edit[];
-  /** The names that have a listener. */
+  /** The upstream names that have a listener. */
   readonly names: readonly string[];
-  /** `host:port` of those that have none. */
+  /** The `host:port` of each upstream without a listener, which is reachable only through the proxy. */
   readonly proxyOnly: readonly string[];
 }
 
 /**
- * Gives the names in the annotation `weir.mesh/upstream` their addresses.
- * @param namespace `undefined` when the manifest has none; then only names as they are written resolve
+ * Assigns local addresses to the names in the annotation `weir.mesh/upstream`.
+ * @param namespace `undefined` if the manifest has none; names then resolve only exactly as written
  * @throws MeshError INVALID_ARGUMENT
  */
 export function podUpstreams(

@@ -5,24 +5,24 @@ import type { PodUpstreams } from "./pod-upstreams.ts";
 
 const AGENT_URL = "http://127.0.0.1:15001";
 
-/** The API server needs no agent. */
+/** The API server's addresses, which bypass the agent. */
 const DIRECT = [
   "$(KUBERNETES_SERVICE_HOST)",
   "kubernetes.default.svc",
   "kubernetes.default.svc.cluster.local",
 ];
 
-/** A pod's variable hides that of its image, and many images set JAVA_TOOL_OPTIONS. */
+/** Used instead of JAVA_TOOL_OPTIONS, which many images set and which a pod variable would override. */
 const JAVA_VARIABLE = "JDK_JAVA_OPTIONS";
 
-/** What an earlier injection appended. */
+/** Matches the text that an earlier injection appended to no_proxy or to the Java options. */
 const APPENDED =
   /,?localhost,127\.0\.0\.1,::1,169\S*internal(,\.svc,\.cluster\.local|,\$\(KUBERNETES\S*?cluster\.local)| ?-Dhttp\.proxyHost=127\.0\.0\.1 -Dhttp\.proxyPort=15001 .*?\[::1\]/;
 
 /**
- * The variables that a program's container gets.
- * @param proxy the annotation
- * @throws MeshError INVALID_ARGUMENT when an upstream can be reached only by a variable that cannot be set
+ * Returns the environment variables to set on an application container.
+ * @param proxy the value of the annotation `weir.mesh/proxy`
+ * @throws MeshError INVALID_ARGUMENT if an upstream needs a proxy variable that cannot be set
  */
 export function podVariables(
   { name, env, envFrom, command, args }: Container,
@@ -32,7 +32,7 @@ export function podVariables(
   const given = ownVariables(
     Object.fromEntries((env ?? []).map(({ name, value = "" }) => [name, value])),
   );
-  // A ConfigMap may hold the company's proxy, which a variable here would replace.
+  // // `envFrom` may supply a corporate proxy, which a variable set here would override.
   const takesTls = proxy === "true" || !envFrom?.length;
   const options = {
     direct: DIRECT,
@@ -47,18 +47,18 @@ export function podVariables(
     throw refusal(
       `the pod listens on the port of the upstream ${proxyOnly[0]}, so ${name} can reach that only with the agent as its proxy. Set weir.mesh/proxy: "true" if it needs no other proxy, or weir.mesh/capture: "true"`,
     );
-  // Another proxy knows nothing of the mesh.
+  // // Upstream names must bypass any other proxy, which cannot resolve them.
   const direct = isWhole ? [] : names.filter((one) => !given["no_proxy"]?.split(",").includes(one));
   const excepted = direct.length === 0 ? {} : exceptions(given, direct);
   const wanted = { WEIR_AGENT: AGENT_URL, ...excepted, ...proxiesOf({ ...given, ...excepted }) };
-  // One that comes from a ConfigMap or a Secret cannot be extended.
+  // // A variable that comes from a ConfigMap or a Secret cannot be extended.
   const isReference = (key: string) => env?.some((one) => one.name === key && "valueFrom" in one);
   return Object.entries(wanted).flatMap(([key, value]) =>
     isReference(key) ? [] : { name: key, value },
   );
 }
 
-/** Without what an earlier injection set, so that this one brings it up to date. */
+/** Removes the values that an earlier injection set, so that this injection can update them. */
 function ownVariables(given: Record<string, string>): Record<string, string> {
   if (given["http_proxy"] !== AGENT_URL) return given;
   const own = Object.entries(given).filter(([, value]) => value !== AGENT_URL);

@@ -93,7 +93,7 @@ export function annotationOf({ metadata }: Pod, name: string): string | undefine
   return value === undefined ? undefined : String(value);
 }
 
-/** The service that its agent registers. An empty annotation says that there is none. */
+/** The service that the pod's agent registers. An empty annotation means no service. */
 export function serviceOf(pod: Pod): string | undefined {
   return annotationOf(pod, "service") || undefined;
 }

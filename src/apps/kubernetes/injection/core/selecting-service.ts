@@ -6,16 +6,16 @@ import { declaredProtocol } from "../../services/core/imported-instance.ts";
 import { isTcp, type KubernetesPort, type ServiceObject } from "../../services/core/objects.ts";
 import { annotationOf, type Pod, portNumber, programsOf } from "./pod.ts";
 
-/** Scrapers call such a port at the pod's address. */
+/** Matches the names of metrics ports, which scrapers call directly at the pod's address. */
 const METRICS_PORT = /(^|-)metrics$/;
 
-/** Whether a Service may tell what it serves: it names none itself, and is no job. */
+/** Whether a pod's service is inferred from Kubernetes Services: the pod has no service annotation and is not a job. */
 export function takesServiceFromCluster(pod: Pod): boolean {
   const { restartPolicy = "Always" } = pod.spec;
   return annotationOf(pod, "service") === undefined && restartPolicy === "Always";
 }
 
-/** @param services those of its namespace */
+/** Returns the Services that select a pod, preferring non-headless ones. @param services the Services in its namespace */
 export function servicesOfPod(pod: Pod, services: readonly ServiceObject[]): ServiceObject[] {
   const labels = pod.metadata?.labels ?? {};
   const selecting = services.filter(({ spec = {} }) => selects(spec, labels));
@@ -24,8 +24,8 @@ export function servicesOfPod(pod: Pod, services: readonly ServiceObject[]): Ser
 }
 
 /**
- * The annotations by which a pod registers as the Service that selects it. A wrong guess would break calls that work, so in
- * doubt there are none, and its callers go through Kubernetes as before.
+ * Derives the annotations that register a pod as the Service that selects it. Returns none if the choice is ambiguous,
+ * because a wrong guess would break working calls; callers then go through Kubernetes.
  */
 export function annotationsFromService(
   pod: Pod,
@@ -81,7 +81,7 @@ function targetOf(pod: Pod, port: KubernetesPort) {
   });
   const named =
     declaredProtocol(port.appProtocol, port.name) ?? declaredProtocol(undefined, declared?.name);
-  // Charts call any port `http`.
+  // // Helm charts often name any port `http`, so a gRPC probe overrides that name.
   const isGrpc = probed[0] === "grpc" && port.appProtocol === undefined && named === "http1";
   return { number, protocol: isGrpc ? "grpc" : (named ?? probed[0]) };
 }
