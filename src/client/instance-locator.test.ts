@@ -55,14 +55,14 @@ test.each([
   ["cp:7400", "auto", "10.0.0.7"],
   ["cp:7400", "127.0.0.1", "127.0.0.1"],
   ["gone:7400", "web-1", "web-1"],
-])("with control planes %s, the address %s becomes %s", async (planes, address, place) => {
+])("with control planes %s, the configured instance address %s resolves to %s", async (planes, address, place) => {
   expect((await located(planes.split(","), address)).places()).toEqual([place]);
 });
 
 test.each([
   [false, ["10.0.0.7"]],
   [true, []],
-])("an instance waits for a route, unless it is removed: %s", async (isRemoved, expected) => {
+])("an instance without a route to the control plane is located later, unless it was removed (removed: %s)", async (isRemoved, expected) => {
   let name = "gone:7400";
   const network = { ...fakeNetwork, routeTo: () => fakeNetwork.routeTo(name) };
   const { clock, locator, places } = await located(["cp:7400"], undefined, { network });
@@ -74,14 +74,14 @@ test.each([
   expect(places()).toEqual(expected);
 });
 
-test("a program on ::1 is found there", async () => {
+test("an instance's address changes to ::1 if its program listens there", async () => {
   const { probe, places } = await located(["127.0.0.1:7400"], undefined, { listening: ["::1"] });
   await probe();
   expect(places()).toEqual(["127.0.0.1 a1", "::1 a1"]);
   expect(await probe()).toMatchObject({ ok: true });
 });
 
-test("what listens on ::1 after the program has ended is another program", async () => {
+test("the locator does not switch to ::1 once the program has passed a probe", async () => {
   const listening = ["127.0.0.1", "::1"];
   const { probe, places } = await located(["127.0.0.1:7400"], undefined, { listening });
   await probe();
@@ -96,7 +96,7 @@ test.each([
   ["127.0.0.1:7400", "127.0.0.1", "::1", /on ::1, but not on 127.0.0.1.*address to ::1/],
   ["cp:7400", "10.9.9.9", "127.0.0.1", /^refused$/],
 ])(
-  "with %s and the address %s, a program on %s is unhealthy",
+  "with control plane %s and instance address %s, a program listening on %s is unhealthy",
   async (plane, address, host, why) => {
     const { probe, places } = await located([plane], address, { listening: [host] });
     expect(await probe()).toMatchObject({ ok: false, detail: expect.stringMatching(why) });

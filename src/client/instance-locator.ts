@@ -7,10 +7,10 @@ import type { LocalInstance } from "./local-instance.ts";
 import { type AddressChoice, LOOPBACK, ownAddress } from "./own-address.ts";
 import { searchingProber } from "./searching-prober.ts";
 
-/** The network or the control plane's name may come up after this process. */
+/** The retry interval for route lookups. The network or DNS may become available after this process starts. */
 const ROUTE_RETRY_MS = 1_000;
 
-/** A connection within a machine is accepted or refused at once. */
+/** A short timeout is enough, because a local connection is accepted or refused immediately. */
 const LOOK_TIMEOUT_MS = 1_000;
 
 export interface InstanceLocatorOptions {
@@ -27,7 +27,7 @@ interface Search {
   readonly located: (local: LocalInstance) => void;
 }
 
-/** Chooses the addresses that settings leave open, and finds programs that listen on another address than expected. */
+/** Chooses addresses for instances that configure none, and detects programs that listen on an unexpected address. */
 export class InstanceLocator {
   readonly #options: InstanceLocatorOptions;
   readonly #searches = new Map<string, AbortController>();
@@ -36,7 +36,7 @@ export class InstanceLocator {
     this.#options = options;
   }
 
-  /** @param located gets the instance with its address; a second time when its program turns out to listen on ::1. */
+  /** @param located receives the instance with its address, and is called again if the program listens on ::1 */
   add(local: LocalInstance, located: Search["located"]): void {
     this.remove(local.key);
     const abort = new AbortController();
@@ -115,7 +115,10 @@ export class InstanceLocator {
     });
   }
 
-  /** @returns `undefined` when the address was given, or is meant for other machines. */
+  /**
+   * Moves the instance to `host`.
+   * @returns `undefined` if its address is configured, or is meant for other machines
+   */
   #moved(local: LocalInstance, host: string): LocalInstance | undefined {
     const { programHost, addressChoice, instance, sourceAddress = host } = local;
     // Health checks would pass at an address that the source address cannot connect to.

@@ -6,26 +6,26 @@ import type { AddressChoice } from "./own-address.ts";
 export interface LocalInstance {
   /** `namespace/service/id`: unique in one configuration. */
   readonly key: string;
-  /** All but the identity and health of the process, which are known at run time only. */
+  /** The instance without its process identity and health, which are known only at run time. */
   readonly instance: Omit<Instance, "registrationId" | "generation" | "health">;
   readonly defaults: ServiceDefaults | undefined;
   /** `undefined` switches probes off: the instance counts as healthy while the agent runs. */
   readonly probe: ProbePlan | undefined;
-  /** Set when the settings leave the address open; it is 127.0.0.1 until it is chosen. */
+  /** Set if the settings specify no fixed address. The address is 127.0.0.1 until it has been chosen. */
   readonly addressChoice?: AddressChoice;
-  /** The only machine on which the address leads to this instance. Default: the address is valid everywhere. */
+  /** The only machine on which the address is valid, as for loopback. Default: the address is valid everywhere. */
   readonly machine?: string;
-  /** Where the program listens, when its address is that of its agent. */
+  /** The host on which the program listens, if the instance's registered address belongs to its agent. */
   readonly programHost?: string;
   /** The address from which the inbound listener connects to the program. Default: the system chooses, usually 127.0.0.1. */
   readonly sourceAddress?: string;
-  /** Where the program is also looked for, besides loopback. */
+  /** An additional host, besides loopback, on which to search for the program. */
   readonly otherProgramHost?: string;
-  /** Without a probe: whether one connection checks where the program listens. */
+  /** For an instance without a probe: whether to make one test connection to find where the program listens. */
   readonly isLookedFor?: boolean;
 }
 
-/** What can change while an instance stays the same process at the same address. */
+/** The fields of an instance that can change without a new process or address. */
 export interface InstanceLabels extends Pick<LocalInstance, "defaults"> {
   readonly instance: Pick<LocalInstance["instance"], "weight" | "priority" | "metadata">;
 }

@@ -5,15 +5,15 @@ import type { RegistrationWarning } from "../core/model/registration-warning.ts"
 import type { LeaseName, Registration } from "../ports/attach-source.ts";
 import type { LocalInstance } from "./local-instance.ts";
 
-/** The server refuses longer batches. */
+/** The server rejects larger batches. */
 export const MAX_BATCH = 1_000;
 
 /**
- * - `starting`: waits for the result of its first probe, so that it is not announced as unhealthy.
+ * - `starting`: waits for its first probe result, so that it is not announced as unhealthy.
  * - `away`: will be registered as soon as there is a session.
  * - `sent`, `registered`: part of the current session.
  * - `refused`: rejected because of a bad field or missing permission; retried every minute.
- * - `superseded`: another process holds the id; asks for it every few seconds.
+ * - `superseded`: another process holds the id; retried every few seconds.
  * - `evicted`: final.
  */
 export type RegistrationStatus =
@@ -31,13 +31,13 @@ export interface LocalRegistration {
   registrationId: RegistrationId;
   generation: number;
   leaseToken: Uint8Array;
-  /** When it was first sent (monotonic), until a server responds. */
+  /** When the registration was first sent (monotonic clock). Cleared when a server accepts it. */
   unansweredSinceMs: number | undefined;
   /** See `RegistrationView`. */
   isAnnounced: boolean;
   health: Health;
   status: RegistrationStatus;
-  /** Why it is refused, superseded, evicted or unhealthy; `""` otherwise. */
+  /** Why the instance is refused, superseded, evicted or unhealthy; `""` otherwise. */
   detail: string;
   /** `ErrorInfo.reason` of the last refusal; `""` after a successful registration. */
   reason: string;
@@ -53,7 +53,7 @@ export interface RegistrationView {
   readonly status: RegistrationStatus;
   readonly detail: string;
   readonly reason: string;
-  /** The clients of all replicas could learn that it is healthy. A later outage does not take that back. */
+  /** Whether the instance's healthy state has reached all replicas. Stays true during a later outage. */
   readonly isAnnounced: boolean;
   /** Why callers cannot reach the instance, according to its latest registration. Absent if there is no such reason. */
   readonly warnings?: readonly RegistrationWarning[];
@@ -108,7 +108,7 @@ export function isInSession({ status }: LocalRegistration): boolean {
 
 /** Whether a server may have this registration, so that it must be deregistered. */
 export function isKnownToServers({ generation, status, leaseToken }: LocalRegistration): boolean {
-  // Without a lease token no server has ever accepted it.
+  // An empty lease token means that no server has ever accepted the registration.
   if (status === "refused" && leaseToken.length === 0) return false;
   return generation > 0 && status !== "superseded" && status !== "evicted";
 }

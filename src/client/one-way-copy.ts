@@ -3,15 +3,15 @@ import { errorMessage } from "../core/model/mesh-error.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Log } from "../ports/log.ts";
 
-/** Calls under way at once: enough to write thousands of entries in seconds, too few to burden a registry. */
+/** The maximum number of concurrent calls. It allows thousands of writes in seconds without overloading a registry. */
 const MAX_CALLS = 64;
 
 export interface CopyTarget {
-  /** For logs: `etcd shop`, for example. */
+  /** The target's name in logs, for example `etcd shop`. */
   readonly name: string;
-  /** For logs: what an entry is. Default: `an instance`. */
+  /** The word for an entry in logs. Default: `an instance`. */
   readonly noun?: string;
-  /** What comes from the source; `undefined` while either of them is out of reach. */
+  /** The target's entries that were copied from the source; `undefined` while either side is unreachable. */
   present(): Listing | undefined;
   write(name: string): Promise<void>;
   remove(name: string): Promise<void>;
@@ -23,12 +23,12 @@ export class OneWayCopy {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #mirror: OneWayMirror;
-  /** The last refusal of each entry, so that a lasting one is logged once. */
+  /** The last error of each entry, so that a persistent error is logged only once. */
   readonly #problems = new Map<string, string>();
   #isAtWork = false;
   #scope: Scope = "known";
 
-  /** @param mirror decides what to do */
+  /** @param mirror computes the writes and removals */
   constructor(target: CopyTarget, mirror: OneWayMirror, clock: Clock, log: Log) {
     this.#target = target;
     this.#mirror = mirror;
@@ -40,7 +40,10 @@ export class OneWayCopy {
     this.#mirror.list(wanted, isGapless);
   }
 
-  /** News of one entry. @param text `undefined` when it has left */
+  /**
+   * Records a change of one source entry.
+   * @param text `undefined` if the entry was removed
+   */
   change(name: string, text: string | undefined): void {
     this.#mirror.change(name, text);
   }
@@ -50,12 +53,12 @@ export class OneWayCopy {
     return this.#problems;
   }
 
-  /** Repeats at once what failed, because the target is within reach again. */
+  /** Retries failed calls immediately. Call it when the target becomes reachable again. */
   retry(): void {
     this.#mirror.retry();
   }
 
-  /** Does what is due. Called after each change of either side, and now and then. */
+  /** Performs the writes and removals that are due. Called after each change on either side, and periodically. */
   async work(scope: Scope = "all"): Promise<void> {
     if (scope === "all") this.#scope = scope;
     if (this.#isAtWork) return;
@@ -63,7 +66,7 @@ export class OneWayCopy {
     for (let steps = this.#due(); steps !== undefined; steps = this.#due()) {
       const target = this.#target;
       await Promise.all(steps.writes.map((name) => this.#try(name, "wrote", target.write(name))));
-      // After the writes, so that a list whose entries are all replaced is never empty.
+      // Remove after writing, so that a list is never empty while all of its entries are replaced.
       await Promise.all(
         steps.removals.map((name) => this.#try(name, "removed", target.remove(name))),
       );

@@ -13,7 +13,10 @@ export const LOOPBACK = "127.0.0.1";
  */
 export type AddressChoice = "auto" | "default";
 
-/** @throws MeshError INVALID_ARGUMENT when no route leads to a control plane. */
+/**
+ * Chooses this machine's address from its route to the control plane.
+ * @throws MeshError INVALID_ARGUMENT if there is no route
+ */
 export async function ownAddress(
   choice: AddressChoice,
   controlPlanes: readonly string[],

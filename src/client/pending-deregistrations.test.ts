@@ -8,14 +8,14 @@ import {
 } from "../../test/support/client/registration-client.ts";
 import { DEREGISTER_WAIT_MS, MAX_ATTEMPTS } from "./pending-deregistrations.ts";
 
-test("a stop deregisters all instances, and waits for the answer", async () => {
+test("stopping the registration client deregisters all instances, and waits for the response", async () => {
   const { source, client } = aRegisteredClient();
   await client.stop();
   expect(source.last.deregistered.map(({ registrationId }) => registrationId)).toEqual(["p1"]);
   expect(source.last.isClosed).toBe(true);
 });
 
-test("a stop does not hang when the server does not answer", async () => {
+test("stopping the registration client does not hang if the server does not respond", async () => {
   const { clock, source, client } = aRegisteredClient();
   source.last.answersGoodbye = false;
   const stopped = client.stop();
@@ -24,7 +24,7 @@ test("a stop does not hang when the server does not answer", async () => {
   expect(source.last.deregistered).toHaveLength(1);
 });
 
-test("a stop deregisters with the next server when its session breaks", async () => {
+test("if the session breaks during a stop, the client deregisters with the next server", async () => {
   const { clock, source, client } = aRegisteredClient();
   source.last.answersGoodbye = false;
   const stopped = client.stop();
@@ -37,7 +37,7 @@ test("a stop deregisters with the next server when its session breaks", async ()
   expect(registered(source)).toEqual([]);
 });
 
-test("a stop without a server does not hang, and opens no connection afterwards", async () => {
+test("stopping without a reachable server does not hang, and opens no connection afterwards", async () => {
   const { clock, source, client } = aRegisteredClient();
   source.last.listener.end(streamEnd(14));
   const stopped = client.stop();
@@ -91,7 +91,7 @@ test("an instance that was never registered is not deregistered", async () => {
   expect(source.last.deregistered).toEqual([]);
 });
 
-test("an instance that was refused from the start is not deregistered", async () => {
+test("an instance whose first registration was rejected is not deregistered", async () => {
   const { source, client } = aRegistrationClient([local("a"), local("b")]);
   source.last.welcome();
   const wrong = { kind: "refused", code: 3, reason: "INVALID_ARGUMENT", message: "no" } as const;
@@ -100,7 +100,7 @@ test("an instance that was refused from the start is not deregistered", async ()
   expect(source.last.deregistered).toEqual([]);
 });
 
-test("a deregistration that breaks each session is given up", () => {
+test("a deregistration is dropped after it has broken the maximum number of sessions", () => {
   const { clock, source, client } = aRegisteredClient([local("a"), local("b")]);
   source.last.answersGoodbye = false;
   void client.remove("default/orders/a");

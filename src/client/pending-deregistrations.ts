@@ -2,10 +2,10 @@ import type { AttachSession, LeaseName } from "../ports/attach-source.ts";
 import type { Clock } from "../ports/clock.ts";
 import { MAX_BATCH } from "./local-registration.ts";
 
-/** Limits how long a stop waits for an unreachable control plane. Without an answer the leases expire. */
+/** How long a stop waits for the control plane to confirm deregistrations. Unconfirmed leases expire. */
 export const DEREGISTER_WAIT_MS = 2_000;
 
-/** Bounds memory while no server answers. When it is reached, the oldest leases have long expired. */
+/** Bounds memory while no server responds. By the time the limit is reached, the oldest leases have expired. */
 const MAX_UNCONFIRMED = 1_000;
 
 /** A deregistration that was sent in this many lost sessions probably breaks them, and is dropped. */
@@ -13,7 +13,7 @@ export const MAX_ATTEMPTS = 5;
 
 interface PendingDeregistration {
   readonly leases: readonly LeaseName[];
-  /** In the current session; `undefined` until it is sent there. */
+  /** The request id in the current session; `undefined` until the request is sent in this session. */
   requestId: number | undefined;
   attempts: number;
   resolve(): void;
@@ -36,8 +36,8 @@ export class PendingDeregistrations {
   }
 
   /**
-   * Adds leases, which the next `send` deregisters. Resolves when servers have confirmed all of them, or after
-   * 2 s; unconfirmed ones stay pending.
+   * Queues leases for the next `send` to deregister. Resolves when servers have confirmed all of them, or after 2 s.
+   * Unconfirmed leases stay pending.
    */
   async add(leases: readonly LeaseName[]): Promise<void> {
     const added: Promise<void>[] = [];
@@ -65,7 +65,7 @@ export class PendingDeregistrations {
     });
   }
 
-  /** Sends what this session has not received yet. */
+  /** Sends the deregistrations that have not been sent in this session. */
   send(session: AttachSession, newRequestId: () => number): void {
     for (const deregistration of [...this.#pending]) {
       if (deregistration.requestId !== undefined) continue;
@@ -81,7 +81,7 @@ export class PendingDeregistrations {
     }
   }
 
-  /** The session is lost, and with it all outstanding answers. */
+  /** Called when the session is lost. Marks all pending deregistrations for resending. */
   lost(): void {
     for (const deregistration of this.#pending) {
       deregistration.requestId = undefined;

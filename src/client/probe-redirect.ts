@@ -5,7 +5,7 @@ import type { HttpProbeTarget } from "../ports/prober.ts";
 export const MAX_REDIRECTS = 10;
 const REDIRECTS = [301, 302, 303, 307, 308];
 
-/** The request that follows a response; `undefined` unless that is a redirect. */
+/** Returns the probe target that a redirect points to, or `undefined` if the response is not a redirect. */
 export function redirected(
   from: HttpProbeTarget,
   status: number,
@@ -20,7 +20,7 @@ export function redirected(
   const { method = "GET", body = "", ...rest } = from;
   const request = { path: url.pathname + url.search, ...(status >= 307 && { method, body }) };
   if (url.origin === base?.origin) return { ...rest, ...request };
-  // Headers may hold credentials, and stay with their host.
+  // Headers may contain credentials, so they are not sent to a different host.
   const isSameHost = url.hostname === base?.hostname;
   const isSecure = url.protocol === "https:";
   return {

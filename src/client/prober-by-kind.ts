@@ -7,7 +7,7 @@ export interface Probers {
   readonly grpc: Prober<GrpcProbeTarget>;
 }
 
-/** A prober for every kind of target. */
+/** Returns a prober that dispatches each target to the prober for its kind. */
 export function proberByKind(probers: Probers): Prober {
   return {
     probe(target, timeoutMs, signal) {

@@ -8,7 +8,7 @@ import {
 
 const KEY = "default/orders/orders-1";
 
-test("registers after the welcome, and sends heartbeats at the server's interval", () => {
+test("the client registers after the server's welcome, and sends heartbeats at the server's interval", () => {
   const { clock, source, client } = aRegistrationClient();
   expect(source.last.batches).toEqual([]);
   source.last.welcome();
@@ -31,7 +31,7 @@ test("the shortest lease sets the heartbeat interval", () => {
   expect(source.last.beats).toBe(3);
 });
 
-test("after a broken session it registers as the same process, with its token and the next generation", () => {
+test("after a broken session the client re-registers the same process, with its token and the next generation", () => {
   const { clock, source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept("proof");
@@ -42,7 +42,7 @@ test("after a broken session it registers as the same process, with its token an
   expect(registered(source)).toMatchObject([{ process: "p1", generation: 2, token: "proof" }]);
 });
 
-test("a server that sends no heartbeats is left before the lease expires", () => {
+test("the client abandons a server that sends no heartbeats before the lease expires", () => {
   const { clock, source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();
@@ -54,7 +54,7 @@ test("a server that sends no heartbeats is left before the lease expires", () =>
   expect(source.sessions).toHaveLength(2);
 });
 
-test("registers a probed instance after its first result, and reports later changes", () => {
+test("the client registers a probed instance after its first result, and reports later health changes", () => {
   const { source, client } = aRegistrationClient([local("orders-1", true)]);
   source.last.welcome();
   expect(source.last.batches).toEqual([]);
@@ -74,7 +74,7 @@ test("registers a probed instance after its first result, and reports later chan
   ]);
 });
 
-test.each(["superseded", "evicted"] as const)("%s is final, even in the next session", (kind) => {
+test.each(["superseded", "evicted"] as const)("an instance that is %s is not re-registered when a new session opens", (kind) => {
   const { clock, log, source, client } = aRegistrationClient([
     local("orders-1"),
     local("orders-2"),
@@ -99,7 +99,7 @@ test.each(["superseded", "evicted"] as const)("%s is final, even in the next ses
   expect(registered(source).map(({ id }) => id)).toEqual(["orders-2"]);
 });
 
-test("a request to reattach registers again with the next generation", () => {
+test("a reattach notice makes the client re-register with the next generation", () => {
   const { source } = aRegistrationClient();
   source.last.welcome();
   source.last.accept();
@@ -119,7 +119,7 @@ test.each([
   { code: 3, reason: "INVALID_ARGUMENT", status: "refused", retryMs: 60_000 },
   { code: 8, reason: "LIMIT_REACHED", status: "away", retryMs: 5_000 },
 ])(
-  "refused with $reason: $status, retried after $retryMs ms",
+  "a registration rejected with $reason gets the status $status, and is retried after $retryMs ms",
   ({ code, reason, status, retryMs }) => {
     const { clock, source, client, log } = aRegistrationClient();
     source.last.welcome();
@@ -136,7 +136,7 @@ test.each([
   },
 );
 
-test("a superseded instance comes back under the id that the server gives it, and leaves under that one", async () => {
+test("a superseded instance re-registers with the id that the server assigns, and deregisters with that id", async () => {
   const { clock, source, client, log } = aRegistrationClient();
   source.last.welcome();
   const message = "another process holds it";
@@ -156,7 +156,7 @@ test("a superseded instance comes back under the id that the server gives it, an
   expect(source.last.deregistered).toMatchObject([{ registrationId: "next" }]);
 });
 
-test("an instance that is removed while it asks for its id again leaves as soon as a server lets it in", () => {
+test("a superseded instance that is removed during a retry is deregistered if the server accepts the retry", () => {
   const { clock, source, client } = aRegistrationClient();
   source.last.welcome();
   const refused = { kind: "refused", code: 10, reason: "SUPERSEDED", message: "held" } as const;
@@ -169,7 +169,7 @@ test("an instance that is removed while it asks for its id again leaves as soon 
   expect(source.last.deregistered).toMatchObject([{ registrationId: "next" }]);
 });
 
-test("a superseded instance asks for its id however often others are superseded", () => {
+test("the retry of a superseded instance is not postponed when another instance is superseded", () => {
   const { clock, source } = aRegistrationClient([local("orders-1"), local("orders-2")]);
   source.last.welcome();
   source.last.accept();
@@ -184,7 +184,7 @@ test("a superseded instance asks for its id however often others are superseded"
   expect(registered(source).slice(2)).toMatchObject([{ id: "orders-1" }, { id: "orders-2" }]);
 });
 
-test("without instances there is no session", () => {
+test("the registration client opens no session while it has no instances", () => {
   expect(aRegistrationClient([]).source.sessions).toEqual([]);
 });
 
@@ -211,7 +211,7 @@ test("an instance added later is registered in the open session", () => {
   expect(changes).toEqual(["late sent", "late registered", "later sent", "later registered"]);
 });
 
-test("an instance is announced when the server says so, and stays so in an outage", () => {
+test("an instance becomes announced when the server confirms it, and stays announced during an outage", () => {
   const { clock, source, client } = aRegistrationClient();
   const isAnnounced = () => client.views()[0]?.isAnnounced;
   source.last.welcome();
@@ -229,7 +229,7 @@ test("an instance is announced when the server says so, and stays so in an outag
   expect(isAnnounced()).toBe(true);
 });
 
-test("the response to a beat from before an instance became healthy does not announce it", () => {
+test("a response to a heartbeat sent before an instance became healthy does not mark it as announced", () => {
   const { clock, source, client } = aRegistrationClient([local("orders-1", true)]);
   source.last.welcome();
   client.healthChanged(KEY, "unhealthy", "starting");
@@ -243,7 +243,7 @@ test("the response to a beat from before an instance became healthy does not ann
   expect(client.views()).toMatchObject([{ isAnnounced: true }]);
 });
 
-test("a registration that got no response says how long ago it was first sent", () => {
+test("a resent registration includes the time since its first unanswered attempt", () => {
   const { clock, source } = aRegistrationClient();
   source.last.welcome();
   source.last.listener.end(streamEnd(14));

@@ -34,13 +34,13 @@ import {
 } from "./local-registration.ts";
 import { PendingDeregistrations } from "./pending-deregistrations.ts";
 
-/** Two missed heartbeats of 5 s leave a third of the default lease to move to another replica. */
+/** A timeout of two 5 s heartbeats leaves a third of the default lease for failing over to another replica. */
 const SILENCE_FACTOR = 2;
 
-/** A full or busy server recovers soon. A bad field needs a change of the configuration. */
+/** The retry backoff for a full or busy server. It is short, because such a server recovers soon. */
 const BUSY_BACKOFF = { minMs: 5_000, baseMs: 1_000, capMs: 10_000 };
 
-/** How long an instance waits after the process that took its id is gone. */
+/** The interval at which a superseded instance tries to reclaim its id. */
 const SUPERSEDED_RETRY_MS = 5_000;
 const REFUSED_RETRY_MS = 60_000;
 
@@ -69,7 +69,7 @@ export interface RegistrationClientOptions extends LoopDependencies {
 export class RegistrationClient {
   readonly #options: RegistrationClientOptions;
   readonly #entries = new Map<string, LocalRegistration>();
-  /** Earlier registrations of a key. The servers keep them until the key's new process has registered. */
+  /** Replaced registrations by key. Servers keep them until the key's new process has registered. */
   readonly #replaced = new Map<string, LeaseName[]>();
   readonly #loop: ConnectionLoop;
   /** Batches that the server has not answered yet, by request id. */
@@ -113,12 +113,12 @@ export class RegistrationClient {
     return Array.from(this.#entries.values(), viewOf);
   }
 
-  /** The registration that still gets an instance's traffic, while its new process has not registered. */
+  /** Returns the previous registration, which gets the instance's traffic until the new process has registered. */
   replacedLease(key: string): LeaseName | undefined {
     return this.#replaced.get(key)?.at(-1);
   }
 
-  /** Adds an instance; the first one opens the session. Adding a known key again registers a new process. */
+  /** Adds an instance, and opens the session if needed. Adding a known key again registers a new process. */
   add(local: LocalInstance): void {
     const former = this.#entries.get(local.key);
     if (former !== undefined && isKnownToServers(former))
@@ -128,7 +128,7 @@ export class RegistrationClient {
     this.#registerAway();
   }
 
-  /** Keeps the registration, so that an operator's drain or eviction stays in force. */
+  /** Updates an instance's labels but keeps its registration, so an operator's drain or eviction stays in force. */
   relabel(key: string, labels: InstanceLabels): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -149,7 +149,7 @@ export class RegistrationClient {
     if (leases.length > 0) await this.#deregister(leases);
   }
 
-  /** Records a change of health. The first result of a probe releases the instance for registration. */
+  /** Records a change of health. An instance's first probe result triggers its registration. */
   healthChanged(key: string, health: Health, detail: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -172,7 +172,10 @@ export class RegistrationClient {
     if (wasAnnounced && isNews) this.#become(entry, entry.status);
   }
 
-  /** Deregisters all instances, waits up to 2 s for a server to confirm it, and closes the session. @returns whether one did */
+  /**
+   * Deregisters all instances, waits up to 2 s, and closes the session.
+   * @returns whether a server confirmed it
+   */
   async stop(): Promise<boolean> {
     this.#isStopping = true;
     this.#cancelRetry?.();
@@ -217,7 +220,7 @@ export class RegistrationClient {
           events.welcomed(replicaId, renewIntervalMs, replicas);
           this.#beatEveryMs = renewIntervalMs;
           this.#scheduleBeat();
-          // Before new registrations, which may reuse the ids.
+          // Deregister first, because new registrations may reuse the instance ids.
           this.#sendPending();
           this.#registerAway();
         },
@@ -279,7 +282,7 @@ export class RegistrationClient {
     this.#send(session, away);
   }
 
-  /** Another process holds these ids: when it is gone, the server lets this one in again. */
+  /** Retries superseded instances. The server accepts them once the process that holds their id has left. */
   #registerSuperseded(): void {
     this.#cancelAsking = undefined;
     const superseded = [...this.#entries.values()].filter(({ status }) => status === "superseded");
@@ -328,11 +331,11 @@ export class RegistrationClient {
   }
 
   #accepted(entry: LocalRegistration, result: Accepted, isUnannounced: boolean): void {
-    // Another one for a process that was superseded and comes back.
+    // The server assigns a new id to a superseded process that registers again.
     entry.registrationId = result.registrationId as RegistrationId;
     const isWanted = this.#entries.get(entry.local.key) === entry && !this.#isStopping;
     if (entry.status === "superseded" && !isWanted) {
-      // It was removed while it asked for its id, when no server knew it.
+      // The instance was removed while its retry was in flight, so it has not been deregistered yet.
       void this.#deregister([leaseOf(entry)]);
       return;
     }

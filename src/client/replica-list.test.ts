@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../test/support/determinism/seeded-random.ts";
 import { hostToResolve, placeOf, ReplicaList } from "./replica-list.ts";
 
-/** Addresses in the order of their names. */
+/** Builds a list that tries the addresses in the given order. */
 function listOf(...names: string[]): ReplicaList {
   return new ReplicaList(names, () => 0);
 }
@@ -22,7 +22,7 @@ test("a replica that failed comes last, and each is tried in turn", () => {
   expect(tried(listOf("a:1", "b:1", "c:1"), 6)).toEqual(["a:1", "b:1", "c:1", "a:1", "b:1", "c:1"]);
 });
 
-test("each agent has its own order, which depends on the seed only", () => {
+test("the replica order is random, and depends only on the seed", () => {
   const order = (seed: number) =>
     tried(new ReplicaList(["a:1", "b:1", "c:1"], seededRandom(seed)), 3).join();
   const orders = Array.from({ length: 60 }, (_, seed) => order(seed));
@@ -30,14 +30,14 @@ test("each agent has its own order, which depends on the seed only", () => {
   expect(order(7)).toBe(order(7));
 });
 
-test("a replica that answered is the first choice again", () => {
+test("a replica that responded becomes the first choice again", () => {
   const list = listOf("a:1", "b:1");
   expect(tried(list, 2)).toEqual(["a:1", "b:1"]);
   list.welcomed(at("b:1"), "r2");
   expect(tried(list, 2)).toEqual(["b:1", "a:1"]);
 });
 
-test("listed replicas are kept while servers list them, configured ones always", () => {
+test("discovered replicas are kept while servers list them, and configured replicas are always kept", () => {
   const list = listOf("a:1");
   list.told([
     { replicaId: "r1", address: "a:1" },
@@ -48,14 +48,14 @@ test("listed replicas are kept while servers list them, configured ones always",
   expect(tried(list, 2)).toEqual(["c:1", "a:1"]);
 });
 
-test("an empty list of replicas removes none", () => {
+test("an empty replica list from a server removes no known replicas", () => {
   const list = listOf("a:1");
   list.told([{ replicaId: "r2", address: "b:1" }]);
   list.told([]);
   expect(list.size).toBe(2);
 });
 
-test("invalid addresses are ignored, and the length of the list is limited", () => {
+test("invalid replica addresses are ignored, and the number of discovered replicas is limited", () => {
   const list = listOf("a:1");
   list.told([
     { replicaId: "r2", address: "unix:/tmp/socket" },
@@ -67,7 +67,7 @@ test("invalid addresses are ignored, and the length of the list is limited", () 
   expect(list.size).toBe(1 + 64);
 });
 
-test("an agent that shows a token connects to configured replicas only, and says once which ones it passes over", () => {
+test("an agent with a token uses only configured replicas, and reports the skipped replicas once", () => {
   const list = new ReplicaList(["a:1", "b:1"], () => 0, false);
   const told = [
     { replicaId: "r1", address: "a:1" },
@@ -78,13 +78,13 @@ test("an agent that shows a token connects to configured replicas only, and says
   expect(tried(list, 4)).toEqual(["a:1", "b:1", "a:1", "b:1"]);
 });
 
-test("a replica with two addresses comes last under both after a failure", () => {
+test("a failure moves all addresses of a replica to the end of the order", () => {
   const list = listOf("10.0.0.1:1", "10.0.0.2:1");
   list.told([{ replicaId: "r1", address: "weir-1.example:1" }]);
   list.welcomed(at("10.0.0.1:1"), "r1");
   expect(list.size).toBe(2);
   list.failed(at("10.0.0.1:1"));
-  // Replicas alternate, and so do the addresses of each.
+  // Attempts alternate between replicas, and between each replica's addresses.
   expect(tried(list, 4)).toEqual(["10.0.0.2:1", "weir-1.example:1", "10.0.0.2:1", "10.0.0.1:1"]);
 });
 
@@ -98,7 +98,7 @@ test("each address of a name is tried, and reported with the name", () => {
   ]);
 });
 
-test("new addresses of a name are used, and known ones keep their order", () => {
+test("re-resolving a name adds its new addresses, and keeps the order of known addresses", () => {
   const list = listOf("weir.example:1");
   list.resolved("weir.example:1", ["10.0.0.1", "10.0.0.2"]);
   expect(tried(list, 1)).toEqual(["weir.example:1 (10.0.0.1:1)"]);
@@ -106,7 +106,7 @@ test("new addresses of a name are used, and known ones keep their order", () => 
   expect(tried(list, 2)).toEqual(["weir.example:1 (10.0.0.3:1)", "weir.example:1 (10.0.0.1:1)"]);
 });
 
-test("the addresses of one name do not displace those of another", () => {
+test("resolving one name does not change the addresses of another", () => {
   const list = listOf("a.example:1", "b.example:1");
   list.resolved("a.example:1", ["10.0.0.1"]);
   expect(list.next("b.example:1")).toEqual(at("b.example:1"));
@@ -120,6 +120,6 @@ test.each([
   { name: "127.0.0.1:7400", host: undefined },
   { name: "[::1]:7400", host: undefined },
   { name: "unix:/run/weir.sock", host: undefined },
-])("$name is looked up as $host", ({ name, host }) => {
+])("the host to resolve for $name is $host", ({ name, host }) => {
   expect(hostToResolve(name)).toBe(host);
 });

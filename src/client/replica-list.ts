@@ -11,15 +11,15 @@ const MAX_ADDRESSES_A_NAME = 64;
 const IPV4 = /^\d+\.\d+\.\d+\.\d+:/;
 
 interface Target extends Destination {
-  /** Random; orders replicas that never failed, so that agents spread over them. */
+  /** A random rank among replicas that have not failed, so that agents spread across them. */
   readonly order: number;
-  /** Sequence number of its last failure; 0 for none. */
+  /** The sequence number of the target's last failure; 0 if it has not failed. */
   failure: number;
   /** `""` until a server reports it. */
   replicaId: string;
 }
 
-/** A configured or reported name, and the addresses behind it. */
+/** A configured or discovered replica name, and its resolved addresses. */
 interface Name {
   readonly isConfigured: boolean;
   /** The replica that servers list under this name; `""` for none. */
@@ -28,9 +28,9 @@ interface Name {
 }
 
 /**
- * The control-plane replicas that an agent can connect to: configured ones always, others as long as servers
- * list them, each with all addresses of its name. The order is random per agent, and a replica that failed
- * moves to the end under all of its addresses.
+ * The control plane replicas that an agent can connect to: all configured replicas, plus those that servers currently
+ * list, each with all of its resolved addresses. The order is random per agent. A failure moves all addresses of a
+ * replica to the end.
  */
 export class ReplicaList {
   readonly #random: Random;
@@ -40,8 +40,8 @@ export class ReplicaList {
   #failures = 0;
 
   /**
-   * @param usesListed whether to connect to replicas that are only listed by servers. These lists come from the bus of
-   *   the control plane: with `false`, a message there cannot make this agent show its token to a stranger.
+   * @param usesListed whether to connect to replicas that only servers list. These lists come from the control plane's
+   * bus, so `false` prevents a forged message from making this agent send its token to an untrusted host.
    */
   constructor(configured: readonly string[], random: Random, usesListed = true) {
     this.#random = random;
@@ -63,7 +63,7 @@ export class ReplicaList {
 
   /**
    * @param name restricts the choice to the addresses of this name.
-   * @param replicaId comes first if an address of it is known, even after a failure there.
+   * @param replicaId the replica to prefer if its address is known, even if it failed recently.
    * @returns where to connect next.
    */
   next(name?: string, replicaId = ""): Destination {
@@ -76,7 +76,7 @@ export class ReplicaList {
     return { name: best.name, address: best.address };
   }
 
-  /** Moves that replica to the end of the order, under all of its addresses. */
+  /** Moves all addresses of the failed replica to the end of the order. */
   failed(destination: Destination): void {
     const failed = this.#find(destination);
     if (failed === undefined) return;
@@ -97,8 +97,8 @@ export class ReplicaList {
   }
 
   /**
-   * Replaces the replicas that servers listed. An empty list is ignored.
-   * @returns the first time that some are not used, which ones; otherwise none.
+   * Replaces the replicas that servers have listed. An empty list is ignored.
+   * @returns the addresses skipped because they are not configured; reported only the first time
    */
   told(replicas: readonly ReplicaAddress[]): readonly string[] {
     const valid = replicas
@@ -122,12 +122,12 @@ export class ReplicaList {
       const name = this.#names.get(address) ?? this.#add(address, false);
       name.listedId = replicaId;
       const [only] = name.targets;
-      // Several addresses may belong to several replicas: only a connection shows which is which.
+      // A name with several addresses may cover several replicas, whose ids are learned only by connecting.
       if (only !== undefined && name.targets.length === 1) only.replicaId = replicaId;
     }
   }
 
-  /** Replaces the addresses of a name. Known ones keep their history of failures. */
+  /** Replaces the addresses of a name. Known addresses keep their failure history. */
   resolved(name: string, hosts: readonly string[]): void {
     const entry = this.#names.get(name);
     if (entry === undefined || hosts.length === 0) return;
@@ -163,7 +163,7 @@ export function hostToResolve(name: string): string | undefined {
   return hostOf(name);
 }
 
-/** For display: the name, and the address in use. */
+/** Formats a destination for display, as its name and the address in use. */
 export function placeOf({ name, address }: Destination): string {
   return name === address ? name : `${name} (${address})`;
 }

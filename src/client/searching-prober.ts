@@ -3,11 +3,12 @@ import type { ProbeResult, Prober, ProbeTarget } from "../ports/prober.ts";
 const LOOPBACKS = ["127.0.0.1", "::1"];
 
 /**
- * For a program of this machine that has never passed a probe: when it refuses the connection, looks for it on the loopback
- * addresses, because `localhost` means either one. Later it does not, because what listens there then is another program.
+ * Wraps a prober for a local program. If the connection is refused before the first successful probe, it tries both
+ * loopback addresses, because `localhost` can mean either. After a success it stops searching, because a listener on
+ * another address would be a different program.
  *
- * @param otherHost a further address to look at
- * @param found gets the address that accepts connections. @returns the probe's result
+ * @param otherHost an additional address to try
+ * @param found receives the address that accepts connections, and returns the probe's result
  */
 export function searchingProber(
   prober: Prober,
@@ -32,7 +33,7 @@ export function searchingProber(
           signal,
         );
         if (!ok) continue;
-        // The program may have begun to listen on all addresses just now.
+        // Probe again, because the program may have just started listening on all addresses.
         const again = await probe(target, timeoutMs, signal);
         return again.isRefused ? found(host) : again;
       }

@@ -34,12 +34,12 @@ function saving() {
   };
 }
 
-/** Runs the callbacks of settled promises. */
+/** Waits until the callbacks of settled promises have run. */
 async function settled(): Promise<void> {
   for (let i = 0; i < 5; i++) await Promise.resolve();
 }
 
-test("many changes become one write after 2 s, and those during a write another one", async () => {
+test("changes are batched into one write after 2 s, and changes during a write trigger another write", async () => {
   const { clock, saver, writes } = saving();
   for (let i = 0; i < 100; i++) saver.saveLater();
   clock.advance(SAVE_RETRY_MS - 1);
@@ -59,7 +59,7 @@ test("many changes become one write after 2 s, and those during a write another 
   expect(writes).toHaveLength(2);
 });
 
-test("a stop writes pending changes, once", async () => {
+test("stopping the state saver writes pending changes once", async () => {
   const { clock, saver, writes } = saving();
   saver.saveLater();
   const stopped = saver.stop();
@@ -72,7 +72,7 @@ test("a stop writes pending changes, once", async () => {
   expect(writes).toHaveLength(1);
 });
 
-test("a stop without changes writes nothing", async () => {
+test("stopping the state saver writes nothing if there are no changes", async () => {
   const { saver, writes } = saving();
   await saver.stop();
   expect(writes).toHaveLength(0);
@@ -89,7 +89,7 @@ test("a disk that stays full is logged once, and the agent continues", async () 
   expect(log.saying("warn:")).toHaveLength(1);
 });
 
-test("a failed write is repeated without a further change", async () => {
+test("a failed state write is retried without a further change", async () => {
   const { clock, saver, writes, breakDisk } = saving();
   breakDisk();
   saver.saveLater();

@@ -1,7 +1,7 @@
 import type { ControlPlaneApi } from "../ports/control-plane-api.ts";
 import type { EndpointWatch } from "./endpoint-watch.ts";
 
-/** Unary calls to the replica that a watch is connected to, so that the watch shows their effect soonest. */
+/** Sends unary calls to the replica that a watch is connected to, so that the watch sees their effect quickly. */
 export class WatchedReplica {
   readonly #watch: EndpointWatch;
   readonly #open: (address: string) => ControlPlaneApi;

@@ -1,4 +1,4 @@
-/** Two typing errors; a text with more is a different word. */
+/** The maximum edit distance for a suggestion. Beyond two typos, the text is probably a different word. */
 const MAX_DISTANCE = 2;
 
 /** The known word that the user probably meant; `undefined` when none is close. */

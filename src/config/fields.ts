@@ -6,7 +6,7 @@ import { parseHostPort } from "../core/model/host-port.ts";
 
 const DAY_MS = 86_400_000;
 
-/** Milliseconds, within bounds. */
+/** A schema that parses a duration such as `5s` to milliseconds, and checks its bounds. */
 export function duration(bounds: { readonly minMs: number; readonly maxMs: number }) {
   return z.union([z.string(), z.number()]).transform((text, context) => {
     const ms = parseDuration(String(text).trim()) ?? Number.NaN;
@@ -17,7 +17,7 @@ export function duration(bounds: { readonly minMs: number; readonly maxMs: numbe
   });
 }
 
-/** The limit of timers, 2147483647ms, tells a reader nothing. */
+/** Formats large bounds in days, because a value such as the timer limit 2147483647ms is hard to read. */
 function boundText(ms: number): string {
   return ms < DAY_MS ? durationText(ms) : `${Math.floor(ms / DAY_MS)}d`;
 }
@@ -27,7 +27,7 @@ export const address = z.string().refine((text) => parseHostPort(text) !== undef
   error: ({ input }) => `${input} is not an address; write HOST:PORT, for example 127.0.0.1:7400`,
 });
 
-/** Several, as a list or separated by commas. */
+/** One or more addresses, as a list or separated by commas. */
 export const addresses = z.preprocess(splitCommas, z.array(address).min(1));
 
 /** Several words, as a list or separated by commas. */

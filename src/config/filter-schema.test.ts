@@ -20,7 +20,7 @@ test.each([
   [{ maxBody: "10m" }, "a size like"],
   [{ response: { status: 204, body: "a" } }, "allows no body"],
   [{ response: {}, backends: [{ service: "a" }] }, "no effect in a rule with a response"],
-])("the rule %j is refused", (rule, message) => {
+])("the rule %j is rejected", (rule, message) => {
   expect(routeSchema.safeParse({ rules: [rule] }).error?.issues[0]?.message).toContain(message);
 });
 
@@ -68,13 +68,13 @@ test.each([
   ["/a/..%2Fadmin", 400],
   ["/admin/open/A;b", "cors"],
   ["/administrator", "cors"],
-])("no spelling of a path leads past a guard: %s", (path, expected) => {
+])("an alternative spelling of a path cannot bypass a filter: %s", (path, expected) => {
   const { backend, handling } = decided({ Route: GUARDED }, path);
   const filter = handling.filters?.find(({ field }) => field !== "maxBody")?.field;
   expect(backend.status ?? filter).toBe(expected);
 });
 
-test("a caller that applies no filters fails guarded rules, and serves the others", () => {
+test("a caller without filter support returns 503 for guarded rules, and serves the other rules", () => {
   const results = ["/admin", "/moved", "/"].map((path) => decided({ Route: GUARDED }, path, false));
   expect(results.map(({ backend, redirect }) => redirect ?? backend.status)).toEqual([
     503,
@@ -83,7 +83,7 @@ test("a caller that applies no filters fails guarded rules, and serves the other
   ]);
 });
 
-test("the form for earlier releases has no new field, closes guarded rules, and removes their headers", () => {
+test("a Route converted for earlier releases has no filter fields, fails guarded rules, and strips claim headers", () => {
   const earlier = JSON.parse(JSON.stringify(withoutFilterFields(GUARDED)));
   expect(hasFilterFields(earlier)).toBe(false);
   const later = { rules: [{ clientCertificate: {} }] };

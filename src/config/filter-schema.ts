@@ -17,18 +17,18 @@ import { serviceField, wholeNumber } from "./word-fields.ts";
 
 /** The schemas of the filters of a rule. */
 
-/** As in the Gateway API. */
+/** The default maximum length of a list, as in the Gateway API. */
 const MAX_LISTED = 64;
 
-/** Every request is compared with each. */
+/** Limited because every request is checked against each network. */
 const MAX_NETWORKS = 1_000;
 
 const MAX_BODY_LENGTH = 65_536;
 
-/** A request looks for its token in the cache of each issuer. */
+/** Limited because each request looks up its token in every issuer's cache. */
 const MAX_OTHER_ISSUERS = 15;
 
-/** Each doubles the spellings of a header that must be removed from a request. */
+/** Limits `-` and `_` in a header name: each doubles the spellings that must be stripped from a request. */
 const MAX_SEPARATORS = 5;
 
 /** A list with a limit on its length. */
@@ -63,11 +63,11 @@ const cors = z.strictObject({
 });
 
 const UNITS = { B: 1, kB: 1e3, MB: 1e6, GB: 1e9, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
-/** `weir apply` sends a number as text where a field takes both. */
+/** Also matches plain digits, because `weir apply` sends a number as a string if the field accepts both. */
 const SIZE = /^(?:\d{1,15}|(\d{1,6}) ?(B|[kMG]B|[KMG]iB))$/;
 const NO_SIZE = { error: "must be a number of bytes, or a size like 500kB, 10MiB or 2GiB" };
 
-/** Stored in bytes. */
+/** A size such as `10MiB`, converted to bytes. */
 const size = z
   .union([z.int(NO_SIZE).min(0, NO_SIZE), z.string().regex(SIZE, NO_SIZE)], NO_SIZE)
   .transform((given) => {
@@ -86,7 +86,7 @@ function vouchedFault(name: string): string {
   return changeFault(name) || (isLong ? `has more than ${MAX_SEPARATORS} hyphens` : "");
 }
 
-/** Whatever is on the way of plaintext could put in keys of its own. */
+/** Allows plain HTTP only for loopback and mesh services, because an on-path attacker could inject keys. */
 function isSafeSource(uri: string): boolean {
   const url = URL.parse(uri);
   if (url === null || url.username !== "" || url.password !== "") return false;
@@ -177,7 +177,7 @@ const response = z
     error: "has a status that allows no body",
   });
 
-/** Those that a document sets for all its rules. */
+/** The filters that a Route document can set for all of its rules. */
 export const commonFilterShape = {
   requestId: z
     .boolean()

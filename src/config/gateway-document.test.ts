@@ -7,7 +7,7 @@ const routesOf = (text: string): string[] =>
     .flatMap(({ routes }) => routes)
     .map(({ host, path, cluster, stripsPath }) => `${host}${path} ${cluster} ${stripsPath}`);
 
-test("routes name services of every namespace, the longest path first", () => {
+test("gateway routes can name services in any namespace, and are sorted by longest path", () => {
   const text = `
 gateway: edge
 listen: "[::]:8080"
@@ -48,6 +48,6 @@ test.each([
   ],
   [edge("escaped_slash: keep, routes: [{ service: a }]"), /did you mean "escaped_slashes"/],
   ["", /holds no gateway; write "gateway: edge"/],
-])("%s is refused: %s", (text, problem) => {
+])("the gateway file %s is rejected with %s", (text, problem) => {
   expect(problemOf(text)).toMatch(problem);
 });

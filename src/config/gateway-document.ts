@@ -6,12 +6,12 @@ import { clusterName, parseResourceName } from "../core/xds/resource-name.ts";
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
 
 const route = z.strictObject({
-  /** Any host when left out. */
+  /** Matches any host by default. */
   host: z.string().min(1).default("*"),
-  /** Whole segments: `/orders` takes `/orders/7`, not `/orders7`. */
+  /** Matches whole segments: `/orders` matches `/orders/7`, but not `/orders7`. */
   path: z.string().startsWith("/", "must begin with /").default("/"),
   service: z.string(),
-  /** Removes the path before the request is passed on. */
+  /** Removes the matched prefix before the request is forwarded. */
   strip_path: z.boolean().default(false),
 });
 
@@ -23,10 +23,10 @@ const schema = z.strictObject({
   tls: z.union([certificate, z.array(certificate)]).optional(),
   /** Some servers read `X_User` as `X-User`, which lets a client forge a header that a proxy set. */
   underscores_in_headers: z.enum(["reject", "drop", "allow"]).default("reject"),
-  /** A server that decodes `%2F` may see another path than the one that was routed. */
+  /** A server that decodes `%2F` may see a different path from the path that was routed. */
   escaped_slashes: z.enum(["redirect", "reject", "decode", "keep"]).default("redirect"),
   routes: z.array(route).min(1).optional(),
-  /** In place of `routes`: the rules of this service's `Route`, which the proxy gets from Weir. */
+  /** An alternative to `routes`: the service whose `Route` rules the proxy receives from Weir. */
   rules_of: z.string().optional(),
 });
 
@@ -39,30 +39,30 @@ const GATEWAY: DocumentKind<GatewayDocument> = {
   example: '"gateway: edge", "listen: 0.0.0.0:8080" and "routes: [{ service: orders }]"',
 };
 
-/** Requests of a host and a path go to one cluster. */
+/** Routes the requests for a host and a path prefix to one cluster. */
 export interface GatewayRoute {
-  /** `*` for any; `*.example.com` for all below that name. */
+  /** `*` matches any host; `*.example.com` matches all subdomains. */
   readonly host: string;
-  /** Without a slash at its end; `""` for all. */
+  /** The path prefix, without a trailing slash; `""` matches all paths. */
   readonly path: string;
   readonly cluster: string;
   readonly stripsPath: boolean;
 }
 
-/** A port of a front proxy. */
+/** One listening port of an edge proxy, with its routes. */
 export interface Gateway {
   readonly name: string;
   readonly address: string;
   readonly port: number;
-  /** Files on the proxy's machine; it chooses by the name that a client asks for. Empty for plaintext. */
+  /** File paths on the proxy's machine. The proxy selects a certificate by SNI. Empty for plaintext. */
   readonly certificates: readonly { readonly certificate: string; readonly key: string }[];
   /** What happens to a request with `_` in the name of a header. */
   readonly underscoresInHeaders: GatewayDocument["underscores_in_headers"];
   /** What happens to a request with `%2F` or `%5C` in its path. */
   readonly escapedSlashes: GatewayDocument["escaped_slashes"];
-  /** In the order in which a proxy has to try them. */
+  /** The routes, in order of precedence. */
   readonly routes: readonly GatewayRoute[];
-  /** The service whose rules it follows, as the name of a cluster; it has no routes then. */
+  /** The cluster name of the service whose rules the gateway follows. If set, `routes` is empty. */
   readonly rulesOf?: string;
 }
 
@@ -74,12 +74,15 @@ function clusterOf(service: string, field: string, violations: FieldViolation[])
   return typeof parsed === "string" ? "" : clusterName(parsed);
 }
 
-/** In the order in which a proxy has to try them. In a gateway file the path counts before the host. */
+/** Sorts routes by precedence. In a gateway file, the path takes precedence over the host. */
 function byPath(routes: readonly GatewayRoute[]): GatewayRoute[] {
   return inPrecedence(routes.map((one) => prefixMatch(one, one.path))).map(({ target }) => target);
 }
 
-/** @param path as the user gave it, for messages. @throws MeshError INVALID_ARGUMENT that names every invalid field */
+/**
+ * @param path the file's path, for error messages
+ * @throws MeshError INVALID_ARGUMENT that names every invalid field
+ */
 export function parseGateways(path: string, text: string): Gateway[] {
   return parseDocuments(path, text, GATEWAY, (document) => {
     const { gateway, listen, tls = [], routes = [], rules_of: rulesOf } = document;

@@ -3,12 +3,12 @@ import { NOT_A_JOIN_TOKEN, parseJoinToken } from "../core/identity/token-text.ts
 import { filePath } from "./security-fields.ts";
 import { setting } from "./setting.ts";
 
-/** A token of `weir token create`. Needed once; later starts use what it was traded for. */
+/** A token from `weir token create`. It is needed only once; later starts use the stored credentials. */
 export const joinToken = z
   .string()
   .refine((text) => parseJoinToken(text) !== undefined, { error: NOT_A_JOIN_TOKEN });
 
-/** Of a root of the cluster's CA. It is no secret. */
+/** The fingerprint of a root certificate of the cluster's CA. It is not secret. */
 export const pinField = z.string().regex(/^[\w-]{43}$/, {
   error: "is not a pin of 43 characters; `weir ca status -o json` shows it",
 });
@@ -18,12 +18,12 @@ export const identityShape = {
     joinToken.optional(),
     "<token> join a secured cluster with this token from `weir token create`; needed only at the first start (env: WEIR_JOIN)",
   ),
-  /** In place of `join`: the token of a Kubernetes service account. It is read again for each renewal. */
+  /** An alternative to `join`: a Kubernetes service account token, which is re-read for each renewal. */
   joinTokenFile: setting(
     z.string().min(1).optional(),
     "<file> join with the Kubernetes service account token in this file, instead of a join token",
   ),
-  /** That token is sent only to a replica of this CA. */
+  /** The service account token is sent only to replicas whose CA matches this pin. */
   joinPin: setting(
     pinField.optional(),
     "<pin> fingerprint (pin) of the cluster's CA, which verifies the control plane when --join-token-file is used",
@@ -37,9 +37,9 @@ export const identityShape = {
   ),
 };
 
-/** How a program that has not joined reaches the control plane. */
+/** The control plane connection settings for a program that has not joined the cluster. */
 export const controlPlaneAccessShape = {
-  // Connections use TLS when one of these is set.
+  // Connections use TLS if any of these fields is set.
   controlPlaneTls: z
     .strictObject({
       ca: setting(
@@ -64,11 +64,11 @@ export const controlPlaneAccessShape = {
 };
 
 export interface ControlPlaneOrigin {
-  /** No setting names it, so the addresses that a saved identity knows count too. */
+  /** True if no setting specifies the control plane. The addresses in a saved identity are then used too. */
   readonly isControlPlaneDefault?: boolean;
 }
 
-/** The control plane of a program whose settings name none: as its join token says. */
+/** Uses the control plane addresses in the join token if the settings specify none. */
 export function withTokenAddresses<
   Settings extends { readonly join?: string | undefined; readonly controlPlane: string[] },
 >(settings: Settings, isDefault: boolean): Settings & ControlPlaneOrigin {

@@ -7,7 +7,7 @@ import { duration } from "./fields.ts";
 import { matchesField } from "./route-schema.ts";
 import { wholeNumber } from "./word-fields.ts";
 
-/** Every request is compared with every rate. */
+/** Limited because every request is matched against each rate limit. */
 const MAX_RATES = 32;
 
 const NO_RATE = { error: "must be a number of 0.001..10000000" };

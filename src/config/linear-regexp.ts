@@ -1,6 +1,9 @@
 import { setFlagsFromString } from "node:v8";
 
-/** A regular expression that V8 runs without backtracking. @throws SyntaxError for one that needs it */
+/**
+ * Compiles a regular expression that V8 runs without backtracking.
+ * @throws SyntaxError if it needs backtracking
+ */
 export function linearRegExp(source: string): RegExp {
   setFlagsFromString("--enable-experimental-regexp-engine");
   return new RegExp(source, "l");

@@ -14,7 +14,7 @@ test("a replica without NATS needs no NATS settings", () => {
   expect(pathsOf({ natsCa: "ca.pem", policyCopies: 3 })).toEqual(["natsCa", "policyCopies"]);
 });
 
-test("only one way to authenticate is accepted", () => {
+test("only one NATS authentication method is accepted", () => {
   const nats = ["nats://127.0.0.1:4222"];
   expect(pathsOf({ nats, natsCreds: "a.creds" })).toEqual([]);
   expect(pathsOf({ nats, natsCreds: "a.creds", natsTokenFile: "token" })).toEqual([
@@ -22,7 +22,7 @@ test("only one way to authenticate is accepted", () => {
   ]);
 });
 
-test("pairs must be complete, and an empty server list is an error", () => {
+test("NATS user and password, or certificate and key, must be set together, and the server list must not be empty", () => {
   const nats = ["nats://127.0.0.1:4222"];
   expect(pathsOf({ nats, natsUser: "weir" })).toEqual(["natsUser"]);
   expect(pathsOf({ nats, natsUser: "weir", natsPasswordFile: "p" })).toEqual([]);
@@ -50,7 +50,7 @@ test.each(["nats://weir:hunter2,x@one", "nats://weir:hunter2", "nats://weir:hunt
 test.each([
   ["1", 1],
   ["3", 3],
-])("--policy-copies %s is a number, as in a file", (policyCopies, copies) => {
+])("--policy-copies %s is parsed as a number", (policyCopies, copies) => {
   const raw = { flags: { policyCopies, nats: "nats://127.0.0.1:4222" }, env: {} };
   expect(parseSettings(z.object(natsShape), raw).settings.policyCopies).toBe(copies);
 });

@@ -6,8 +6,8 @@ import { setting } from "./setting.ts";
 import { nameField } from "./word-fields.ts";
 
 /**
- * A NATS URL, with or without a scheme. The error does not quote an invalid one, because any part of it may
- * be a password. A missing scheme is added, so that later output can hide the password of a URL.
+ * A NATS URL, with or without a scheme. The error does not quote the input, because any part of it may be a password. A
+ * missing scheme is added, so that later output can mask the URL's password.
  */
 const natsUrl = z
   .string()
@@ -16,7 +16,7 @@ const natsUrl = z
   })
   .transform((text) => (text.includes("://") ? text : `nats://${text}`));
 
-/** How a replica reaches its peers. */
+/** The settings for NATS, through which a replica reaches its peers. */
 export const natsShape = {
   nats: setting(
     words.pipe(z.array(natsUrl)).optional(),
@@ -75,7 +75,7 @@ const NEED_NATS = [
 
 const IDENTITIES = ["natsCreds", "natsNkey", "natsPasswordFile", "natsTokenFile"] as const;
 
-/** Violations that involve several of these settings. */
+/** Validates the constraints between NATS settings. */
 export function natsViolations(settings: NatsSettingFields): SettingViolation[] {
   const found: SettingViolation[] = [];
   const report = (name: string, description: string) => found.push({ path: [name], description });

@@ -18,7 +18,7 @@ const parse = (file: string, flags = {}, env = {}) =>
   parseSettings(schema, { flags, env, file: { path: "weir.yaml", text: file } });
 
 describe("settings", () => {
-  test("come from flag, variable, file or default, in this order, and name their source", () => {
+  test("settings use the precedence flag, variable, file, default, and report their source", () => {
     const { settings, sources } = parse(
       "listen: 10.0.0.1:1\nstateDir: /a\nwait: 2s",
       { listen: "10.0.0.3:3" },
@@ -56,7 +56,7 @@ describe("settings", () => {
     { file: "a: [", says: "weir.yaml:1:5 is not YAML" },
     { file: "- a", says: "must contain settings" },
     { file: "__proto__: { listen: x }", says: "is not a setting" },
-  ])("$file: $says", ({ file, says }) => {
+  ])("the settings file $file fails with $says", ({ file, says }) => {
     expect(() => parse(file)).toThrow(says);
   });
 
@@ -65,7 +65,7 @@ describe("settings", () => {
     expect(() => parse("", {}, { WEIR_WAIT: "x" })).toThrow("WEIR_WAIT: wait: x is not a duration");
   });
 
-  test("parts of a group may come from different sources", () => {
+  test("the fields of a nested setting can come from different sources", () => {
     const group = z.object({ retry: z.strictObject({ count: z.number(), on: z.boolean() }) });
     const { settings, sources } = parseSettings(group, {
       flags: { retryOn: "no" },
@@ -79,14 +79,14 @@ describe("settings", () => {
     ]);
   });
 
-  test("a scalar in place of a group is an error, even when a flag sets a part of the group", () => {
+  test("a scalar in place of a nested setting is an error, even if a variable sets one of its fields", () => {
     const group = z.object({ retry: z.strictObject({ count: z.number() }) });
     const file = { path: "weir.yaml", text: "retry: 3" };
     const parsing = () => parseSettings(group, { flags: {}, env: { WEIR_RETRY_COUNT: "4" }, file });
     expect(parsing).toThrow("weir.yaml:1: retry:");
   });
 
-  test("exponentially growing aliases are rejected", () => {
+  test("exponentially growing YAML aliases are rejected", () => {
     const levels = Array.from({ length: 9 }, (_, i) => {
       const items =
         i === 0
@@ -100,7 +100,7 @@ describe("settings", () => {
   });
 });
 
-test("a variable that is nearly a setting's is named, and those of other programs are not", () => {
+test("a misspelt WEIR_ variable is reported, and unrelated variables are not", () => {
   const env = {
     WEIR_TIMEOUT_IDLE: "1s",
     WEIR_TIMEOUTS_IDLE: "1s",

@@ -30,7 +30,7 @@ export interface SettingSource {
   /** Dotted, for example `timeouts.connect`. */
   readonly name: string;
   readonly value: unknown;
-  /** Of a duration, whose value is in milliseconds: `15s`. */
+  /** The readable form of a duration, such as `15s`. `value` holds the milliseconds. */
   readonly text?: string;
   /** `--state-dir`, `WEIR_STATE_DIR`, `FILE:LINE`, or `default`. */
   readonly source: string;
@@ -43,7 +43,7 @@ export interface ParsedSettings<T> {
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 
-/** Variables of the commands that replace a setting's default. It still counts as one, so a token's address comes first. */
+/** CLI variables that override a setting's default. The value still counts as a default, so a join token's address wins. */
 const STAND_INS: Readonly<Record<string, string>> = { controlPlane: "WEIR_SERVER" };
 
 /** The value of a flag or variable, and its name. */
@@ -99,10 +99,10 @@ export function parseSettings<T>(schema: z.ZodType<T>, raw: RawSettings): Parsed
   return { settings: result.data, sources, placeOf };
 }
 
-/** Shorter ones, such as WEIR_CA and WEIR_ID, are all near each other. */
+/** Shorter names, such as WEIR_CA and WEIR_ID, are too similar to each other for typo detection. */
 const MIN_GUESSED_LENGTH = 12;
 
-/** Says which variables are nearly those of a setting. They stay ignored, since they may belong to another program. */
+/** Returns warnings for variables that look like misspelt settings. They may belong to another program. */
 export function misspeltVariables(env: RawSettings["env"], settings: readonly string[]): string[] {
   const known = settings.map((name) => namesOf(name.split(".")).variable);
   return Object.keys(env).flatMap((name) => {
@@ -120,10 +120,10 @@ export interface SettingViolation {
   readonly description: string;
 }
 
-/** A screen. More mean that it is the wrong file. */
+/** The maximum number of violations shown. More than a screenful usually means that the file is the wrong one. */
 const MAX_SHOWN = 20;
 const MAX_FIELD_CHARACTERS = 100;
-/** Room for the names of all settings. */
+/** Long enough for a description that lists all setting names. */
 const MAX_DESCRIPTION_CHARACTERS = 600;
 
 /** One error for all invalid settings, each with its source. */
@@ -154,12 +154,12 @@ function givenOf(leaf: Leaf, { flags, env }: RawSettings): Given | undefined {
   if (given !== undefined) return { value: typed(given, leaf), source: flag };
   if (leaf.kind === "whole") return undefined;
   const text = env[variable];
-  // An empty variable is how shells and compose files say "not set".
+  // Shells and compose files use an empty variable to mean "not set".
   if (text === undefined || text === "") return undefined;
   return { value: typed(text, leaf), source: variable };
 }
 
-/** Converts the text of a flag or variable. Text that cannot be converted stays, and the schema rejects it. */
+/** Converts a flag's or variable's text to the setting's type. Invalid text is left for the schema to reject. */
 function typed(given: unknown, { kind }: Leaf): unknown {
   if (typeof given !== "string") return given;
   if (kind === "number" || kind === "switch") return fromText(given, kind);
@@ -168,7 +168,7 @@ function typed(given: unknown, { kind }: Leaf): unknown {
   return parts.filter((part) => part !== "");
 }
 
-/** Sets a nested value. A scalar on the way is kept, and the schema rejects it. */
+/** Sets a nested value. A scalar along the path is left for the schema to reject. */
 function put(target: Record<string, unknown>, path: readonly string[], value: unknown): void {
   const [key, ...rest] = path;
   if (key === undefined) return;
