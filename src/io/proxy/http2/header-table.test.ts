@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { fieldName } from "./field-names.ts";
 import { HeaderTable } from "./header-table.ts";
 
-/** An entry of `size` bytes, including its name of one byte and the overhead. */
+/** Adds an entry of `size` bytes, including its one-byte name and the overhead. */
 function add(table: HeaderTable, name: string, size: number): void {
   table.add(fieldName(name), "x".repeat(size - 33));
 }
@@ -13,7 +13,7 @@ function names(table: HeaderTable): string {
   return text;
 }
 
-test("the latest field comes first, and the oldest is evicted", () => {
+test("the dynamic table lists the latest field first, and evicts the oldest", () => {
   const table = new HeaderTable();
   for (const name of ["a", "b", "c", "d"]) add(table, name, 1_024);
   expect(names(table)).toBe("dcba");
@@ -23,7 +23,7 @@ test("the latest field comes first, and the oldest is evicted", () => {
   expect(names(table)).toBe("fed");
 });
 
-test("a field that is larger than the table empties it", () => {
+test("a field that is larger than the dynamic table empties the table", () => {
   const table = new HeaderTable();
   add(table, "a", 100);
   add(table, "b", 4_097);

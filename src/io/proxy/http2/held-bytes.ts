@@ -3,7 +3,7 @@ import type { WindowBudget } from "./window-budget.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-/** Blocks grow with the queue, which limits the unused room at both of its ends. From this size on they are the pool's. */
+/** The queue length from which blocks come from the pool. Shorter queues use small blocks to limit waste. */
 const MIN_POOLED_BYTES = 12 * 1024;
 
 interface Block {
@@ -15,8 +15,8 @@ interface Block {
 }
 
 /**
- * A queue of bytes, copied into blocks. Keeping the received pieces would cost hundreds of bytes for each, and keep
- * the whole read buffers in memory. The pieces that it returns are borrowed.
+ * A queue of bytes, copied into blocks. Keeping the received pieces would cost hundreds of bytes each, and would retain
+ * whole read buffers. Returned pieces are only valid temporarily.
  */
 export class HeldBytes {
   length = 0;
@@ -26,15 +26,15 @@ export class HeldBytes {
   #last: Block | undefined;
 
   /**
-   * @param budget is charged for the queue
-   * @param isCleared whether its owner empties or clears it in the end, so that it can borrow blocks
+   * @param budget is charged for the queued bytes
+   * @param isCleared whether the owner always empties or clears the queue, which allows using pooled blocks
    */
   constructor(budget?: WindowBudget, isCleared = budget !== undefined) {
     this.#budget = budget;
     this.#isCleared = isCleared;
   }
 
-  /** @param bytes are borrowed: copy what you keep. */
+  /** Appends a copy of a range of `bytes`. */
   add(bytes: Buffer, from: number, to: number): void {
     for (let at = from; at < to; ) {
       const block = this.#blockWithRoom(to - at);
@@ -56,7 +56,7 @@ export class HeldBytes {
     return piece;
   }
 
-  /** All bytes, which stay in the queue. */
+  /** Yields all queued bytes without removing them. */
   *pieces(): Generator<Buffer> {
     for (let block = this.#first; block !== undefined; block = block.next) {
       yield block.bytes.subarray(block.from, block.to);

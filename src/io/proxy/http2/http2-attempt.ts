@@ -32,7 +32,10 @@ import { grpcCodeOfReset, trailersOf, trailersOnly } from "./stream-refusal.ts";
 import { ticker } from "./ticker.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-/** The share of its deadline after which a waiting call yields. The endpoint's agent may queue it for another quarter. */
+/**
+ * A call that has waited this fraction of its deadline yields to newer calls. The endpoint's agent may queue it for
+ * another quarter.
+ */
 const MAX_WAIT_SHARE = 1 / 8;
 
 /** What an attempt waits for: a connection, the response's head, or the rest of the response. */
@@ -40,7 +43,7 @@ type Phase = "connecting" | "asked" | "relaying" | "over";
 
 /** One attempt to get a response over HTTP/2 from one endpoint. */
 export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
-  /** What a rule changes in the response's headers. */
+  /** A rule's changes to the response's headers. */
   changes: HeaderChanges | undefined;
   readonly #exchange: StreamExchange;
   readonly #pool: Http2Pool;
@@ -183,7 +186,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     if (isEnd) this.#finish();
   }
 
-  /** A gRPC call has its status in the head only if it fails before its first message. */
+  /**
+   * Whether a rule retries this response's status. A gRPC status is in the head only if the call fails before any
+   * message.
+   */
   #isDropped({ status, grpcStatus, refusedBy }: ResponseBlock): boolean {
     if (refusedBy !== "") this.#listener.refusedBy?.(refusedBy);
     const result = grpcStatus === undefined ? status : httpStatusOf(grpcStatus);
@@ -212,11 +218,11 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     const detail = `it reset the stream with ${errorName(code)}`;
     if (code === REFUSED_STREAM) this.#fail("refused", "it refused the stream");
     else if (this.#exchange.traffic === "grpc") this.#endCall(code, detail);
-    // Some clients would take NO_ERROR for the end of the response.
+    // Some clients would mistake a reset with NO_ERROR for a complete response.
     else this.#fail("reset", detail, code === NO_ERROR ? INTERNAL_ERROR : code);
   }
 
-  /** Gives a call the status that its client would have derived from the reset. */
+  /** Ends a gRPC call with the status that its client would have derived from the reset. */
   #endCall(code: number, detail: string): void {
     const { stream, request, elapsedMs } = this.#exchange;
     const isLate = code === CANCEL && isDeadlineOver(request.timeoutMs, elapsedMs);
@@ -243,7 +249,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
   }
 
   clientLeft(detail: string): void {
-    // The endpoint never received a call that waited behind others in this process.
+    // The call was still queued in this process, so the endpoint never received it.
     if (this.#phase === "connecting" && this.#pool.isConnected) this.#exchange.isDelayed = true;
     this.#end("client-gone", this.#status, detail);
   }
@@ -272,14 +278,17 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     }
   }
 
-  /** The timeout for the response starts again when the endpoint has the whole body. */
+  /** Restarts the response timeout once the endpoint has received the whole body. */
   #awaitHead(): void {
     const { traffic, isUploaded, stream } = this.#exchange;
     if (traffic === "grpc" || !isUploaded || this.#phase !== "asked") return;
     if (this.#stream?.isHolding === false) stream.dueTick = ticker.after(this.#timeoutMs);
   }
 
-  /** No response is due while the client sends its body, except for gRPC, whose deadlines cover the whole call. */
+  /**
+   * Handles the response timeout. It is extended during an upload, except for gRPC, whose deadline covers the whole
+   * call.
+   */
   #headOverdue(): void {
     const { traffic, isUploaded, pace, stream } = this.#exchange;
     const isHolding = this.#stream?.isHolding === true;
@@ -293,7 +302,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
         return;
       }
     }
-    // The endpoint's machine may be gone, so other requests should not wait for this connection.
+    // The endpoint's machine may be down, so other requests should avoid this connection.
     if (this.#stream !== undefined) this.#connection?.doubt(this.#stream);
     this.#fail("timed-out", "no response in time");
   }
@@ -324,7 +333,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     return this.#grpcStatus ?? grpcCodeOfAnswer(this.#status);
   }
 
-  /** gRPC calls fail under an HTTP status of 200, so their own status counts. */
+  /** The effective HTTP status. gRPC calls fail with HTTP 200, so their gRPC status is converted instead. */
   get #resultStatus(): number {
     return this.#exchange.traffic === "grpc" ? httpStatusOf(this.#grpcCode) : this.#status;
   }
@@ -335,7 +344,7 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#end("responded", this.#resultStatus, "");
   }
 
-  /** Ends the attempt. A response that the client has received in part is broken off. */
+  /** Fails the attempt. If the client has received part of the response, its stream is aborted. */
   #fail(end: AttemptEnd, detail: string, code = INTERNAL_ERROR): void {
     if (this.#phase !== "relaying") {
       this.#end(end, 0, detail);
@@ -350,7 +359,10 @@ export class Http2Attempt implements StreamAttempt, StreamWaiter, AnswerUser {
     this.#end(end, this.#status, detail);
   }
 
-  /** An overloaded agent cannot shed the calls that wait in its sockets, so a missed deadline shows that the limit is still too high. */
+  /**
+   * Lowers the pool's stream limit after a missed deadline, because an overloaded agent cannot shed calls that wait in
+   * its sockets.
+   */
   #lowerLimitIfLate(): void {
     const { request, elapsedMs } = this.#exchange;
     if (isDeadlineOver(request.timeoutMs, elapsedMs)) this.#pool.lowerStreamLimit();

@@ -59,7 +59,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   protected readonly reader = new HeaderReader();
   readonly #frames = new FrameReader(this);
   #uncredited = 0;
-  /** Sum of all that the peer has allowed to send. */
+  /** The total number of bytes that the peer's flow control has granted. */
   #grantedBytes = DEFAULT_WINDOW;
 
   constructor(socket: Socket) {
@@ -70,7 +70,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
 
   abstract resetSent(id: number): void;
 
-  /** The peer will not process streams above `lastId`. @param reason its error code and message. */
+  /** Handles a GOAWAY: the peer will not process streams above `lastId`. @param reason its error code and message. */
   protected abstract peerLeaves(lastId: number, reason: string): void;
 
   /** Ends the connection because of a protocol error of the peer. */
@@ -79,10 +79,10 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   /** The peer has sent a ping, or answered one. */
   protected pinged(_isAnswer: boolean): void {}
 
-  /** One of the peer's settings. Unknown ones are ignored. */
+  /** Applies one of the peer's settings. Unknown settings are ignored. */
   protected setting(_setting: number, _value: number): void {}
 
-  /** A frame of settings was applied. */
+  /** Called after a SETTINGS frame was applied. */
   protected abstract settled(settingCount: number): void;
 
   /** The peer has caused work without any progress. @param cost in useless frames. */
@@ -91,7 +91,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   /** The peer has ended a stream before its response, or by an error. */
   protected aborted(): void {}
 
-  /** A frame refers to a stream that is not open, or brings data after the end of its stream. */
+  /** Called for a frame on a stream that is not open, or for data after the end of its stream. */
   protected stray(_type: number, _id: number): void {}
 
   carried(): void {}
@@ -141,7 +141,7 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
     this.output.frame(GOAWAY, 0, 0, payload, 0, payload.length);
   }
 
-  /** Ends one stream because of the peer. The others go on. */
+  /** Resets one stream because of the peer's error. Other streams are unaffected. */
   protected failStream(stream: Http2Stream, code: number, detail: string): void {
     const { user } = stream;
     stream.reset(code);
@@ -292,7 +292,10 @@ export abstract class Http2Connection implements FrameUser, StreamCarrier {
   }
 }
 
-/** An undecodable header block ends the connection, because later blocks may refer to it. */
+/**
+ * Returns the connection error for an undecodable header block. It is fatal, because later blocks may refer to the
+ * block.
+ */
 export function unreadable({ fault }: HeaderReader): ConnectionFault {
   return new ConnectionFault(COMPRESSION_ERROR, `a header block cannot be read: ${fault}`);
 }

@@ -66,14 +66,14 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
   readonly pace = new UploadPace();
   /** The received part of the body, while it may be needed for a retry. */
   readonly #kept = new HeldBytes();
-  /** Waits for the end of the body. */
+  /** A `copy` callback that waits for the body to complete. */
   #useCopy: ((copy: RequestCopy) => void) | undefined;
   #trailers: Buffer | undefined;
-  /** gRPC servers take trailers of a request for a protocol error, and some close the connection. */
+  /** False for gRPC endpoints, which treat request trailers as a protocol error and may close the connection. */
   #passesTrailers = false;
-  /** 0 unless the request is a gRPC call with a deadline. */
+  /** When the request arrived, for a gRPC call with a deadline; otherwise 0. */
   #arrivedAtMs = 0;
-  /** Bytes of the body that the current attempt has sent, and those for which the client's window was reopened. */
+  /** The body bytes that the current attempt has sent, and the bytes already credited to the client's window. */
   #sentBytes = 0;
   #creditedBytes = 0;
 
@@ -93,7 +93,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     this.path = path;
     this.client = client;
     this.traffic = request.isGrpc ? "grpc" : "http";
-    // Only the caller can tell a call that hangs from a stream that waits for its first event.
+    // Use the caller's deadline: only the caller can tell a hanging call from a stream that awaits its first event.
     if (request.isGrpc) this.timeoutMs = request.timeoutMs;
     if (Number.isFinite(this.timeoutMs)) this.#arrivedAtMs = performance.now();
   }
@@ -165,7 +165,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     }
   }
 
-  /** gRPC servers that report do so unasked. */
+  /** Returns the load report format to request. gRPC servers send their reports without being asked. */
   #reportFormatFor(listener: AttemptListener): string {
     const { reportFormat: ofClient, isGrpc } = this.request;
     return isGrpc && ofClient === "" ? "" : reportFormat(ofClient, listener);
@@ -193,7 +193,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
 
   #refuse(refusal: Refusal): void {
     const { ownHeaders, errorPage: page } = this;
-    // Copying would be much of the cost of shedding a request.
+    // Avoid copying the refusal, which would be much of the cost of shedding a request.
     const isComplete = this.isShed && refusal.reason === "UO" && !ownHeaders && !page;
     const whole = isComplete
       ? refusal
@@ -318,7 +318,7 @@ export class Http2Exchange implements Exchange, StreamExchange, StreamUser {
     else this.#attempt?.uploadTrailers(trailers);
   }
 
-  /** Until an endpoint is connected, the client's window limits the kept bytes. */
+  /** Drops an oversized retry buffer once the body is being sent. Until then, the client's window bounds it. */
   #forgetLong(): void {
     if (this.#kept.length > MAX_REPLAYED_BYTES && this.#attempt?.isSending === true)
       this.forgetBody();

@@ -14,10 +14,10 @@ function streamOf({ window = 100, connectionWindow = 1_000, answers = false } = 
   const say = (text: string, isEnd = false) => {
     const bytes = Buffer.from(text);
     stream.data(bytes, 0, bytes.length, isEnd);
-    // The bytes were borrowed.
+    // Overwrite the bytes, to prove that the stream has copied them.
     bytes.fill(0);
   };
-  /** The peer takes so much more. */
+  /** Opens the peer's window by `byteCount`. */
   const widen = (byteCount: number) => {
     stream.sendWindow += byteCount;
     stream.flush();
@@ -142,7 +142,7 @@ test("a connection's window update skips streams that are blocked themselves", (
   expect(shared.carrier.blocked.size).toBe(1);
 });
 
-test("a response before the end of the request stops the request", () => {
+test("a response that ends before its request resets the stream with NO_ERROR", () => {
   const { carrier, stream, say } = streamOf({ answers: true });
   say("hello", true);
   expect(carrier.said).toEqual(["DATA hello END", "RST_STREAM 0"]);

@@ -22,13 +22,13 @@ export interface StreamUser {
   reset(code: number): void;
   /** The stream or its connection is lost. @param isRefused the peer has not processed the stream. */
   lost(detail: string, isRefused: boolean): void;
-  /** This many bytes of data were sent, so their source may send as many. */
+  /** Called when data was sent, so that the data's source may send the same amount again. */
   sent(byteCount: number): void;
   /** The stream's `dueTick` is reached. */
   overdue(): void;
 }
 
-/** A stream's connection, as the stream uses it. */
+/** The view of a connection that its streams need. */
 export interface StreamCarrier {
   readonly output: FrameOutput;
   readonly link: Link;
@@ -44,7 +44,7 @@ export interface StreamCarrier {
   forget(stream: Http2Stream): void;
   /** This side has reset a stream. */
   resetSent(id: number): void;
-  /** A stream was given data. Not called for each frame, since a peer could multiply these with tiny windows. */
+  /** Called when a stream carries data. Not called per frame, because a peer could multiply frames with tiny windows. */
   carried(): void;
 }
 
@@ -70,8 +70,8 @@ export class Http2Stream {
   /** The request is malformed, so a reset follows its response. Source: RFC 9113, 8.1.1. */
   isMalformed = false;
   /**
-   * The request's body fits into the stream's first window, so the client can finish it after an early response. It then needs
-   * no reset, for which some clients, such as curl 7.88, discard the response.
+   * Whether the request's body fits the stream's initial window, so that the client can finish it after an early
+   * response. This avoids a reset, which makes some clients, such as curl 7.88, discard the response.
    */
   hasShortBody = false;
   readonly #carrier: StreamCarrier;
@@ -82,7 +82,7 @@ export class Http2Stream {
   #last: Buffer | undefined;
   #hasEnded = false;
 
-  /** @param budget of the client whose request the stream carries. */
+  /** @param budget the window budget of the client whose request the stream carries. */
   constructor(id: number, carrier: StreamCarrier, sendWindow: number, budget: WindowBudget) {
     this.id = id;
     this.#carrier = carrier;
@@ -125,7 +125,7 @@ export class Http2Stream {
       this.#hold(bytes, from, to, isEnd);
       return;
     }
-    // Empty frames have no effect, and endpoints may take many of them for an attack.
+    // Skip empty frames: they have no effect, and endpoints may treat many of them as an attack.
     if (length === 0 && !isEnd) return;
     if (this.#held.length > 0) {
       this.#last = NOTHING;
@@ -192,7 +192,6 @@ export class Http2Stream {
     if (this.hasPeerEnded && this.#hasEnded) this.close();
   }
 
-  /** Resets the stream. */
   reset(code: number): void {
     if (this.isClosed) return;
     this.#carrier.output.number(RST_STREAM, this.id, code);
@@ -232,7 +231,7 @@ export class Http2Stream {
 
   /** Waits for the peer to open the window of the stream or of the connection. */
   #wait(): void {
-    // Contains only streams that the connection's window can unblock, because it is scanned at each update.
+    // `blocked` is scanned at each update, so it holds only streams that the connection's window can unblock.
     if (this.sendWindow > 0) this.#carrier.blocked.add(this);
     else this.#carrier.blocked.delete(this);
     if (this.#last !== undefined) this.dueTick = ticker.after(MAX_UNREAD_MS);

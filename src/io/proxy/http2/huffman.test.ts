@@ -16,7 +16,7 @@ const EXAMPLES: readonly (readonly [text: string, hex: string])[] = [
   ["", ""],
 ];
 
-test.each(EXAMPLES)("%j is decoded from %s at any position", (text, hex) => {
+test.each(EXAMPLES)("the Huffman decoder reads %j from %s at a buffer offset", (text, hex) => {
   const bytes = Buffer.from(`00${hex}00`, "hex");
   expect(decodeHuffman(bytes, 1, bytes.length - 1)).toBe(text);
   expect(codedControls(bytes, 1, bytes.length - 1)).toBe(false);
@@ -28,7 +28,7 @@ test.each([
   { what: "is padding only", hex: "ff" },
   { what: "contains the end-of-string symbol", hex: "fffffffcff" },
   { what: "ends inside a code word", hex: "fffe" },
-])("an encoding that $what is invalid", ({ hex }) => {
+])("a Huffman encoding that $what is invalid", ({ hex }) => {
   const bytes = Buffer.from(hex, "hex");
   expect(decodeHuffman(bytes, 0, bytes.length)).toBeUndefined();
   expect(codedControls(bytes, 0, bytes.length)).toBeUndefined();
@@ -42,7 +42,7 @@ test.each([
   { character: "\r", hex: "fffffff7", isControl: true },
   { character: "\x7f", hex: "ffffffcf", isControl: true },
   { character: "\xff", hex: "fffffbbf", isControl: false },
-])("$character is a control character: $isControl", ({ character, hex, isControl }) => {
+])("the Huffman-coded $character is detected as a control character: $isControl", ({ character, hex, isControl }) => {
   const bytes = Buffer.from(hex, "hex");
   expect(decodeHuffman(bytes, 0, bytes.length)).toBe(character);
   expect(codedControls(bytes, 0, bytes.length)).toBe(isControl);

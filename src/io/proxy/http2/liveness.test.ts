@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ClientKeepalive } from "./liveness.ts";
 
-test("pings that follow data are no keepalive, but a ping without data is", () => {
+test("a ping counts as keepalive only if no data was sent since the previous ping", () => {
   const keepalive = new ClientKeepalive();
   for (const sentBytes of [5, 10, 70_000]) keepalive.pinged(sentBytes);
   expect(keepalive.isUsed).toBe(false);
@@ -10,7 +10,7 @@ test("pings that follow data are no keepalive, but a ping without data is", () =
   expect(keepalive.isUsed).toBe(true);
 });
 
-test("the probe of another agent counts for as long as an answer may take", () => {
+test("a probe from another agent counts as keepalive until the probe would time out", () => {
   const keepalive = new ClientKeepalive();
   keepalive.probed();
   keepalive.waited(26_000);

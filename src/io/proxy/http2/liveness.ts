@@ -4,7 +4,7 @@ export const KEEPALIVE_SILENCE_MS = 5_000;
 /** Source: the default keepalive timeout of gRPC's libraries. */
 export const PROBE_TIMEOUT_MS = 20_000;
 
-/** Tells a frozen endpoint from one whose streams are only silent. */
+/** Distinguishes a frozen endpoint from an endpoint whose streams are only idle. */
 export class Liveness {
   silentMs = 0;
   /** Value of `silentMs` when the probe was sent. */
@@ -16,7 +16,7 @@ export class Liveness {
     this.#probedAtMs = undefined;
   }
 
-  /** Called while a stream finds the silence too long. @returns what to do. */
+  /** Returns the next action, when the silence has exceeded a stream's limit. */
   check(): "probe" | "wait" | "give-up" {
     if (this.#probedAtMs === undefined) {
       this.#probedAtMs = this.silentMs;
@@ -26,12 +26,12 @@ export class Liveness {
   }
 }
 
-/** Long enough for this agent to probe its own endpoints, and to give up on them. */
+/** How long a client's probe counts as keepalive: long enough for this agent's own probes to time out. */
 const PROBED_FOR_MS = KEEPALIVE_SILENCE_MS + PROBE_TIMEOUT_MS + 5_000;
 
 /**
- * Whether a client uses keepalive. The agent answers its pings, so the agent must also notice a frozen endpoint for it.
- * Other clients are more patient: they would wait for an endpoint that computes, or that stands at a breakpoint.
+ * Tracks whether a client uses keepalive. The agent answers the client's pings, so it must detect frozen endpoints on
+ * the client's behalf. Other clients would keep waiting for a busy or paused endpoint.
  */
 export class ClientKeepalive {
   #leftMs = 0;

@@ -6,16 +6,16 @@ import { literalField } from "./block-builder.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { ResponseBlock } from "./response-block.ts";
 
-/** The report in a response's head or trailers, which `ResponseBlock` has taken out of it. */
+/** Decodes the load report that `ResponseBlock` has extracted from a response's head or trailers. */
 export function reportIn({ loadReport, grpcReport }: ResponseBlock): LoadReport | undefined {
   if (grpcReport !== "") return decodeOrcaReport(Buffer.from(grpcReport, "base64"));
   return readOrcaReport(loadReport);
 }
 
 /**
- * The block for the client: with the endpoint's report if it asked for one, or with that of the agent beside the endpoint.
- * @param isEnd gRPC calls report in their trailers, whether or not the client asks: none does, but some read the report.
- * @param status of the response so far, as for `attemptEnded`
+ * Returns the block for the client, with the endpoint's load report or this agent's own report where one is due.
+ * @param isEnd gRPC trailers always carry the report, because gRPC clients never request it but some read it.
+ * @param status the response's status so far, as for `attemptEnded`
  */
 export function withReport(
   block: ResponseBlock,
@@ -35,14 +35,14 @@ export function withReport(
   return withField(withField(bytes, REPORT_HEADER, loadReport), GRPC_REPORT, grpcReport);
 }
 
-/** Two messages of protobuf in a row are one: what the program itself says comes last, and counts. */
+/** Merges two ORCA reports by concatenating their protobuf encodings. The application's report is last, so it wins. */
 function merged(own: Parameters<typeof encodeOrcaReport>[0], ofProgram: string): string {
   return Buffer.concat([encodeOrcaReport(own), Buffer.from(ofProgram, "base64")]).toString(
     "base64",
   );
 }
 
-/** @param value nothing is added for `""` */
+/** Appends a field to a header block, unless `value` is empty. */
 export function withField(bytes: Buffer, name: string, value: string): Buffer {
   return value === "" ? bytes : Buffer.concat([bytes, literalField(name, value)]);
 }

@@ -14,7 +14,7 @@ class FakeLink extends Link {
   }
 }
 
-/** A peer that sends all that its window and the link allow, once per round trip. */
+/** Simulates a peer that sends as much as its window and the link allow, once per round trip. */
 function transfer(link: FakeLink, budget: WindowBudget, bytes: number, bytesPerTrip = 100 * MB) {
   const window = new ReceiveWindow(link, budget);
   let allowed = DEFAULT_WINDOW + window.open();
@@ -48,7 +48,7 @@ test.each([
   { bytesPerTrip: 5_000, least: DEFAULT_WINDOW, most: DEFAULT_WINDOW },
   { bytesPerTrip: 250_000, least: 500_000, most: 2.1 * MB },
   { bytesPerTrip: 50 * MB, least: MAX_STREAM_WINDOW / 2, most: MAX_STREAM_WINDOW },
-])("the window follows a link of $bytesPerTrip bytes per round trip", (link) => {
+])("the receive window adapts to a link of $bytesPerTrip bytes per round trip", (link) => {
   const bytes = Math.min(100 * MB, link.bytesPerTrip * 100);
   const budget = new WindowBudget(MAX_CLIENT_BUDGET);
   const { window } = transfer(new FakeLink(), budget, bytes, link.bytesPerTrip);
@@ -56,7 +56,7 @@ test.each([
   expect(window.size).toBeLessThanOrEqual(link.most);
 });
 
-test("a stream that becomes slow returns its window", () => {
+test("the window of a stream that becomes slow shrinks to the default", () => {
   const link = new FakeLink();
   const budget = new WindowBudget(MAX_CLIENT_BUDGET);
   link.initialWindow = 2 * MB;
@@ -85,6 +85,6 @@ test("windows stay within the budgets of their client and of the agent", () => {
   });
   expect(granted).toEqual([10, 10, 5, 0]);
   expect(agent.usedBytes).toBeLessThanOrEqual(25 * MB);
-  // Without a budget, a stream still moves.
+  // A stream still makes progress when the budget is exhausted.
   expect(transfer(link, agent, MB).roundTrips).toBeLessThan(35);
 });

@@ -1,24 +1,24 @@
 import { DEFAULT_WINDOW } from "./frames.ts";
 import { MAX_STREAM_WINDOW, type WindowBudget } from "./window-budget.ts";
 
-/** Half a window within this many round trips means that the window limits the transfer. Source: QUIC in Chromium. */
+/** The window grows if half of it is used within this many round trips. Source: QUIC in Chromium. */
 const GROW_BELOW_ROUND_TRIPS = 2;
 
-/** Far enough from the threshold above that a steady transfer keeps its window. */
+/** The window shrinks above this many round trips. Far from the growth threshold, so that steady transfers are stable. */
 const SHRINK_ABOVE_ROUND_TRIPS = 16;
 
-/** On loopback, a turn of the event loop takes longer than the network. */
+/** The minimum assumed round trip time. On loopback, an event loop turn takes longer than the network. */
 const MIN_ROUND_TRIP_MS = 1;
 
-/** For each stream that needed less. After about thirty small ones, new streams start with the default again. */
+/** Shrinks the initial window after each stream that needed less. About thirty small streams restore the default. */
 const INITIAL_WINDOW_DECAY = 7 / 8;
 
 /** A stream is timed from this size on, so that small messages do not read the clock. */
 const SMALL_BYTES = 8 * 1024;
 
-/** What the streams of one connection have learned about the path to their peer. */
+/** The round trip time and initial window that the streams of one connection share. */
 export class Link {
-  /** 0 until it is measured. */
+  /** The round trip time; 0 until it is measured. */
   roundTripMs = 0;
   /** The window that recent streams needed. New ones start with it, which saves the round trips of growing. */
   initialWindow = DEFAULT_WINDOW;
@@ -28,7 +28,7 @@ export class Link {
     return performance.now();
   }
 
-  /** The peer has acknowledged settings. The first time, these were sent when the connection began. */
+  /** Called for each SETTINGS ACK. The first one gives the round trip time, measured from the connection's start. */
   acknowledged(): void {
     this.roundTripMs ||= Math.max(MIN_ROUND_TRIP_MS, this.nowMs() - this.#createdAtMs);
   }
@@ -45,7 +45,7 @@ export class ReceiveWindow {
   /** Bytes that the peer may send now. */
   #left = DEFAULT_WINDOW;
   #receivedBytes = 0;
-  /** Bytes that were forwarded since the last update, and when that was. */
+  /** The bytes forwarded since the last window update. `#sinceMs` is the time of that update. */
   #uncredited = 0;
   #sinceMs = 0;
 

@@ -23,7 +23,7 @@ function newBlocks() {
   return (...fields: readonly Buffer[]) => {
     const bytes = Buffer.concat([...HEAD, ...fields]);
     const block = blocks.read(bytes, 0, bytes.length);
-    // The bytes were borrowed.
+    // Overwrite the bytes, to prove that the cache has copied them.
     bytes.fill(0);
     return block;
   };
@@ -40,7 +40,7 @@ test("a repeated block is decoded once", () => {
   expect(read(literalField(":path", "/a"))?.target).toBe("/a");
 });
 
-test("the same bytes have another meaning after a change of the dynamic table", () => {
+test("identical header bytes are decoded again after the dynamic table changes", () => {
   const read = newBlocks();
   read(remembered(":path", "/a"));
   expect(read(NEWEST)?.target).toBe("/a");
@@ -54,11 +54,11 @@ test("a block that adds to the dynamic table is decoded each time", () => {
   for (let count = 0; count < 3; count++) read(remembered(":path", `/${count}`));
   read(remembered(":path", "/same"));
   read(remembered(":path", "/same"));
-  // Both entries exist: the third latest is the one before them.
+  // Both `/same` entries were added, so the third latest entry is `/2`.
   expect(read(Buffer.from([0xbe + 2]))?.target).toBe("/2");
 });
 
-test("an undecodable block is not taken for the one before it", () => {
+test("an undecodable block does not return the cached previous block", () => {
   const read = newBlocks();
   expect(read(literalField(":path", "/a"))).toBeDefined();
   expect(read(NEWEST)).toBeUndefined();

@@ -3,7 +3,7 @@ import type { HeaderReader } from "./header-reader.ts";
 import { RequestBlock } from "./request-block.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 
-/** Longer blocks are rare, and seldom repeated. */
+/** The size limit for a cached block. Longer blocks are rare, and seldom repeated. */
 const MAX_KEPT_BYTES = 1_024;
 
 /** Reads a client's header blocks, and caches the latest, because most clients repeat it. Parsed blocks are immutable. */

@@ -64,7 +64,7 @@ test.each<{ what: string; fields: readonly Field[]; gone: readonly string[] }>([
     fields: [["te", "gzip"]],
     gone: ["gzip"],
   },
-])("a service does not get $what", ({ fields, gone }) => {
+])("the block for the endpoint omits $what", ({ fields, gone }) => {
   const block = read([...HEAD, ...fields]);
   expect(block.fault).toBeUndefined();
   const values = [...block.fields()].map(([, value]) => value);
@@ -79,7 +79,7 @@ test("a Host header is accepted without :authority", () => {
   expect(block.header("host")).toBe("orders.weir");
 });
 
-test("what earlier proxies said is continued", () => {
+test("X-Forwarded-* fields from earlier proxies are kept and extended", () => {
   const block = read([
     ...HEAD,
     ["x-forwarded-for", "192.0.2.1"],
@@ -183,7 +183,7 @@ test.each([
   { type: "application/grpc;a=b", isGrpc: true },
   { type: "application/grpc-web", isGrpc: false },
   { type: "application/json", isGrpc: false },
-])("$type is gRPC: $isGrpc", ({ type, isGrpc }) => {
+])("the content type $type is detected as gRPC: $isGrpc", ({ type, isGrpc }) => {
   const block = read([...HEAD, ["content-type", type], ["grpc-timeout", "2S"]]);
   expect(block).toMatchObject({ isGrpc, timeoutMs: 2_000 });
 });
@@ -238,7 +238,7 @@ test.each<{ what: string; fields: readonly Field[]; own: string }>([
   expect([...block.fields()]).toEqual([...HEAD, ...fields, ...ADDED]);
 });
 
-test("several traceparents are read as one, which is invalid", () => {
+test("repeated traceparent fields are joined into one invalid value", () => {
   const twice = read([...HEAD, ["traceparent", "a"], ["traceparent", "b"]]);
   expect(twice.traceparent).toBe("a, b");
 });

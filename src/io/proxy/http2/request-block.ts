@@ -41,7 +41,7 @@ export class RequestBlock implements AdmittedHead {
   contentLength = UNKNOWN_LENGTH;
   /** Timeout of a gRPC call; Infinity without a deadline. */
   timeoutMs = Number.POSITIVE_INFINITY;
-  /** The form in which the client wants to know the endpoint's load; `""` if it does not. */
+  /** The format in which the client requests a load report; `""` if it requests none. */
   reportFormat = "";
   forwardedFor = "";
   proxyAuthorization = "";
@@ -54,7 +54,7 @@ export class RequestBlock implements AdmittedHead {
   #forwardedProto = "";
   #forwardedPrefix = "";
   #scheme = "";
-  /** Names of the fields so far that may occur only once. */
+  /** The concatenated names of the fields seen so far that may occur only once. */
   #said = "";
   #hasFields = false;
   /** Position of the path's field in `bytes`. */
@@ -64,7 +64,7 @@ export class RequestBlock implements AdmittedHead {
   #traceStart = 0;
   #traceEnd = 0;
   #traceCount = 0;
-  /** The latest block that asks for a report, because most requests of a client ask in the same way. */
+  /** Caches the latest block with a load report request, because a client's requests mostly use the same format. */
   #asking: { readonly format: string; readonly bytes: Buffer } | undefined;
 
   /**
@@ -96,7 +96,7 @@ export class RequestBlock implements AdmittedHead {
     return block;
   }
 
-  /** Copies what a rejection needs to a request for another path, which must not be forwarded. Returns `undefined` for an invalid path. */
+  /** Creates a minimal copy with another path, only for rejecting the request. Returns `undefined` for an invalid path. */
   outlineFor(target: string): RequestBlock | undefined {
     if (!PATH.test(target)) return undefined;
     const outline = new RequestBlock();
@@ -124,7 +124,7 @@ export class RequestBlock implements AdmittedHead {
     return fieldsIn(this.bytes);
   }
 
-  /** Joined by commas if there are several, which makes it invalid; `""` without one. Read only when a trace needs it. */
+  /** The traceparent header, decoded on demand; `""` if absent. Repeated values are joined, which makes them invalid. */
   get traceparent(): string {
     if (this.#traceCount === 0) return "";
     if (this.#traceCount > 1) return this.header("traceparent");

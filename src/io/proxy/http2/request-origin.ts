@@ -13,9 +13,9 @@ export interface Forwarded {
   readonly host: string;
 }
 
-/** Builds the X-Forwarded headers and the caller's for the requests of one connection. */
+/** Builds the X-Forwarded headers and the caller header for the requests of one connection. */
 export class RequestOrigin {
-  /** Whether what the peer says of earlier clients is passed on. */
+  /** Whether the peer's forwarding headers are passed on. */
   isTrusted = true;
   /** Whether the port is a gateway's. */
   isPublic = false;

@@ -15,14 +15,14 @@ export class ResponseBlock {
   /** Status code of a gRPC call; `undefined` if the block has none. */
   grpcStatus: number | undefined;
   contentLength = UNKNOWN_LENGTH;
-  /** What the endpoint reports about its load, as text and as that of gRPC; `""` without a report. Not in `bytes`. */
+  /** The endpoint's load report, as text here and in gRPC's binary form in `grpcReport`; `""` if absent. Not in `bytes`. */
   loadReport = "";
   grpcReport = "";
-  /** Why an agent beside the endpoint refused the request; `""` when none did. Not in `bytes`. */
+  /** Why the endpoint's agent rejected the request; `""` if it did not. Not in `bytes`. */
   refusedBy = "";
   /** The self-contained block for the client. */
   bytes: Buffer = NOTHING;
-  /** Why it cannot be forwarded; `""` if it can. */
+  /** Why the block cannot be forwarded; `""` if it can. */
   fault = "";
   #hasFields = false;
 

@@ -56,7 +56,7 @@ export class ShedOutlines {
     return undefined;
   }
 
-  /** Call it with a valid block that the connection has just read. */
+  /** Caches the outline of a shed request. The block must be valid, and just read by the connection. */
   remember(bytes: Buffer, from: number, to: number): void {
     if (this.#known.length >= MAX_OUTLINES || this.#reader.hasTable) return;
     if (this.#known.some(({ all }) => startsWithBytes(bytes, from, to, all))) return;

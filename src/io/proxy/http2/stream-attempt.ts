@@ -7,7 +7,7 @@ import type { ClientKeepalive } from "./liveness.ts";
 import type { RequestBlock } from "./request-block.ts";
 import type { WindowBudget } from "./window-budget.ts";
 
-/** A client's connection, as its exchanges use it. */
+/** The view of a client's connection that its exchanges need. */
 export interface StreamClient {
   /** The peer's IP address; `""` on a unix socket. */
   readonly address: string;
@@ -40,7 +40,7 @@ export interface StreamExchange {
   readonly pace: UploadPace;
   /** Whether the client has sent the complete body. */
   readonly isUploaded: boolean;
-  /** Whether anything follows the head, or may follow it. */
+  /** Whether a body or trailers follow the head, or may still follow. */
   readonly hasBody: boolean;
   /** Sends the received part of the body to the current attempt. Later parts follow as they arrive. */
   replay(): void;
@@ -49,8 +49,8 @@ export interface StreamExchange {
   /** Drops the kept bytes, because there will be no retry. */
   forgetBody(): void;
   /**
-   * Ends a partial response with an error, so that the client does not take it for a complete one.
-   * @param code resets the stream of a request that is no gRPC call.
+   * Ends a partial response with an error, so that the client does not mistake it for a complete response.
+   * @param code the HTTP/2 error code for the reset; unused for gRPC calls.
    */
   breakOff(status: number, message: string, code: number): void;
 }

@@ -20,7 +20,7 @@ test.each([
   { message: "a\nb\tc\x7f", text: "a%0Ab%09c%7F" },
   { message: "übel ✗", text: "%C3%BCbel %E2%9C%97" },
   { message: 'a "b" ~', text: 'a "b" ~' },
-])("a gRPC client reads $message as $text", ({ message, text }) => {
+])("the gRPC status message $message is percent-encoded as $text", ({ message, text }) => {
   expect(fieldsOf(trailersOf(14, message))).toEqual({ "grpc-status": "14", "grpc-message": text });
   expect(decodeURIComponent(text)).toBe(message);
 });
@@ -63,7 +63,7 @@ test.each([
   { status: 431, code: "3" },
   { status: 503, code: "14" },
   { status: 504, code: "4" },
-])("a gRPC client gets code $code for $status", ({ status, code }) => {
+])("a gRPC client gets code $code for a refusal with HTTP status $status", ({ status, code }) => {
   const { fields, body } = refuse({ method: "POST", isGrpc: true }, status);
   expect(fields).toMatchObject({ ":status": "200", "grpc-status": code, "grpc-message": "why" });
   expect(body).toBe("");

@@ -62,7 +62,7 @@ interface Encoded {
   readonly body: Buffer;
 }
 
-/** An overloaded proxy repeats one response, and encoding it would cost as much as relaying the request. */
+/** Caches the last encoded refusal. An overloaded proxy repeats it, and encoding costs as much as relaying a request. */
 let last:
   | (Encoded & { readonly refusal: Refusal; readonly grpcCode: number | undefined })
   | undefined;

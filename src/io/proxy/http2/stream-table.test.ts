@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { StreamTable } from "./stream-table.ts";
 
-test("it holds what a Map holds, also when ids share a slot", () => {
+test("StreamTable behaves like a Map, even when ids share a slot", () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(1, 1, 64, 128, 0, 0), fc.nat()), {
     size: "large",
   });

@@ -1,15 +1,16 @@
-/** A power of two. */
+/** The initial number of slots. Must be a power of two. */
 const FIRST_SLOTS = 8;
 
 /**
- * The open streams of a connection, by id. A Map replaces its table every few insertions, and each former table keeps its entries and
- * points to the next. Once one is in the old generation, every stream survives until a full collection: hundreds of MB under load.
+ * The open streams of a connection, by id. Avoids Map, which replaces its table every few insertions and links each old
+ * table to the next. Once one table is in V8's old generation, all streams survive until a full collection: hundreds of
+ * MB under load.
  */
 export class StreamTable<Value> {
   size = 0;
   #ids = new Array<number>(FIRST_SLOTS).fill(-1);
   #values = new Array<Value | undefined>(FIRST_SLOTS).fill(undefined);
-  /** Streams that lasted until a later one needed their slot. */
+  /** Long-lived streams whose slot was taken by a later stream. */
   readonly #displaced = new Map<number, Value>();
 
   get(id: number): Value | undefined {
@@ -17,7 +18,7 @@ export class StreamTable<Value> {
     return this.#ids[slot] === id ? this.#values[slot] : this.#displaced.get(id);
   }
 
-  /** @param id of no open stream */
+  /** @param id must not be in the table yet */
   set(id: number, value: Value): void {
     if (2 * this.size >= this.#ids.length) this.#grow();
     const slot = this.#slotOf(id);
@@ -37,7 +38,7 @@ export class StreamTable<Value> {
     } else if (this.#displaced.delete(id)) this.size--;
   }
 
-  /** The oldest first, without those that are deleted meanwhile. */
+  /** Yields the streams from oldest to newest, skipping streams that are deleted during the iteration. */
   *values(): Generator<Value> {
     if (this.size === 0) return;
     const ids = [...this.#displaced.keys(), ...this.#ids.filter((id) => id >= 0)];
@@ -47,7 +48,7 @@ export class StreamTable<Value> {
     }
   }
 
-  /** The ids of a connection are all odd. */
+  /** Drops the id's lowest bit, because all stream ids are odd. */
   #slotOf(id: number): number {
     return (id >>> 1) & (this.#ids.length - 1);
   }

@@ -5,10 +5,10 @@ const MIB = 1024 * 1024;
 /** Fills a link of 1 Gbit/s at a round trip of 100 ms. Source: the largest window of grpc-go, and Envoy's default. */
 export const MAX_STREAM_WINDOW = 16 * MIB;
 
-/** For all streams of one client connection, in both directions. */
+/** The window budget for all streams of one client connection, in both directions. */
 export const MAX_CLIENT_BUDGET = 32 * MIB;
 
-/** Four clients that stop reading can use it up. The others then get the default window, and lose no stream. */
+/** The agent's total window budget. If four stalled clients exhaust it, others still work with the default window. */
 export const MAX_AGENT_BUDGET = 128 * MIB;
 
 /**
