@@ -26,7 +26,7 @@ export class DescriptorIndex {
     return this.#files.has(name) ? [...this.#closure(name, new Map()).values()] : undefined;
   }
 
-  /** The same for the file that declares a symbol, for example `weir.v1.Endpoint.weight`. */
+  /** Returns the descriptors of the file that declares a symbol, such as `weir.v1.Endpoint.weight`, and of its imports. */
   fileOf(symbol: string): Buffer[] | undefined {
     const name = this.#fileOfSymbol.get(symbol);
     return name === undefined ? undefined : this.file(name);

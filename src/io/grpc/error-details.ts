@@ -18,7 +18,7 @@ const MAX_INFO_CHARACTERS = 128;
 
 const TYPE_PREFIX = "type.googleapis.com/google.rpc.";
 
-/** The details of a failure, the most important first, so that the last ones can be left out. */
+/** Encodes an error's gRPC status details, most important first, so that the list can be truncated. */
 export function describeError({ code, detail }: MeshError): Any[] {
   const metadata = new Map(
     Object.entries(detail.info ?? {})
@@ -69,13 +69,13 @@ function badRequest(violations: NonNullable<MeshErrorDetail["violations"]>): Uin
   return BadRequest.encode({ fieldViolations }).finish();
 }
 
-/** An error as a peer described it. */
+/** The error details decoded from a peer's gRPC status. */
 export interface DescribedError {
   readonly reason: string;
   readonly detail: MeshErrorDetail;
 }
 
-/** @returns `undefined` when the bytes are not a Status, or not one of Weir's. */
+/** Decodes the details of a `google.rpc.Status`. @returns `undefined` if they are malformed or not from Weir. */
 export function readError(bytes: Uint8Array): DescribedError | undefined {
   try {
     const found = new Map(
@@ -97,7 +97,7 @@ export function readError(bytes: Uint8Array): DescribedError | undefined {
       },
     };
   } catch {
-    // Malformed details leave the error's code and message.
+    // Ignore malformed details. The error keeps its code and message.
     return undefined;
   }
 }

@@ -32,7 +32,7 @@ export function reflectionServices(
   const index = new DescriptorIndex(readFileSync(DESCRIPTORS), names);
   const serverReflectionInfo = duplex<ServerReflectionRequest, ServerReflectionResponse>(
     (stream) => {
-      // Clients open another stream when they have more questions.
+      // Idle streams time out. Clients open a new stream for further requests.
       const awaitMessage = () =>
         peerTimeout(systemClock, MAX_SMALL_MS, () => stream.fail(tooSlow()));
       let cancelTimeout = awaitMessage();

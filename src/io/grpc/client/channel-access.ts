@@ -28,16 +28,16 @@ export interface ChannelAccessParts {
   /** The name in the server's certificate, where it differs from the address. */
   readonly serverName?: string | undefined;
   readonly token?: TokenSource;
-  /** Lets a token cross a network that is trusted in plaintext. */
+  /** Allows sending the token in plaintext, for trusted networks. */
   readonly allowsPlaintextToken?: boolean;
-  /** The program whose settings messages name; `verb` by default. */
+  /** Selects which program's setting names appear in error messages. Default: `verb`. */
   readonly program?: AccessProgram;
 }
 
 /** Plaintext without a token, for loopback and networks that are protected by other means. */
 export const PLAIN_ACCESS: ChannelAccess = channelAccess({});
 
-/** Access from certificates and a token, all optional. */
+/** Creates a `ChannelAccess` from optional certificates and an optional token. */
 export function channelAccess(parts: ChannelAccessParts): ChannelAccess {
   const { certificates, serverName, token = () => undefined, program = "verb" } = parts;
   const names = ACCESS_NAMES[program];
@@ -67,7 +67,7 @@ function credentialsFrom(
   if (certificates === undefined) return () => credentials.createInsecure();
   const made = new TlsCredentials(() => certificates.current(), serverName);
   return () => {
-    // Throws here, where the caller can report it.
+    // Load the certificates early, so that an error is thrown where the caller can report it.
     certificates.current();
     return made;
   };

@@ -7,19 +7,19 @@ import { dial } from "../../listener/dial.ts";
 import { clientContext, serverIdentity } from "../../listener/tls-options.ts";
 import type { AccessNames } from "./access-names.ts";
 
-/** Limit for the whole diagnosis, because the report of a stream's failure waits for it. */
+/** The timeout of the whole diagnosis, which delays the report of a stream's failure. */
 const DIAGNOSIS_MS = 2_000;
 
-/** With TLS 1.3 a server refuses a client's certificate only after the client has finished its handshake. */
+/** How long to wait for a rejection: with TLS 1.3, a server rejects a client certificate after the client's handshake. */
 const REFUSAL_WAIT_MS = 300;
 
-/** Failures before TLS begins. */
+/** Matches connection errors that occur before the TLS handshake. */
 const NOT_REACHED =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|Name resolution|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT/;
 
 /**
- * An overloaded server resets waiting connections (see ConnectionGate), and another handshake would double
- * its load. A TLS server that receives plaintext closes the connection in order instead.
+ * Matches a reset, which needs no diagnosis: an overloaded server resets waiting connections (see ConnectionGate), and
+ * another handshake would double its load. A TLS server that gets plaintext closes gracefully instead.
  */
 const CUT_OFF = /ECONNRESET/;
 
@@ -45,18 +45,18 @@ interface HandshakeResult {
   /** An error's code; `""` when the handshake succeeded and the connection stayed open. */
   readonly errorCode: string;
   readonly isTls: boolean;
-  /** Why the server's certificate is not trusted; `""` when it is. */
+  /** Why the server's certificate is not trusted; `""` if it is trusted. */
   readonly distrust: string;
   readonly certificate: PeerCertificate | undefined;
 }
 
-/** Finds out with a TLS handshake why a gRPC connection failed; `undefined` when that explains nothing. */
+/** Diagnoses a failed gRPC connection with a TLS handshake. Resolves with `undefined` if no cause is found. */
 export async function causeOfFailure(failed: FailedConnect): Promise<ConnectFailure | undefined> {
   if (NOT_REACHED.test(failed.grpcDetails)) return undefined;
   if (failed.certificates === undefined && CUT_OFF.test(failed.grpcDetails)) return undefined;
   try {
     const own = await handshake(failed);
-    // A busy server's refusal may come too late for the diagnosis.
+    // Also check the original error, because a busy server's TLS alert may arrive too late for the diagnosis.
     const alert = CERTIFICATE_ALERT.exec(failed.grpcDetails)?.[0] ?? "";
     const result = { ...own, errorCode: own.errorCode || alert };
     return failed.certificates === undefined
@@ -164,7 +164,7 @@ async function handshake({
     ...serverIdentity(serverName ?? hostOf(address)),
     socket: plain,
     ALPNProtocols: ["h2"],
-    // Reports the problem instead of closing the connection. No data is sent over it.
+    // Report an untrusted certificate instead of closing the connection. No data is sent over this connection.
     rejectUnauthorized: false,
     ...clientContext(certificates?.current()),
   });

@@ -14,13 +14,12 @@ import { type OpenProbe, settleProbe } from "../../settle-probe.ts";
 /** A compression flag and the message's length. Source: gRPC over HTTP/2. */
 const FRAME_HEADER_BYTES = 5;
 
-/** A health answer has two bytes, so this much cannot be one. */
+/** A health response has two bytes, so a longer response than this is invalid. */
 const MAX_ANSWER_BYTES = 4_096;
 
 /**
- * Calls `grpc.health.v1.Health/Check` over plaintext, on an HTTP/2 session of its own. A grpc-js client
- * that is closed while it connects leaves its socket open, so a frozen server would cost a socket at
- * each probe.
+ * Calls `grpc.health.v1.Health/Check` over plaintext, on a dedicated HTTP/2 session. Avoids grpc-js, whose client leaks
+ * its socket if closed while connecting, so that each probe of a frozen server would leak one.
  */
 export const grpcProber: Prober<GrpcProbeTarget> = {
   probe(target, timeoutMs, signal) {
@@ -49,7 +48,7 @@ function readAnswer(stream: ClientHttp2Stream, service: string, { settle, fail }
     if (failure !== undefined) settle(false, failure);
   };
   stream.on("error", fail);
-  // An answer without a message carries its status in the headers instead of the trailers.
+  // A response without a message carries its status in the headers instead of the trailers.
   stream.on("response", (headers) => {
     const httpStatus = headers[":status"];
     if (httpStatus === 200) readStatus(headers);

@@ -24,13 +24,13 @@ export type IdentityApi = UnaryApi<typeof IdentityServiceService>;
 
 export interface IdentityConnection {
   readonly api: IdentityApi;
-  /** Fails open calls at once. */
+  /** Closes the connection and fails open calls immediately. */
   close(): void;
 }
 
-/** A member's ways to a replica. */
+/** The ways in which a cluster member connects to a replica's identity service. */
 export interface IdentityTransport {
-  /** @returns opens connections that show the member's present certificate */
+  /** @returns a function that opens connections with the member's current certificate */
   dialerOf(identity: MeshIdentity): (address: string) => IdentityConnection;
   readonly callWith: typeof callWith;
   readonly pinnedRoots: typeof pinnedRoots;
@@ -66,7 +66,7 @@ export function connectService<Definition extends object>(
   };
 }
 
-/** One call to a replica that `roots` vouch for, without a client certificate. */
+/** Makes one call, without a client certificate, to a replica that is verified against `roots`. */
 export async function callWith<T>(
   address: string,
   roots: string,
@@ -81,8 +81,8 @@ export async function callWith<T>(
 }
 
 /**
- * The roots to trust now, from a server that is not trusted yet: nothing is sent to it, and its answer counts only as far as the pin proves it.
- * @throws MeshError UNAUTHENTICATED when it is not of the pinned cluster
+ * Fetches the CA roots from a server that is not trusted yet, and verifies them against the pin. Sends no secrets.
+ * @throws MeshError UNAUTHENTICATED if the server does not belong to the pinned cluster
  */
 export async function pinnedRoots(address: string, pin: JoinToken["pin"]): Promise<string> {
   const { api, close } = connectIdentity(address, unverifiedAccess());
@@ -97,7 +97,7 @@ export function unverifiedAccess(): ChannelAccess {
   return { credentials: () => unchecked, metadata: () => new Metadata(), explain };
 }
 
-/** @param roots as the server at `address` names them. @throws MeshError UNAUTHENTICATED */
+/** Returns the current trust anchors if the root chain from `address` matches the pin. @throws MeshError UNAUTHENTICATED */
 export function anchorsSince(roots: readonly RootLink[], pin: string, address: string): string {
   const since = rootsSince(roots, pin);
   if (since !== undefined)

@@ -3,7 +3,7 @@ import type { ClientCertificate } from "../../../ports/certificates.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import { type ChannelAccess, channelAccess } from "./channel-access.ts";
 
-/** @returns gives what a member shows to the control plane: the same object until it changes */
+/** @returns a getter for the member's client certificate, which returns the same object until the certificate changes */
 export function certificateOf(identity: MeshIdentity): () => ClientCertificate {
   let last: ClientCertificate | undefined;
   return () => {
@@ -14,7 +14,7 @@ export function certificateOf(identity: MeshIdentity): () => ClientCertificate {
   };
 }
 
-/** Checks that the server is a replica. @param certificate `ca` holds the trusted roots */
+/** Creates TLS access that verifies that the server is a replica. @param certificate `ca` holds the trusted roots */
 export function meshAccess(certificate: () => ClientCertificate): ChannelAccess {
   const certificates = { current: certificate, caName: "the cluster's CA" };
   return channelAccess({ certificates, serverName: CONTROL_PLANE_NAME, program: "member" });

@@ -31,7 +31,7 @@ export class OwnedSockets extends ChannelCredentials {
     return this.#inner._isSecure();
   }
 
-  /** Never equal to others, since channels with equal credentials share connections. */
+  /** Compares by identity, because channels with equal credentials would share connections. */
   _equals(other: ChannelCredentials): boolean {
     return this === other;
   }

@@ -17,15 +17,15 @@ import type { ChannelAccess } from "./channel-access.ts";
 import type { ConnectFailure } from "./connect-diagnosis.ts";
 import { OwnedSockets } from "./owned-sockets.ts";
 
-/** Messages that the peer has not read. An agent sends about 20 a second, so this is almost a minute's worth. */
+/** The most messages buffered for a peer that does not read. At about 20 per second, almost a minute's worth. */
 const MAX_UNWRITTEN = 1_024;
 
-/** Status of a stream that this side gives up, the same as for a broken connection. */
+/** The status of a stream that this side aborts, the same as for a broken connection. */
 const UNAVAILABLE = 14;
 
 /**
- * Every stream has its own channel, so that closing the stream closes its connection. With a frozen
- * server, a shared channel would stay connecting for ever.
+ * Every stream has its own channel, so that closing the stream closes its connection. With a frozen server, a shared
+ * channel would stay in the connecting state forever.
  */
 export const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
   "grpc.use_local_subchannel_pool": 1,
@@ -38,7 +38,7 @@ export const STREAM_CHANNEL_OPTIONS: ChannelOptions = {
   // With the default of 64 KiB, every 64 KiB of a snapshot would take a round trip.
   "grpc-node.flow_control_window": 1024 * 1024,
   "grpc.enable_channelz": 0,
-  // An agent beside an application must reach the control plane, whatever proxy the application uses.
+  // A sidecar agent must reach the control plane directly, even if the application's environment sets a proxy.
   "grpc.enable_http_proxy": 0,
   // The caller decides when to retry.
   "grpc.enable_retries": 0,
@@ -107,7 +107,7 @@ export class StreamClient<Request> {
     this.#release();
   }
 
-  /** Ends the stream and notifies the listener once. After a failed connect, it first looks for the cause. */
+  /** Ends the stream and notifies the listener once. After a failed connect, diagnoses the cause first. */
   end(end: StreamEnd): void {
     if (this.#isOver) return;
     this.#release();
@@ -126,14 +126,14 @@ export class StreamClient<Request> {
   #release(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // Must come first: Node also ends a stream that it resets, which the server would take for a goodbye.
+    // Destroy the sockets first: Node half-closes a stream that it resets, which the server would read as a clean exit.
     this.#sockets.destroy();
     this.#call.cancel();
     this.#client.close();
   }
 }
 
-/** Everything that a new stream takes from its access. */
+/** The target, credentials and channel options for a new stream. */
 export interface StreamSetup {
   /** The destination as it was configured. */
   readonly name: string;
@@ -153,9 +153,9 @@ export function prepareStream(
   try {
     return {
       name,
-      // Otherwise grpc-js makes a DNS resolver for each stream, which is a tenth of the work to connect.
+      // Without the `ipv4:` scheme, grpc-js creates a DNS resolver per stream, a tenth of the cost of connecting.
       target: isIPv4(withoutPort(address)) ? `ipv4:${address}` : address,
-      // An address looked up from a name is still checked for the name's certificate, and proxies route by it.
+      // Keep the configured name as the authority, for certificate checks and for proxies that route by name.
       channel:
         name === address
           ? STREAM_CHANNEL_OPTIONS
@@ -171,7 +171,7 @@ export function prepareStream(
   }
 }
 
-/** Finds out why a connection failed; never rejects. */
+/** Diagnoses a failed connection; never rejects. */
 type Explain = (details: string) => Promise<ConnectFailure | undefined>;
 
 function endOf(failure: ServiceError): StreamEnd {

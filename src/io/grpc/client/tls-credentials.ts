@@ -17,8 +17,8 @@ export class TlsCredentials extends ChannelCredentials {
   readonly #serverName: string | undefined;
 
   /**
-   * @param certificate asked for each connection, because a channel outlives its certificates.
-   * @param serverName in the server's certificate, where it differs from the address.
+   * @param certificate called for each connection, because a channel outlives its certificates.
+   * @param serverName the name in the server's certificate, if it differs from the address.
    * @param isChecked false only if the caller verifies the response by a pin or a signature.
    */
   constructor(
@@ -32,7 +32,7 @@ export class TlsCredentials extends ChannelCredentials {
     this.#isChecked = isChecked;
   }
 
-  /** Made anew only after the certificates changed, since parsing a CA bundle takes milliseconds. */
+  /** Returns the TLS context, cached until the certificates change, since parsing a CA bundle takes milliseconds. */
   #context(): SecureContext {
     const of = this.#certificate();
     if (this.#made?.of !== of) this.#made = { of, context: createSecureContext(clientContext(of)) };

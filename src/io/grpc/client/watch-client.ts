@@ -24,7 +24,7 @@ import { ackToWire, inFlightToWire, resumeToWire, updateFromWire } from "../../w
 import { type ChannelAccess, PLAIN_ACCESS } from "./channel-access.ts";
 import { prepareStream, StreamClient } from "./stream-client.ts";
 
-/** Used when the server names no interval: the server's default. */
+/** The heartbeat interval if the server specifies none. Matches the server's default. */
 const DEFAULT_HEARTBEAT_MS = 10_000;
 
 /** Watch streams over gRPC. @param access is read for each stream, so certificates and tokens can change. */
@@ -125,15 +125,15 @@ function receive(
       return;
     }
     case "list":
-      // Only simple mode has lists, and this client never asks for it.
+      // Lists are sent only in simple mode, which this client never requests.
       return;
     case undefined:
-      // A message that only a newer protocol has; the server knows this client's version from `hello`.
+      // Ignore message types from a newer protocol. The server knows this client's version from `hello`.
       return;
   }
 }
 
-/** An invalid message ends the stream, because skipping it would leave the agent with a wrong view. */
+/** Decodes a message. An invalid message ends the stream, because skipping it would leave the agent's state wrong. */
 function translated<T>(translate: () => T, stream: StreamClient<WatchRequest>): T | undefined {
   try {
     return translate();

@@ -18,32 +18,32 @@ import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
-/** Open without a token: orchestrators have none for their probes, and learn only whether the server is up. */
+/** Health checks need no token: orchestrators have none for their probes, and learn only whether the server is up. */
 const PROBES = "/grpc.health.v1.Health/";
 
-/** Their requests hold the credential themselves, or ask for what every handshake shows. */
+/** Methods that need no authentication: the request carries its own credential, or the response is public anyway. */
 const ENROLMENT =
   /^\/weir\.v1\.(IdentityService\/(GetRoots|Join|RenewCertificates)|PeerService\/CheckPeer)$/;
 
-/** By the metadata of the call; none on a port without client certificates and tokens. */
+/** Each call's grant, keyed by the call's metadata. Empty on a port without client certificates and tokens. */
 const grants = new WeakMap<Metadata, Grant>();
 
-/** `anonymous` on a port without client certificates and tokens. */
+/** Returns the caller's identity, which is `anonymous` on a port without client certificates and tokens. */
 export function identityOf(metadata: Metadata): Identity {
   return grants.get(metadata)?.identity ?? ANONYMOUS;
 }
 
-/** Calls `end` when the credential that opened a stream ends. */
+/** Calls `end` when the credential that opened a stream is revoked. */
 export function onRevoked(metadata: Metadata, end: (error: MeshError) => void): void {
   const grant = grants.get(metadata);
   if (grant !== undefined) grant.end = () => end(revoked(grant.identity));
 }
 
 /**
- * Names callers by their token or certificate. A call without a valid token is refused by its headers,
- * before a message is read; handlers never see it, so it is counted here. When a token is removed, what it opened ends.
+ * Creates the interceptors that authenticate callers by token or certificate. An unauthenticated call is rejected
+ * before any message is read, and counted here because no handler sees it. Removing a token ends its calls.
  *
- * @returns no interceptor for a port that is open to every caller, so that its calls cost nothing more.
+ * @returns no interceptor for a port that is open to every caller, to avoid the overhead.
  */
 export function authenticators(
   security: ListenerSecurity,
@@ -88,7 +88,7 @@ export function authenticators(
               grants.set(metadata, grant);
               pass(metadata);
             },
-            // What was sent before the token's removal became known does not count any more either.
+            // After a revocation, also drop messages that were sent earlier.
             onReceiveMessage(message, pass) {
               if (grant?.isRevoked !== true) pass(message);
             },
@@ -110,7 +110,10 @@ function sessionOf(call: ServerInterceptingCallInterface): Http2Session | undefi
   return http2StreamOf({ call })?.session;
 }
 
-/** Reading a certificate is slow, so it is done once for a connection, or not at all where a token takes precedence. */
+/**
+ * Returns a lookup of a call's peer. Certificates are slow to read, so it caches per connection, or skips them for
+ * tokens.
+ */
 function peersOfCalls(security: ListenerSecurity) {
   const peers = new WeakMap<Http2Session, { readonly peer: Peer; readonly staleAtMs: number }>();
   return (call: ServerInterceptingCallInterface): Omit<Peer, "address"> => {
@@ -121,7 +124,7 @@ function peersOfCalls(security: ListenerSecurity) {
     }
     const known = peers.get(session) ?? withStaleTime(peerOf(session.socket, security));
     peers.set(session, known);
-    // Open calls go on; the next one gets a new connection before this one's certificate expires.
+    // Close gracefully, so that open calls finish and the client reconnects before its certificate expires.
     if (known.staleAtMs < Date.now()) session.close();
     return known.peer;
   };

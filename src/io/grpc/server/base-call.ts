@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from "node:http2";
 
-/** Smaller copies come from Node's pool of buffers. */
+/** Smaller messages are not shared, because their copies come from Node's buffer pool. */
 const MIN_SHARED_BYTES = 4 * 1024;
 
 /** Source: grpc-js 1.14, `BaseServerInterceptingCall`. */
@@ -11,7 +11,7 @@ interface BaseCall {
 
 const framed = new WeakMap<Uint8Array, Buffer>();
 
-/** What is behind the interceptors of a call. Source: grpc-js 1.14, server-call.ts and server-interceptors.ts. */
+/** Returns the grpc-js call beneath all interceptors. Source: grpc-js 1.14, server-call.ts and server-interceptors.ts. */
 export function baseCallOf(call: object): BaseCall | undefined {
   let layer: unknown = Reflect.get(call, "call");
   while (typeof layer === "object" && layer !== null) {
@@ -22,8 +22,8 @@ export function baseCallOf(call: object): BaseCall | undefined {
 }
 
 /**
- * grpc-js copies each message to put its length in front. When thousands of clients connect together, the copies of one
- * encoded list take hundreds of megabytes. With this, streams that write the same bytes share one copy.
+ * Makes streams that write the same bytes share one framed copy. grpc-js copies each message to prefix its length,
+ * which costs hundreds of megabytes when thousands of clients connect at once.
  */
 export function shareLargeMessages(call: object): void {
   const base = baseCallOf(call);

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 
-/** Broken connections that are cleaned up in one turn of the event loop. Each takes 0.15 ms, with its streams. */
+/** The most broken connections cleaned up per event loop turn. Each takes 0.15 ms, including its streams. */
 export const MAX_CLEANED_A_TURN = 32;
 
 /**
@@ -14,7 +14,7 @@ export class BrokenConnections {
   readonly #noticed: () => void;
   readonly #cleanUps: (() => void)[] = [];
 
-  /** @param noticed runs for each broken connection; it has to schedule `cleanUpSome` for the next turn. */
+  /** @param noticed called for each broken connection; must schedule `cleanUpSome` for the next turn. */
   constructor(noticed: () => void) {
     this.#noticed = noticed;
   }
@@ -35,7 +35,7 @@ export class BrokenConnections {
     };
   }
 
-  /** Oldest first. */
+  /** Cleans up the next batch of broken connections, oldest first. */
   cleanUpSome(): void {
     for (const cleanUp of this.#cleanUps.splice(0, MAX_CLEANED_A_TURN)) cleanUp();
   }

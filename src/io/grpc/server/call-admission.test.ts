@@ -17,7 +17,7 @@ function aBusyServer() {
   };
 }
 
-test("renewals and streams overtake a waiting call", async () => {
+test("renewals and streams bypass the admission queue while other calls wait", async () => {
   const { handlers, service } = aBusyServer();
   const counts = () => Object.values(handlers).map(({ mock }) => mock.calls.length);
   for (const call of Object.values(service)) call({ cancelled: false });
@@ -36,7 +36,7 @@ test("a call that is cancelled while it waits is counted, but not processed", as
   expect(finished.mock.calls).toEqual([[status.CANCELLED]]);
 });
 
-test("a rejected call names the overload", () => {
+test("a call that the admission queue rejects fails with OVERLOADED", () => {
   const { calls, handlers, service } = aBusyServer();
   const [respond, finished] = [vi.fn(), vi.fn()];
   service.register({ cancelled: false }, respond, finished);

@@ -6,7 +6,10 @@ import type { CountEnd } from "./finished-calls.ts";
 import { SuspendedConnections } from "./suspended-connections.ts";
 import { http2StreamOf } from "./unread-answers.ts";
 
-/** A delay of these calls would expire leases and certificates, or hide the overload from operators and other replicas. */
+/**
+ * Calls that bypass the queue. Delays would expire leases and certificates, or hide the overload from operators and
+ * peers.
+ */
 const URGENT = /^\/grpc\.health\.|\/(Renew|RenewCertificates|CheckPeer|GetStatus)$/;
 
 const OVERLOADED = new MeshError(

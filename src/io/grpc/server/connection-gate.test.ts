@@ -76,26 +76,26 @@ function pause(): void {
   for (const task of pauses.splice(0)) task();
 }
 
-/** As a client's first request arrives. */
+/** Simulates the arrival of a client's first request. */
 function speak(id: number): void {
   handshakes.finished({ getPeer: () => `10.0.0.1:${id}` });
 }
 
-/** As Node reports a connection that the peer reset. */
+/** Simulates a connection reset by the peer, as Node reports it. */
 function breakOff(socket: FakeSocket | undefined): void {
   socket?.destroy(Object.assign(new Error("read ECONNRESET"), { syscall: "read" }));
 }
 
 const cutOff = () => sockets.filter(({ destroyed }) => destroyed).map(({ id }) => id);
 
-test("a few connections are admitted at once", () => {
+test("a small number of connections is admitted immediately", () => {
   come(3);
   expect(opened).toEqual([0, 1, 2]);
   turn();
   expect(turns).toEqual([]);
 });
 
-test("of many connections, a few are admitted each turn, the newest first", () => {
+test("a burst of connections is admitted in batches per turn, newest first", () => {
   come(3 * MAX_OPENED_A_TURN);
   expect(opened).toHaveLength(MAX_OPENED_A_TURN);
   turn();
@@ -111,7 +111,7 @@ test("of many connections, a few are admitted each turn, the newest first", () =
   expect(cutOff()).toEqual([]);
 });
 
-test("a connection that waited longer than clients do is reset", () => {
+test("a connection that waited longer than the client timeout is reset", () => {
   come(2 * MAX_OPENED_A_TURN);
   nowMs = PATIENCE_MS;
   come(1);
@@ -124,7 +124,7 @@ test("a connection that waited longer than clients do is reset", () => {
   expect(gate.waitingCount).toBe(0);
 });
 
-test("a connection that breaks while it waits takes no place, and its error is ignored", () => {
+test("a connection that breaks while queued is skipped, and its error is ignored", () => {
   come(MAX_OPENED_A_TURN + 2);
   sockets.at(-1)?.emit("error", new Error("ECONNRESET"));
   sockets.at(-1)?.destroy();
@@ -153,13 +153,13 @@ test("while too many handshakes are pending, a few connections are admitted afte
   expect(opened).toHaveLength(MAX_PENDING);
   pause();
   expect(opened).toHaveLength(MAX_PENDING + OPENED_AFTER_A_PAUSE);
-  // A second request on the same connection frees no place.
+  // A second request on the same connection frees no further handshake slot.
   for (let i = 0; i < 80; i++) speak(i % 40);
   pause();
   expect(opened).toHaveLength(MAX_PENDING + 40);
 });
 
-test("a silent connection holds its place for a limited time", () => {
+test("a silent connection holds its handshake slot only for a limited time", () => {
   come(MAX_PENDING);
   while (turns.length > 0) turn();
   nowMs = HANDSHAKE_MS - 1;
@@ -171,7 +171,7 @@ test("a silent connection holds its place for a limited time", () => {
   expect(opened).toHaveLength(MAX_PENDING + 40);
 });
 
-test("of many that break at once, a few are cleaned up each turn, in order, before new ones are admitted", () => {
+test("broken connections are cleaned up in batches per turn, in order, before new ones are admitted", () => {
   const count = MAX_CLEANED_A_TURN + 1;
   for (let i = 0; i < count; i++) {
     come(1);
@@ -190,7 +190,7 @@ test("of many that break at once, a few are cleaned up each turn, in order, befo
   expect(turns).toEqual([]);
 });
 
-test("a connection that this side ends is gone at once, also while it waits to be cleaned up", () => {
+test("a locally closed connection is destroyed immediately, even while it awaits cleanup", () => {
   come(2);
   turn();
   sockets[0]?.destroy();

@@ -9,25 +9,25 @@ import { BrokenConnections } from "./broken-connections.ts";
 import type { PendingHandshakes } from "./pending-handshakes.ts";
 
 /**
- * Connections that are admitted in one turn of the event loop; they take 15 ms of it. While thousands of
- * clients reconnect, a turn takes 100 ms, and with a lower limit many clients would give up waiting.
+ * The most connections admitted per event loop turn, which takes 15 ms. While thousands of clients reconnect, a turn
+ * takes 100 ms, and with a lower limit many clients would time out.
  */
 export const MAX_OPENED_A_TURN = 64;
 
-/** Admitted even while too many handshakes are pending, so that silent clients cannot keep other clients out. */
+/** The connections admitted after each pause despite full handshake slots, so silent clients cannot block others. */
 export const OPENED_AFTER_A_PAUSE = 2;
 
-/** Clients give up after 5 s without an answer, so a connection that waited this long is not worth admitting. */
+/** The longest queue wait. Clients time out after 5 s, so an older connection is not worth admitting. */
 export const PATIENCE_MS = 4_000;
 
-/** Each may hold 64 KiB of received data: 512 MiB at worst, and 40 MB in a reconnect storm. */
+/** The most queued connections. Each may buffer 64 KiB: 512 MiB at worst, and 40 MB in a reconnect storm. */
 export const MAX_WAITING = 8_192;
 
 export interface ConnectionGateOptions
   extends Pick<AdmissionLoop, "nowMs" | "nextTurn" | "overloaded" | "yieldsTo"> {
   /** Hands an admitted connection to the server. */
   readonly open: (socket: Socket) => void;
-  /** Few connections are admitted while these are full. */
+  /** The pending handshakes. While they are at their limit, few connections are admitted. */
   readonly handshakes: PendingHandshakes;
   /** Runs the task some milliseconds later. */
   readonly later: (task: () => void) => void;
@@ -83,7 +83,7 @@ export class ConnectionGate {
 
   #schedule(turn: () => void): void {
     const { handshakes, later, nextTurn } = this.#options;
-    // Idle turns would take time from the pending handshakes.
+    // Pause while the handshake slots are full, because idle turns would take CPU time from the handshakes.
     const isIdle = this.#broken.isEmpty && handshakes.isFull;
     (isIdle ? later : nextTurn)(() => {
       this.#broken.cleanUpSome();

@@ -2,12 +2,12 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import { invalidArgument } from "../../../core/model/violations.ts";
 
 /**
- * Strings and nested messages in one request; a full batch of registrations has 140,000. Without this limit, 4 MiB
- * of empty entries would become two million objects before their batch could be counted.
+ * The most strings and nested messages in one request; a full batch of registrations has 140,000. Without this limit, 4
+ * MiB of empty entries would become two million objects before the batch size could be checked.
  */
 const MAX_FIELDS = 200_000;
 
-/** Deeper than any request. */
+/** The nesting limit when counting fields. No valid request is this deep. */
 const MAX_DEPTH = 16;
 
 /** Source: protobuf.dev/programming-guides/encoding. */
@@ -16,8 +16,8 @@ const LENGTH_DELIMITED = 2;
 const FIXED_BYTES: Readonly<Record<number, number>> = { 1: 8, 5: 4 };
 
 /**
- * Counts the fields of large requests before they are decoded. One with too many becomes a MeshError, which `unary` and
- * `duplex` send to the caller: grpc-js reports what a decoder throws as an internal error.
+ * Counts the fields of large requests before decoding. A request with too many decodes to a MeshError, which `unary`
+ * and `duplex` send to the caller. Throwing would make grpc-js report an internal error.
  */
 export function withFieldLimit(definition: ServiceDefinition): ServiceDefinition {
   const methods = Object.entries(definition).map(([name, method]) => {
@@ -33,14 +33,14 @@ export function withFieldLimit(definition: ServiceDefinition): ServiceDefinition
   return Object.fromEntries(methods);
 }
 
-/** Needs no schema: a string is read as a message until it turns out to be none, which adds a few fields at most. */
+/** Counts length-delimited fields without a schema. Strings are scanned as messages, which overcounts only slightly. */
 function fieldsIn(bytes: Buffer): number {
   let [at, count] = [0, 0];
   const varint = (): number => {
     let value = 0;
     for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {
       byte = bytes[at++] ?? 0;
-      // As the decoder does, which reads tags and lengths as 32 bits.
+      // Truncate to 32 bits, as the decoder does for tags and lengths.
       if (scale < 2 ** 32) value += (byte & 0x7f) * scale;
     }
     return value % 2 ** 32;

@@ -24,7 +24,7 @@ export class FinishedCalls {
     };
   }
 
-  /** Counts above zero. */
+  /** Returns the non-zero counts by method and status. */
   list(): FinishedCallCount[] {
     const rows = ([method, counts]: [string, Float64Array]): FinishedCallCount[] =>
       [...counts].flatMap((count, code) =>

@@ -6,9 +6,8 @@ import { type Listener, type ListenOptions, listen, listenError } from "../../li
 import { ConnectionGate, type ConnectionGateOptions } from "./connection-gate.ts";
 
 /**
- * libuv accepts one connection per socket and turn of the event loop. After the loss of a replica turns
- * are long, and its clients would time out in the kernel's queue. So several sockets share the port, and
- * the kernel spreads connections over them.
+ * The number of sockets that share the port. libuv accepts one connection per socket and event loop turn. After a
+ * replica fails, turns are long, and with one socket its clients would time out in the kernel's queue.
  */
 const SOCKET_COUNT = 8;
 

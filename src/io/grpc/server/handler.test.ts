@@ -7,11 +7,11 @@ import { UNREAD_MS } from "./unread-answers.ts";
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
 afterEach(() => void vi.useRealTimers());
 
-/** The server's side of a stream whose client has sent many messages, and reads answers only when told to. */
+/** A fake server-side stream whose client has sent many messages, and reads responses only on `readOne`. */
 class FakeCall extends Duplex {
   readonly metadata = new Metadata();
   readonly cancelled = false;
-  /** What grpc-js keeps behind its interceptors. */
+  /** Mimics the grpc-js call beneath the interceptors. */
   readonly call = { nextCall: { stream: { close: vi.fn() } } };
   #sent = 0;
   #left: number;
@@ -22,7 +22,7 @@ class FakeCall extends Duplex {
     this.#left = messageCount;
   }
 
-  /** How many messages the server has taken. */
+  /** The number of messages that the server has read. */
   get sent(): number {
     return this.#sent;
   }
@@ -38,7 +38,7 @@ class FakeCall extends Duplex {
     this.#unread.push(done);
   }
 
-  /** The client reads one answer. @returns false when there is none. */
+  /** Makes the client read one response. @returns false if no response is waiting. */
   readOne(): boolean {
     const done = this.#unread.shift();
     done?.();
@@ -58,7 +58,7 @@ function serve(
   return call;
 }
 
-test("a client that reads no answers is not read from, until it has read them", async () => {
+test("the server stops reading from a client until the client reads its responses", async () => {
   let answered = 0;
   const call = serve(1_000, (stream) => ({
     message() {
@@ -76,7 +76,7 @@ test("a client that reads no answers is not read from, until it has read them", 
   expect(answered).toBe(1_000);
 });
 
-test("a listener that paces its own writes goes on reading, because acknowledgements must arrive", async () => {
+test("a listener that paces its own writes keeps receiving messages, because acknowledgements must arrive", async () => {
   let heard = 0;
   let refused = 0;
   serve(1_000, (stream) => ({
@@ -90,7 +90,7 @@ test("a listener that paces its own writes goes on reading, because acknowledgem
   expect(refused).toBe(1);
 });
 
-test("messages that take long are limited, too", async () => {
+test("at most 64 messages of a stream are processed concurrently", async () => {
   const open: (() => void)[] = [];
   serve(1_000, () => ({ message: () => new Promise((resolve) => open.push(resolve)) }));
   for (let i = 0; i < 100; i++) await turn();

@@ -19,34 +19,34 @@ import { afterQueuedFrames, type PeerEnd, peerEndOf } from "./peer-end.ts";
 import { http2StreamOf, resetWhenUnread } from "./unread-answers.ts";
 
 /**
- * Wrappers that make handlers safe. A promise that a handler leaves rejected, or a lone
- * surrogate in an error's text, would end the process: grpc-js catches neither. Here every
- * failure becomes a status, and only a MeshError's text reaches the peer.
+ * Wrappers that make handlers safe. An unhandled rejection in a handler, or a lone surrogate in an error's text, would
+ * crash the process, because grpc-js catches neither. These wrappers turn every failure into a status, and send only a
+ * MeshError's text to the peer.
  */
 
-/** Told of every failure that is not a MeshError: the peer learns nothing of it, the operator must. */
+/** A callback for failures other than MeshError, which are hidden from the peer but must reach the operator. */
 export type UnexpectedError = (error: unknown, path: string) => void;
 
-/** On stderr, unless the program has a better place. */
+/** The default handler for unexpected errors: writes a warning to stderr. */
 const warn: UnexpectedError = (error, path) => {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   process.emitWarning(`${path} failed unexpectedly: ${text}`);
 };
 
 /**
- * The server gives each handler a third argument, which counts how its calls ended: an interceptor
- * would cost every call some objects. A caller that gave up, also because of a deadline, counts as CANCELLED.
+ * The default for a handler's third argument, which counts calls by status (cheaper than an interceptor). A call that
+ * the client cancelled, or whose deadline passed, counts as CANCELLED.
  */
 const uncounted: CountEnd = () => undefined;
 
-/** What a handler knows of its caller. */
+/** The information about the caller that a handler receives. */
 export interface CallContext {
   readonly principal: Principal;
   /** Aborts when the caller cancels, its deadline passes or its connection breaks. */
   readonly signal: AbortSignal;
-  /** To be asked for while the stream is open; tells how it ended afterwards. */
+  /** Call while the stream is open. After the stream ends, the result shows how the peer ended it. */
   peerEnd(): PeerEnd;
-  /** Makes the caller open a new connection for its next calls. Open ones continue. */
+  /** Makes the caller open a new connection for its next calls. Open calls continue. */
   goAway(): void;
 }
 
@@ -54,7 +54,7 @@ type AnyCall =
   | ServerUnaryCall<unknown, unknown>
   | Pick<ServerDuplexStream<unknown, unknown>, "cancelled" | "getPeer" | "metadata" | "once">;
 
-/** Looks its address up on demand: that costs as much as reading a whole registration. */
+/** A call's principal. Looks up the peer address lazily, because that costs as much as decoding a registration. */
 class Caller implements Principal {
   readonly name: string;
   declare readonly holder?: string;
@@ -77,7 +77,7 @@ class Caller implements Principal {
   }
 }
 
-/** Creates its signal on demand: most handlers are done before they could be cancelled. */
+/** A call context that creates its abort signal lazily, because most handlers finish before they could be cancelled. */
 class Context implements CallContext {
   readonly principal: Principal;
   readonly #call: AnyCall;
@@ -109,7 +109,7 @@ class Context implements CallContext {
   }
 }
 
-/** A handler of one request and one response; it may throw or reject. */
+/** Wraps a unary handler, which may throw or reject. */
 export function unary<Request, Response>(
   handle: (request: Request, context: CallContext) => Response | Promise<Response>,
   unexpected: UnexpectedError = warn,
@@ -141,9 +141,9 @@ export function unary<Request, Response>(
   };
 }
 
-/** The server's end of a bidirectional stream. Everything is ignored once it ended. */
+/** The server's end of a bidirectional stream. Its methods do nothing after the stream has ended. */
 export interface OutgoingStream<Response> {
-  /** False when the peer reads too slowly: send nothing more until `writable`. */
+  /** Sends a message. Returns false if the peer reads too slowly; then wait for `writable`. */
   write(message: Response): boolean;
   /** Ends the stream with OK, after what was written. */
   end(): void;
@@ -151,27 +151,27 @@ export interface OutgoingStream<Response> {
   fail(error: unknown): void;
 }
 
-/** Messages whose promises are open. A client that sends more waits, so that it cannot pile up work. */
+/** The most messages per stream that are processed concurrently. Beyond this, the server stops reading. */
 const MAX_PENDING = 64;
 
-/** What happens on a bidirectional stream. What it throws or rejects ends the stream. */
+/** Receives the events of a bidirectional stream. An exception or rejection in a callback ends the stream. */
 export interface StreamListener<Request> {
-  /** Messages come in order; one does not wait for the promise of the one before. */
+  /** Called for each message in order, without awaiting the previous message's promise. */
   message(request: Request): void | Promise<void>;
-  /** The peer will send nothing more. Without this, the stream then ends with OK. */
+  /** Called when the peer has finished sending. If omitted, the stream then ends with OK. */
   halfClosed?(): void;
   /** Delays `halfClosed` by two round trips, so that a cancellation is not mistaken for a half-close. */
   readonly confirmsHalfClose?: boolean;
   /**
-   * The stream takes writes again. A listener without this answers its messages: no more are read while the peer does not
-   * read the answers.
+   * Called when the stream accepts writes again. If omitted, the server stops reading requests while the peer does not
+   * read the responses.
    */
   writable?(): void;
   /** Called exactly once, whichever side ended the stream; never during `open`. */
   closed?(): void;
 }
 
-/** A handler of a bidirectional stream. `open` may write, end and fail at once. */
+/** Wraps a bidirectional stream handler. `open` may write, end or fail synchronously. */
 export function duplex<Request, Response>(
   open: (stream: OutgoingStream<Response>, context: CallContext) => StreamListener<Request>,
   unexpected: UnexpectedError = warn,
@@ -200,7 +200,7 @@ type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-/** Where a call keeps its stream: shared listeners instead of five closures for each idle watcher. */
+/** The key under which a call stores its stream, so that shared listeners replace five closures per idle watcher. */
 const STREAM = Symbol("stream");
 
 interface CallWithStream {
@@ -216,8 +216,8 @@ function onDrain(this: CallWithStream): void {
 }
 
 /**
- * Of a stream that broke, too, what can be read ends, a tick before grpc-js says that it broke. Taken
- * for a goodbye, that would make a drain SAFE while an agent that is cut off still sends requests.
+ * Defers the half-close, because a broken stream also emits `end`, one tick before grpc-js reports the break. Treating
+ * that as a clean exit would mark a drain SAFE while a disconnected agent still sends requests.
  */
 function onEnd(this: CallWithStream): void {
   setImmediate(() => this[STREAM].halfClosed());
@@ -233,7 +233,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
   readonly #finished: CountEnd;
   #listener: StreamListener<Request> | undefined;
   #isOpen = true;
-  /** Set while answers wait for the peer. */
+  /** Cancels the unread-response timer. Set while responses are waiting for the peer to read them. */
   #stopWatch: (() => void) | undefined;
   #pendingCount = 0;
 
@@ -306,13 +306,13 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     this.#close(failure.code);
   }
 
-  /** The peer is gone, or waits no more. */
+  /** Handles a disconnect or a cancellation by the peer. */
   broke(): void {
     this.#stopWatch?.();
     if (this.#isOpen) this.#close(Code.CANCELLED);
   }
 
-  /** Runs a step of the handler; its failure, now or later, ends the stream and nothing else. */
+  /** Runs a step of the handler. A synchronous or asynchronous failure ends only this stream. */
   guard(step: () => void | Promise<void>): void {
     try {
       const pending = step();
@@ -333,7 +333,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     }
   }
 
-  /** Stops reading while too much waits, and goes on afterwards. */
+  /** Applies backpressure: pauses reading while too many messages or responses are pending. */
   #pace(): void {
     if (!(this.#call instanceof Readable)) return;
     const mustWait =
@@ -348,7 +348,7 @@ class SafeStream<Request, Response> implements OutgoingStream<Response> {
     if (this.#isOpen && listener !== undefined) this.guard(() => step(listener));
   }
 
-  /** Later, so that a listener never hears of the end inside its own call of `end`. */
+  /** Marks the stream closed. Notifies the listener in a microtask, so `closed` never runs inside its own `end` call. */
   #close(code: Code): void {
     this.#isOpen = false;
     this.#finished(code);

@@ -59,7 +59,7 @@ test("a stream's handshake finishes with its second message", () => {
   expect(served).toEqual(["hello", "batch"]);
 });
 
-test("from then on only the handler listens", () => {
+test("the handshake tracker removes its data listener once the handshake has finished", () => {
   const call = new FakeCall(FIRST);
   serve("attach", call);
   for (const text of ["hello", "batch"]) call.emit("data", text);
@@ -69,7 +69,7 @@ test("from then on only the handler listens", () => {
   expect(second.listenerCount("data")).toBe(1);
 });
 
-test("a unary call finishes the handshake at once", () => {
+test("a unary call finishes the handshake immediately", () => {
   serve("register", new FakeCall(SECOND));
   expect(served).toEqual(["register"]);
   expect(isPending(SECOND)).toBe(false);

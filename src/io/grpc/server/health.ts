@@ -13,7 +13,7 @@ import { toServiceError } from "../status.ts";
 import { unary } from "./handler.ts";
 import type { GrpcService } from "./server.ts";
 
-/** Only probes use Watch, so more streams than this mean a client that leaks them. */
+/** The most health watch streams. Only probes use Watch, so more streams indicate a client that leaks them. */
 const MAX_WATCHERS = 1_000;
 
 /** Names that a client may ask about; `""` is the server as a whole. */
@@ -27,21 +27,18 @@ const NAMES: ReadonlySet<string> = new Set([
 
 type WatchCall = ServerWritableStream<HealthCheckRequest, HealthCheckResponse>;
 
-/**
- * Whether this server should get new calls, for `grpc.health.v1.Health`. All services share
- * one status. Source: grpc/grpc, doc/health-checking.md.
- */
+/** The serving status for `grpc.health.v1.Health`, shared by all services. Source: grpc/grpc, doc/health-checking.md. */
 export class HealthRegistry {
   #isServing = true;
-  /** Each with whether its name is known, so that it is told of changes. */
+  /** The open watch calls, each with whether its service name is known. Only known names receive changes. */
   readonly #watchers = new Map<WatchCall, boolean>();
 
-  /** Tells every watcher of a change; false while the server drains. */
+  /** Sets the serving status, which is false while the server drains, and notifies the watchers. */
   set(isServing: boolean): void {
     if (isServing === this.#isServing) return;
     this.#isServing = isServing;
     for (const [call, isKnown] of this.#watchers) {
-      // A watcher that reads none of the changes would collect them for ever.
+      // End a watch whose client does not read, because its updates would accumulate forever.
       if (isKnown && !call.write(this.#response())) this.#end(call);
     }
   }
@@ -56,7 +53,7 @@ export class HealthRegistry {
     call.end();
   }
 
-  /** `grpc.health.v1.Health` over this registry. */
+  /** Returns the `grpc.health.v1.Health` service, backed by this registry. */
   service(): GrpcService {
     const handlers: HealthServer = {
       check: unary(({ service }) => {

@@ -1,13 +1,13 @@
 import { setImmediate } from "node:timers/promises";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** About 10 ms of work. */
+/** The number of items encoded per event loop turn: about 10 ms of work. */
 const ITEMS_A_TURN = 1_000;
 
 /**
  * Encodes a response with a long repeated field over several turns of the event loop.
- * @param head the response without that field
- * @param field its number
+ * @param head the encoded response without the repeated field
+ * @param field the repeated field's number
  */
 export async function longResponse<Item>(
   head: Uint8Array,
@@ -17,7 +17,7 @@ export async function longResponse<Item>(
 ): Promise<Buffer> {
   const writer = new BinaryWriter().raw(head);
   for (const [i, item] of items.entries()) {
-    // Also before the first one: making the list has taken its time.
+    // Also yield before the first item, because building the list has already taken time.
     if (items.length > ITEMS_A_TURN && i % ITEMS_A_TURN === 0) await setImmediate();
     writer.tag(field, 2).bytes(encode(item));
   }

@@ -1,16 +1,16 @@
 import type { Http2Session } from "node:http2";
 import { http2StreamOf } from "./unread-answers.ts";
 
-/** How a stream ended that was cancelled. */
+/** Describes how a cancelled stream ended. */
 export interface PeerEnd {
   /**
-   * The peer reset the stream, or closed its connection, as the system does for a process that ended. A connection that broke
-   * ends without either.
+   * Whether the peer reset the stream or closed its connection, which also happens when its process exits. False if the
+   * connection broke.
    */
   readonly isDeliberate: boolean;
 }
 
-/** Whether the peer closed the connection; shared by its streams, because a socket takes few listeners. */
+/** Whether the peer closed each connection. Shared by its streams, to limit the listeners on the socket. */
 const connections = new WeakMap<Http2Session, { isClosedByPeer: boolean }>();
 
 export function peerEndOf(call: object): PeerEnd {

@@ -4,7 +4,7 @@ import { HANDSHAKE_MS, MAX_PENDING, PendingHandshakes } from "./pending-handshak
 
 const from = (remotePort: number) => ({ remoteAddress: "10.0.0.1", remotePort }) as Socket;
 
-test("a reused port does not hide connections that were silent for longer", () => {
+test("a reused client port does not delay the expiry of older pending handshakes", () => {
   let nowMs = 0;
   const handshakes = new PendingHandshakes(() => nowMs);
   for (let port = 0; port < MAX_PENDING; port++) handshakes.started(from(port));
@@ -17,7 +17,7 @@ test("a reused port does not hide connections that were silent for longer", () =
   expect([has(0), has(1)]).toEqual([true, false]);
 });
 
-test("a connection that is closed already takes no place", () => {
+test("an already closed connection takes no handshake slot", () => {
   const handshakes = new PendingHandshakes(() => 0);
   for (let i = 0; i < MAX_PENDING; i++) handshakes.started({ remotePort: i } as Socket);
   expect(handshakes.isFull).toBe(false);

@@ -7,15 +7,15 @@ import type {
 import type { CountEnd, FinishedCalls } from "./finished-calls.ts";
 
 /**
- * Connections that may be in their handshake at once. Clients behind a slow machine or network answer
- * in bursts, and the event loop handles a whole burst in one turn, at half a millisecond each.
+ * The most concurrent handshakes. Clients behind a slow machine or network respond in bursts, and the event loop
+ * handles a whole burst in one turn, at half a millisecond each.
  */
 export const MAX_PENDING = 256;
 
-/** A silent connection holds its place this long, so at least 256 connections a second are admitted. */
+/** A silent connection holds its handshake slot this long, so at least 256 connections per second are admitted. */
 export const HANDSHAKE_MS = 1_000;
 
-/** The part of grpc-js's calls that names their connection. */
+/** The part of a grpc-js call that identifies its connection. */
 interface Call {
   getPeer(): string;
 }
@@ -45,7 +45,7 @@ export class PendingHandshakes {
     this.#sinceMs.set(peer, this.#nowMs());
   }
 
-  /** Runs for each call, so it costs next to nothing while no handshake is pending. */
+  /** Whether the call's connection has a pending handshake. Runs for every call, so the empty case is fast. */
   has(call: Call): boolean {
     return this.#sinceMs.size > 0 && this.#sinceMs.has(call.getPeer());
   }

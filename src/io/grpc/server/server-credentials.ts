@@ -19,7 +19,7 @@ class ReplaceableCertificate extends ServerCredentials {
     certificates.onChange(() => this.updateSecureContextOptions(serverContext(certificates)));
   }
 
-  /** Never equal to others, since servers with equal credentials may share a port. */
+  /** Compares by identity, because servers with equal credentials may share a port. */
   _equals(other: ServerCredentials): boolean {
     return this === other;
   }

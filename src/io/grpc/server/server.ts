@@ -31,14 +31,14 @@ export interface RunningGrpcServer {
 }
 
 /**
- * Limits for every peer, so that none can take all memory with streams or headers. Keepalive finds peers
- * that vanished, and peers that connect and send nothing.
+ * Per-peer limits, so that no peer can exhaust memory with streams or headers. Keepalive detects peers that vanished,
+ * and peers that connect and send nothing.
  */
 const SERVER_OPTIONS = {
   "grpc.max_concurrent_streams": MAX_CONCURRENT_STREAMS,
   // The largest sensible message is a batch of 1,000 registrations with labels.
   "grpc.max_receive_message_length": 4 * 1024 * 1024,
-  // By xDS a proxy gets the clusters of all services in one message.
+  // Over xDS, a proxy receives the clusters of all services in one message.
   "grpc.max_send_message_length": 64 * 1024 * 1024,
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
@@ -84,7 +84,7 @@ export async function startGrpcServer(
   const injector = server.createConnectionInjector(credentials);
   const inject = (socket: Socket): void => injector.injectConnection(socket);
   const port = { name: "gRPC", flag };
-  // grpc-js can neither take TLS and plaintext on one port, nor choose a certificate by name.
+  // grpc-js can neither accept TLS and plaintext on one port, nor choose a certificate by server name.
   const secured =
     security.mesh && newServer({ ...port, ...portSecurity(security), protocols: ["h2"] }, inject);
   const open = secured ? (socket: Socket) => void secured.emit("connection", socket) : inject;
@@ -103,7 +103,7 @@ export async function startGrpcServer(
   };
 }
 
-/** `tryShutdown` also waits for streams that never end by themselves, so a timer limits it. */
+/** Stops the server. A timer forces the shutdown, because `tryShutdown` also waits for streams that never end. */
 function stop(server: Server): Promise<void> {
   return new Promise((resolve) => {
     const force = setTimeout(() => {

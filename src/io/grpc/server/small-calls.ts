@@ -9,25 +9,25 @@ import { systemClock } from "../../system-clock.ts";
 import { toServiceError } from "../status.ts";
 import type { FinishedCalls } from "./finished-calls.ts";
 
-/** Health needs no token on any port, and reflection none on a port without tokens. */
+/** Matches health and reflection calls. Health never needs a token, and reflection only on a port with tokens. */
 const SMALL = /^\/grpc\.(health|reflection)\./;
 
-/** Their longest message names a service, a symbol or a file. */
+/** The message size limit for health and reflection calls, which only name a service, a symbol or a file. */
 export const MAX_SMALL_BYTES = 4 * 1024;
 
-/** Time to send such a message: far more than a slow network needs. */
+/** The timeout for receiving a health or reflection request: far more than a slow network needs. */
 export const MAX_SMALL_MS = 5_000;
 
 /**
- * Limits the calls that strangers may make. The limits of other calls would let a caller without a token fill the memory
- * with large messages that never end.
+ * Limits the size and duration of health and reflection requests. With the general limits, an unauthenticated caller
+ * could exhaust memory with large messages that never finish.
  */
 export function smallCalls(finished: FinishedCalls): ServerInterceptor {
   return ({ path, requestStream }, call) => {
-    // Other calls pay nothing: this is the call itself, which has the same methods.
+    // Other calls pass through unwrapped, at no cost. The cast is safe, because the methods are the same.
     if (!SMALL.test(path)) return call as unknown as ServerInterceptingCall;
     limitMessages(call);
-    // Handlers of streams see them from the start, and limit the wait themselves.
+    // Streaming handlers run from the start of the call, and enforce their own timeout.
     if (requestStream) return call as unknown as ServerInterceptingCall;
     const cancelTimeout = peerTimeout(systemClock, MAX_SMALL_MS, () => {
       const failure = toServiceError(tooSlow());
@@ -53,11 +53,11 @@ export function tooSlow(): MeshError {
 }
 
 /**
- * grpc-js has one limit for all methods of a server, which it copies to each call.
+ * Lowers one call's message size limit. grpc-js only has a server-wide limit, which it copies to each call.
  * Source: grpc-js 1.14, server-interceptors.ts and stream-decoder.ts.
  */
 function limitMessages(call: ServerInterceptingCallInterface): void {
-  // For what a compressed message may become.
+  // Limits the size after decompression.
   Reflect.set(call, "maxReceiveMessageSize", MAX_SMALL_BYTES);
   Reflect.set(Reflect.get(call, "decoder"), "maxReadMessageLength", MAX_SMALL_BYTES);
 }

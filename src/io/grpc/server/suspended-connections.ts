@@ -4,7 +4,7 @@ import type { AdmissionQueue } from "../../../core/resilience/admission-queue.ts
 /** An agent needs two streams per connection; benches and simulators open more. */
 export const MAX_CONCURRENT_STREAMS = 1_000;
 
-/** Agents and services have fewer calls in flight, so their connections are never suspended. */
+/** The queued calls at which a connection may be suspended. Agents and services never have this many in flight. */
 const MANY_WAITING = 32;
 
 const SUSPEND_ABOVE_MS = 500;
@@ -14,14 +14,14 @@ const MAX_SUSPENDED_MS = 10_000;
 type Backlog = Pick<AdmissionQueue, "backlogMs" | "stats">;
 
 /**
- * Makes the connections that flood a queue take turns. Node spends almost as much time on rejecting a call as on serving it, so
- * a suspended connection is told to open no further streams. Its open streams continue, and its new calls wait in the client.
+ * Throttles connections that flood a queue. Rejecting a call costs Node almost as much as serving it, so a suspended
+ * connection's stream limit is set to 0. Its open streams continue, and new calls wait in the client.
  * Source: RFC 9113, 6.5.2.
  */
 export class SuspendedConnections {
   readonly #queue: Backlog;
   readonly #waiting = new WeakMap<Http2Session, number>();
-  /** Oldest first. */
+  /** When each suspended connection was suspended, oldest first. */
   readonly #sinceMs = new Map<Http2Session, number>();
   #emptyChecks = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -46,7 +46,7 @@ export class SuspendedConnections {
   }
 
   #resumeSome(): void {
-    // The calls of a resumed connection take a moment to arrive.
+    // Wait for two empty checks, because the calls of a resumed connection take a moment to arrive.
     this.#emptyChecks = this.#queue.stats.waiting === 0 ? this.#emptyChecks + 1 : 0;
     for (const [session, sinceMs] of this.#sinceMs) {
       if (this.#emptyChecks < 2 && performance.now() - sinceMs < MAX_SUSPENDED_MS) return;
