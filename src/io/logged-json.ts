@@ -1,4 +1,4 @@
-/** Fields that are removed from logs at any depth. The JSON log format uses the same list. */
+/** Fields that are removed from logged values at any depth. The JSON log format redacts the same names. */
 const SECRETS: ReadonlySet<string> = new Set(["token", "authorization"]);
 
 export function isSecret(key: string): boolean {
