@@ -2,35 +2,35 @@ import { hash64 } from "../model/hash.ts";
 import { TokenBucket } from "../model/token-bucket.ts";
 import type { RateSpec } from "./limit-spec.ts";
 
-/** Clients choose the keys. Two generations of this many are kept, so a key that is in use is never forgotten. */
+/** Bounds memory, because clients choose the keys. Two generations of this size are kept, so active keys survive. */
 const MAX_KEYS = 5_000;
 
-/** Of the newest second in the demand. Lower would be steadier, and slower to follow a shift. */
+/** The weight of the latest second in the smoothed demand. A lower value is steadier but reacts more slowly. */
 const SMOOTHING = 0.5;
 
-/** An agent that was idle for a few seconds reports no more. */
+/** Demand below this rate per second is not reported, so a key drops out after a few idle seconds. */
 const LEAST_DEMAND = 0.01;
 
-/** Longer values are kept as their hash. */
+/** Longer keys are replaced by their hash. */
 const MAX_KEY_LENGTH = 64;
 
-/** The state of one key. */
+/** The rate limiter's state for one key. */
 export class Allowance {
   readonly bucket = new TokenBucket();
-  /** Until the control plane says otherwise, an agent has all of a shared rate. */
+  /** This agent's share of a shared rate; 1 until the control plane assigns a share. */
   share = 1;
   /** Requests since the last report. */
   count = 0;
   demand = 0;
 }
 
-/** One rate of one agent. */
+/** Enforces one rate limit in one agent. */
 export class RateLimiter {
   readonly spec: RateSpec;
   refusedCount = 0;
   #recent = new Map<string, Allowance>();
   #older = new Map<string, Allowance>();
-  /** By the keys of the last report. */
+  /** The allowances in the last demand report, by hashed key. */
   #reported = new Map<string, Allowance>();
 
   constructor(spec: RateSpec) {
@@ -44,12 +44,12 @@ export class RateLimiter {
     const allowance = this.#older.get(key) ?? new Allowance();
     this.#older.delete(key);
     if (this.#recent.size >= MAX_KEYS) [this.#older, this.#recent] = [this.#recent, new Map()];
-    // Copied, because a slice would keep its request's whole head alive.
+    // Copy the key, because a sliced string would keep the request's whole header block in memory.
     this.#recent.set([...key].join(""), allowance);
     return allowance;
   }
 
-  /** @returns 0 when a request may pass, otherwise the milliseconds until one may */
+  /** @returns 0 if a request may pass now, otherwise the milliseconds to wait */
   waitMs({ bucket, share }: Allowance, nowMs: number): number {
     return bucket.waitMs(this.spec.perSecond * share, this.#burst(share), nowMs);
   }
@@ -58,7 +58,7 @@ export class RateLimiter {
     bucket.take(this.spec.perSecond * share, this.#burst(share), nowMs);
   }
 
-  /** The demand of the busiest keys since the last call. Keys that have gone quiet lose their share. */
+  /** Returns the demand of the busiest keys since the last call. Resets the share of idle keys. */
   takeDemand(elapsedMs: number, most: number): { key: string; perSecond: number }[] {
     const busy: [string, Allowance][] = [];
     for (const entry of [...this.#older, ...this.#recent]) {
@@ -74,13 +74,16 @@ export class RateLimiter {
     return Array.from(this.#reported, ([key, { demand }]) => ({ key, perSecond: demand }));
   }
 
-  /** @param key as in the last report */
+  /** @param key a hashed key from the last `takeDemand` */
   setShare(key: string, share: number): void {
     const allowance = this.#reported.get(key);
     if (allowance !== undefined && share > 0 && share <= 1) allowance.share = share;
   }
 
-  /** Above 1: a bucket that is full at one token loses what arrives between two requests. */
+  /**
+   * Returns the bucket size for a share. Preferably at least 2, since a one-token bucket loses refills between
+   * requests.
+   */
   #burst(share: number): number {
     const { burst, perSecond } = this.spec;
     if (share === 1) return burst ?? Math.max(1, perSecond);

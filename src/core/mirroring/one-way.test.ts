@@ -3,7 +3,7 @@ import { OneWayMirror } from "./one-way.ts";
 
 const LIMIT = 10;
 
-/** Entries as `a=1 b=2`. */
+/** Parses entries written as `a=1 b=2`. */
 function listing(text: string): Map<string, string> {
   const pairs = text.split(" ").filter((pair) => pair !== "");
   return new Map(pairs.map((pair) => pair.split("=") as [string, string]));
@@ -16,31 +16,31 @@ test.each<{ what: string; first: string; next?: string; present: string; steps: 
   { what: "adopts what another mirror wrote", first: "a=1", present: "a=1", steps: "" },
   { what: "leaves alone what no news explains", first: "a=1", present: "a=1 b=1", steps: "" },
   { what: "leaves alone what is newer", first: "a=1", next: "", present: "a=2", steps: "" },
-])("$what", ({ first, next = first, present, steps }) => {
+])("a one-way mirror $what", ({ first, next = first, present, steps }) => {
   const mirror = new OneWayMirror();
   mirror.list(listing(first), true);
   mirror.list(listing(next), true);
   expect(textOf(mirror.steps(listing(present), 0, LIMIT))).toBe(steps);
 });
 
-test("an entry that the source does not want is removed at once, whichever mirror wrote it", () => {
+test("an entry that the source excludes is removed immediately, whichever mirror wrote it", () => {
   const mirror = new OneWayMirror();
   mirror.list(new Map([["a", undefined]]), true);
   expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("-a");
 });
 
-test("differences that the source does not explain are repaired when they last", () => {
+test("differences that no source change explains are repaired after 30 s", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1"), true);
   expect(textOf(mirror.steps(listing("a=1 b=1 x=1"), 0, LIMIT))).toBe("");
-  // `b` vanishes later, and `x` is there for 30 s.
+  // `b` disappears from the target later, and `x` has been there for 30 s.
   expect(textOf(mirror.steps(listing("a=1 x=1"), 20_000, LIMIT))).toBe("");
   expect(textOf(mirror.steps(listing("a=1 x=1"), 30_000, LIMIT))).toBe("-x");
   expect(textOf(mirror.steps(listing("a=1"), 50_000, LIMIT))).toBe("+b");
   expect(textOf(mirror.steps(listing("a=1 b=1"), 90_000, LIMIT))).toBe("");
 });
 
-test("what a source does not list after an interruption gets time to return", () => {
+test("an entry that is missing from the source after an interruption is removed only after 30 s", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1"), true);
   mirror.list(listing(""), false);
@@ -49,7 +49,7 @@ test("what a source does not list after an interruption gets time to return", ()
   expect(textOf(mirror.steps(listing("a=1 b=1"), 30_000, LIMIT))).toBe("-b");
 });
 
-test("a step that has no effect is repeated after 2 s, and the others follow within the limit", () => {
+test("steps are limited per call, and a step that has no effect is retried after 2 s", () => {
   const mirror = new OneWayMirror();
   mirror.list(listing("a=1 b=1 c=1"), true);
   expect(textOf(mirror.steps(listing(""), 0, 2))).toBe("+a +b");
@@ -60,7 +60,7 @@ test("a step that has no effect is repeated after 2 s, and the others follow wit
   expect(textOf(mirror.steps(listing("b=1"), 2_002, 2))).toBe("+a +c");
 });
 
-test("news of single entries are followed without a look at the others, writes first", () => {
+test("single-entry changes are applied without comparing other entries, writes before removals", () => {
   const mirror = new OneWayMirror(0);
   mirror.change("a", "1");
   mirror.change("a", undefined);
@@ -70,7 +70,7 @@ test("news of single entries are followed without a look at the others, writes f
   expect(textOf(mirror.steps(listing("a=1 x=1"), 0, LIMIT, "known"))).toBe("-a");
 });
 
-test("a write that news have overtaken is taken back as soon as the target shows it", () => {
+test("a write that a newer change has superseded is corrected as soon as it appears in the target", () => {
   const mirror = new OneWayMirror();
   mirror.change("a", "2");
   expect(textOf(mirror.steps(listing("a=1"), 0, LIMIT))).toBe("+a");
@@ -79,7 +79,7 @@ test("a write that news have overtaken is taken back as soon as the target shows
   expect(textOf(mirror.steps(listing("a=2"), 2, LIMIT))).toBe("+a");
 });
 
-test("leftovers go after 2 s while the source's list is fresh", () => {
+test("leftover entries are removed after 2 s while the source's list is fresh", () => {
   const mirror = new OneWayMirror(undefined, 5_000);
   expect(textOf(mirror.steps(listing("x=1"), 0, LIMIT))).toBe("");
   expect(textOf(mirror.steps(listing("x=1"), 2_000, LIMIT))).toBe("-x");

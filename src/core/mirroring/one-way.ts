@@ -1,41 +1,42 @@
 /**
- * How long a difference that the source's news do not explain is left alone. Another mirror may know better: one that lost
- * its connection notices it within 25 s. And instances that a restarted registry has forgotten get time to return.
+ * How long to wait before repairing a difference that no source change explains. Another mirror may be more current,
+ * and a disconnected mirror needs up to 25 s to notice. Instances also get time to re-register with a restarted
+ * registry.
  */
 const PATIENCE_MS = 30_000;
 
-/** After a write that failed, that the target has not shown yet, or that met one of another mirror. */
+/** The retry delay for a write that failed, is not visible in the target yet, or conflicted with another mirror. */
 const RETRY_MS = 2_000;
 
-/** Entries by name; two are equal when their texts are. */
+/** Serialized entries by name. Entries are compared by their text. */
 export type Listing = ReadonlyMap<string, string>;
 
-/** The target's entries as a source wants them; `undefined` for what it knows and does not want there. */
+/** The desired entries of the target, by name. `undefined` marks an entry that the source explicitly excludes. */
 export type Wanted = ReadonlyMap<string, string | undefined>;
 
 /** Which entries are compared: all, or only those known to differ. */
 export type Scope = "all" | "known";
 
-/** What to do at the target now. */
+/** The names of the entries to write to and remove from the target. */
 export interface Steps {
   readonly writes: readonly string[];
   readonly removals: readonly string[];
 }
 
 interface Difference {
-  /** Monotonic milliseconds. */
+  /** When to repair the difference, in monotonic milliseconds. */
   readonly dueMs: number;
-  /** What the source listed before it removed the entry. */
+  /** The entry's value before the source removed it. */
   readonly former?: string | undefined;
-  /** Acted upon without an effect yet. */
+  /** Whether a repair was attempted and has not taken effect yet. */
   readonly isTried?: boolean;
-  /** Until then a step for earlier news may still take effect, so a target that agrees now proves nothing. */
+  /** Until this time, a superseded step may still take effect, so the difference is kept even if the target matches. */
   readonly overtakenUntilMs?: number | undefined;
 }
 
 /**
- * Copies what a source lists to a target. News of the source count at once. All other differences are repaired when they
- * last: so two mirrors can do the same work, and what a former one left behind is found.
+ * Copies a source's entries to a target. Source changes apply immediately. Other differences are repaired only if they
+ * persist, so two mirrors can run side by side, and leftovers of an earlier mirror are cleaned up.
  */
 export class OneWayMirror {
   readonly #patienceMs: number;
@@ -44,8 +45,8 @@ export class OneWayMirror {
   readonly #differences = new Map<string, Difference>();
 
   /**
-   * @param patienceMs 0 repairs every difference at once
-   * @param freshUntilMs until then the source's list is too new to be out of date, and differences are repaired sooner
+   * @param patienceMs the delay before an unexplained difference is repaired; 0 repairs it immediately
+   * @param freshUntilMs until this time, the source's list cannot be stale, so differences are repaired sooner
    */
   constructor(patienceMs = PATIENCE_MS, freshUntilMs = Number.NEGATIVE_INFINITY) {
     this.#patienceMs = patienceMs;
@@ -53,7 +54,8 @@ export class OneWayMirror {
   }
 
   /**
-   * @param isGapless whether the source was followed without interruption: then what is missing has left it
+   * Replaces the desired entries.
+   * @param isGapless whether the source was watched without interruption, so missing entries were really removed
    */
   list(wanted: Wanted, isGapless: boolean): void {
     for (const [name, text] of wanted)
@@ -66,7 +68,7 @@ export class OneWayMirror {
     this.#wanted = new Map(wanted);
   }
 
-  /** News of one entry, from a source that does not list all at each change. @param text `undefined` when it has left */
+  /** Applies an incremental change of one entry. @param text `undefined` if the entry was removed */
   change(name: string, text: string | undefined): void {
     if (this.#wanted.get(name) === text) return;
     if (text === undefined) this.#wanted.delete(name);
@@ -74,12 +76,12 @@ export class OneWayMirror {
     this.#news(name);
   }
 
-  /** Whether the entry was not as wanted at the last `steps`. */
+  /** Whether the entry differed from its desired value at the last call of `steps`. */
   differs(name: string): boolean {
     return this.#differences.has(name);
   }
 
-  /** The target is within reach again: what had no effect is repeated at once. */
+  /** Makes ineffective steps due immediately. Call when the target is reachable again. */
   retry(): void {
     for (const [name, { isTried }] of this.#differences)
       if (isTried) this.#differences.set(name, { dueMs: 0 });
@@ -87,8 +89,8 @@ export class OneWayMirror {
 
   /**
    * @param present the target's entries that come from this source, whichever mirror wrote them
-   * @param limit of steps; the others follow in the next call, removals last
-   * @param scope `known` looks for no new differences, and so takes no longer for a long list
+   * @param limit the maximum number of steps; the rest follow in the next call, removals last
+   * @param scope `known` skips the search for new differences, so its cost is independent of the list's length
    */
   steps(present: Listing, nowMs: number, limit: number, scope: Scope = "all"): Steps {
     for (const [name, { overtakenUntilMs = 0 }] of this.#differences)
@@ -119,7 +121,7 @@ export class OneWayMirror {
   #isDue(name: string, present: string | undefined, nowMs: number): boolean {
     if (this.#wanted.get(name) === present) return false;
     const known = this.#differences.get(name);
-    // Another mirror has already written what follows the removed one.
+    // Another mirror has already written a successor of the removed entry.
     const isNewer = known?.former !== undefined && known.former !== present;
     if (known !== undefined && !isNewer) return known.dueMs <= nowMs;
     const waitMs = nowMs < this.#freshUntilMs ? RETRY_MS : this.#patienceMs;

@@ -1,7 +1,7 @@
 import { DRAINING, endpointClass } from "../balancing/endpoint-class.ts";
 import type { Endpoint } from "../model/endpoint.ts";
 
-/** Other registries know neither health nor priorities: their readers get the masters, and backups only without these. */
+/** Selects the endpoints to export to registries without health or priorities: the masters, or else the backups. */
 export function serving(endpoints: readonly Endpoint[]): Endpoint[] {
   const usable = endpoints.filter(
     (endpoint) => endpointClass(endpoint) < DRAINING && endpoint.address.kind !== "unix",
@@ -10,7 +10,7 @@ export function serving(endpoints: readonly Endpoint[]): Endpoint[] {
   return usable.filter((endpoint) => rankOf(endpoint) === best);
 }
 
-/** As for agents, an instance with weight 0 serves when no other one can. */
+/** Ranks an endpoint; lower is better. As in agents, weight 0 serves only when no other instance can. */
 function rankOf(endpoint: Endpoint): number {
   return endpointClass(endpoint) * 1_000 + endpoint.priority;
 }

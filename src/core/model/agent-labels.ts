@@ -1,6 +1,6 @@
 /**
- * Labels in which an agent describes the application behind it. They are metadata, because replicas and files of every release
- * carry that, and older agents ignore it.
+ * Labels with which an agent describes its application. They are stored as metadata, which replicas and files of every
+ * release preserve and older agents ignore.
  */
 import type { Metadata } from "./instance.ts";
 import { speaksMeshTls } from "./mesh-tls.ts";
@@ -9,11 +9,11 @@ import { checkMetadata } from "./validate-metadata.ts";
 /** The application's own port numbers, in the order of the registered inbound ports: `5672,15672`. */
 export const PORTS_LABEL = "weir-ports";
 
-/** Where a TCP application sees mesh callers come from: `loopback`, `machine`, or the configured source address. */
+/** The source address that a TCP application sees for mesh callers: `loopback`, `machine`, or a configured address. */
 export const SOURCE_LABEL = "weir-source";
 export const FROM_LOOPBACK = "loopback";
 
-/** Says which port is registered as HTTP but speaks another protocol, and how the agent noticed. */
+/** Names a port that is registered as HTTP but uses another protocol, and how the agent detected this. */
 export const NOT_HTTP_LABEL = "weir-not-http";
 
 /** Adds the labels that have a value and fit, so that an instance at the metadata limit still registers. */

@@ -1,10 +1,10 @@
 import { invalidArgument } from "./violations.ts";
 
-/** About 100 KiB: well below the largest message, and a few milliseconds of work. */
+/** The maximum entries per batch. About 100 KiB: well below the message limit, and a few milliseconds of work. */
 export const MAX_BATCH = 1_000;
 
 /**
- * Protocols call it before they read a batch: reading 400,000 leases of 3 MB would block for a tenth of a second.
+ * Rejects an oversized batch. Call before parsing the batch: 400,000 leases (3 MB) would block for 100 ms.
  * @throws MeshError INVALID_ARGUMENT that names `field`
  */
 export function limitBatch(count: number, field: string): void {

@@ -1,9 +1,10 @@
 /**
- * What a process can do beyond release 0.1, which announces nothing. Replicas announce these in heartbeats and in
- * `WatchWelcome`, agents in `WatchHello`. Peers decide by capabilities, never by release numbers. A name is never reused.
+ * Capabilities name the features that a process supports beyond release 0.1, which announces none. Replicas announce
+ * them in heartbeats and in `WatchWelcome`, agents in `WatchHello`. Peers check capabilities, never release numbers. A
+ * name is never reused.
  */
 
-/** By name: the feature that is in force once every replica has the capability. */
+/** Maps each replica capability to the feature that is enabled once every replica has the capability. */
 export const REPLICA_FEATURES = {
   "format-guard": "the protection of stored data that a later release wrote",
   "stray-guard": "the tolerance of incompatible replicas",
@@ -25,14 +26,14 @@ export type ReplicaCapability = keyof typeof REPLICA_FEATURES;
 export const REPLICA_CAPABILITIES = Object.keys(REPLICA_FEATURES) as readonly ReplicaCapability[];
 
 /**
- * `format-guard`: it leaves a last-known-good file of a later release untouched.
- * `resources`: it reads the resources in a service's record.
- * `limits`: it applies the kind `Limits`.
- * `routes`: it applies the kinds `Route` and `Rollout`.
- * `route-backends`: it reads `managedBy` in a `Route`, and a backend's `port` and `status`.
- * `route-filters`: it reads the kind `FilteredRoute`, fills in groups, and reads a rate for each claim.
- * `route-guards`: it reads the kind `GuardedRoute`.
- * `tap`, which only `weir agent` and `weir gateway` add: it answers the questions of taps.
+ * `format-guard`: the agent leaves a last-known-good file of a later release untouched.
+ * `resources`: reads the resources in a service's record.
+ * `limits`: applies the kind `Limits`.
+ * `routes`: applies the kinds `Route` and `Rollout`.
+ * `route-backends`: reads `managedBy` in a `Route`, and a backend's `port` and `status`.
+ * `route-filters`: reads the kind `FilteredRoute`, fills in groups, and reads a rate for each claim.
+ * `route-guards`: reads the kind `GuardedRoute`.
+ * `tap`, which only `weir agent` and `weir gateway` add: responds to tap requests.
  */
 export const AGENT_CAPABILITIES: readonly string[] = [
   "format-guard",
@@ -44,12 +45,12 @@ export const AGENT_CAPABILITIES: readonly string[] = [
   "route-guards",
 ];
 
-/** Far more than any release has: a peer chooses the list, and it is kept. */
+/** Bounds the stored list, which a peer controls. Far more than any release has. */
 const MAX_CAPABILITIES = 128;
 
 const NAME = /^[a-z0-9][a-z0-9.-]{0,63}$/;
 
-/** A peer's list without malformed names. Unknown names stay, so that operators see them. */
+/** Returns a peer's capability list without malformed names. Unknown names are kept, so that operators see them. */
 export function announced(names: readonly string[]): string[] {
   return names.slice(0, MAX_CAPABILITIES).filter((name) => NAME.test(name));
 }

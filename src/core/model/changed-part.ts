@@ -1,11 +1,11 @@
-/** Where two lists differ: from `start`, and up to but not including each one's end. */
+/** The range in which two lists differ: from `start` up to, but excluding, each list's end index. */
 export interface ChangedPart {
   readonly start: number;
   readonly formerEnd: number;
   readonly nextEnd: number;
 }
 
-/** Leaves out the items with which both lists begin and end. Comparing 5,000 references costs a hundredth of putting them in a Map. */
+/** Finds the changed range by trimming the common prefix and suffix. For 5,000 items, 100 times cheaper than a Map. */
 export function changedPart<Item>(former: readonly Item[], next: readonly Item[]): ChangedPart {
   let [start, formerEnd, nextEnd] = [0, former.length, next.length];
   while (start < formerEnd && start < nextEnd && former[start] === next[start]) start++;

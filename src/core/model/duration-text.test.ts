@@ -15,7 +15,7 @@ test.each([
 });
 
 test.each(["", "30", "s", "-5s", "5 s", "5w", "1e3s", "30sec", "s30"])(
-  "%j is no duration",
+  "%j is not a valid duration",
   (text) => {
     expect(parseDuration(text)).toBeUndefined();
   },
@@ -33,6 +33,6 @@ test.each([
   [7_200_000, "2h"],
   [273_600_000, "3d4h"],
   [-4_200, "-4.2s"],
-])("%d ms reads %s", (ms, text) => {
+])("%d ms is formatted as %s", (ms, text) => {
   expect(formatDuration(ms)).toBe(text);
 });

@@ -2,7 +2,10 @@ const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as 
 
 const PART = /(\d+(?:\.\d+)?)(ms|s|m|h|d)/g;
 
-/** The one grammar of flags, settings and resources: `1500ms`, `30s`, `1.5m`, `1m30s`, `30d`, `0`. @returns `undefined` for anything else */
+/**
+ * Parses a duration in a flag, setting or resource: `1500ms`, `30s`, `1.5m`, `1m30s`, `30d`, `0`. @returns
+ * milliseconds, or `undefined` if invalid
+ */
 export function parseDuration(text: string): number | undefined {
   if (text === "0") return 0;
   if (text === "" || text.replace(PART, "") !== "") return undefined;
@@ -12,14 +15,14 @@ export function parseDuration(text: string): number | undefined {
   return totalMs;
 }
 
-/** `15000` as `15s`. Exact, and in one of the units that every release reads. */
+/** Formats a duration exactly, in a single unit that every release can parse: `15000` becomes `15s`. */
 export function durationText(ms: number): string {
   for (const unit of ["h", "m", "s"] as const)
     if (ms >= UNITS_MS[unit] && ms % UNITS_MS[unit] === 0) return `${ms / UNITS_MS[unit]}${unit}`;
   return `${ms}ms`;
 }
 
-/** For people; two units at most: `12ms`, `4.2s`, `3m12s`, `2h5m`, `3d4h`. */
+/** Formats a duration for display, with at most two units: `12ms`, `4.2s`, `3m12s`, `2h5m`, `3d4h`. */
 export function formatDuration(ms: number): string {
   if (ms < 0) return `-${formatDuration(-ms)}`;
   if (ms < 999.5) return `${Math.round(ms)}ms`;

@@ -1,26 +1,26 @@
 import type { Address, Locality, Metadata, Port } from "./instance.ts";
 import type { InstanceId, RegistrationId } from "./names.ts";
 
-/** How agents treat an endpoint. `suspect`: its lease ran out while expiry is frozen; it is still picked. */
+/** An endpoint's routing state. A `suspect` endpoint is still picked: its lease ran out while expiry was frozen. */
 export type EndpointState = "healthy" | "unhealthy" | "suspect" | "draining";
 
 /** Why an endpoint was removed. */
 export type RemovalReason = "deregistered" | "expired" | "superseded" | "evicted";
 
-/** Orders what one process has registered and reported, across replicas. Earlier numbers are more significant. */
+/** Orders the states of one process across replicas. Compared lexicographically. */
 export type ContentVersion = readonly number[];
 
-/** An instance as agents see it. Immutable: a change makes a new one. */
+/** An instance as agents see it. Immutable: each change creates a new object. */
 export interface Endpoint {
   readonly id: InstanceId;
   /** Identifies the process: balancing state is kept per (id, registrationId). */
   readonly registrationId: RegistrationId;
   readonly address: Address;
-  /** The first one is the default. */
+  /** The first port is the default. */
   readonly ports: readonly Port[];
   /** 0..10000: as registered or as an operator set it, adjusted by load and slow start. */
   readonly weight: number;
-  /** 0 serves first. */
+  /** Lower numbers are preferred; 0 is the highest priority. */
   readonly priority: number;
   readonly locality: Locality;
   readonly state: EndpointState;
@@ -29,10 +29,10 @@ export interface Endpoint {
   readonly hash: bigint;
   /** Incremented by each operator decision (drain, undrain). */
   readonly operatorRevision: number;
-  /** Orders the processes of one id across replicas: the newer one has the larger number. 0 or absent when unknown. */
+  /** Orders the processes of one id across replicas; a newer process has a larger number. 0 or absent if unknown. */
   readonly firstRegistered?: number;
   readonly contentVersion?: ContentVersion | undefined;
-  /** In the control plane only: see `Instance.native`. */
+  /** Set only in the control plane: see `Instance.native`. */
   readonly native?: string | undefined;
 }
 

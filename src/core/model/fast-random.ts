@@ -1,9 +1,8 @@
 import type { Random } from "./random.ts";
 
 /**
- * A generator for the request path: `Math.random` allocates 16 bytes for each number it returns,
- * this one is inlined and allocates none. Not for secrets.
- *
+ * Creates a random number generator for the request path. V8 inlines it without allocating, whereas `Math.random`
+ * allocates 16 bytes per number. Not cryptographically secure.
  * @param seed any integer; random in production, so that agents do not all make the same picks.
  * Source: Chris Doty-Humphrey, PractRand, sfc32.
  */
@@ -22,7 +21,7 @@ export function newFastRandom(seed: number): Random {
     state[3] = (counter + 1) | 0;
     return (sum >>> 0) / 2 ** 32;
   };
-  // Similar seeds differ everywhere after a dozen rounds.
+  // Warm up, so that similar seeds produce unrelated sequences.
   for (let round = 0; round < 15; round++) next();
   return next;
 }

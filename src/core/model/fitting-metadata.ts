@@ -4,8 +4,8 @@ import { checkMetadata, MAX_METADATA_BYTES, MAX_METADATA_PAIRS } from "./validat
 type Pair = readonly [string, string];
 
 /**
- * Adds to valid metadata, in their order, those of the pairs that are valid and fit. For registries whose limits are
- * higher than the mesh's: their clients get the rest from `Instance.native`.
+ * Adds each valid pair to the metadata, in order, if it fits within the limits. Used for registries with higher limits
+ * than the mesh, whose clients get the remaining pairs from `Instance.native`.
  */
 export function withFitting(
   metadata: Map<string, string>,

@@ -2,10 +2,10 @@
 export interface CertificateState {
   /** `file:PATH` or `acme:HOST`. */
   readonly name: string;
-  /** Milliseconds since 1970; both are 0 while it is missing. */
+  /** The validity period in milliseconds since 1970; both times are 0 while the certificate is missing. */
   readonly validFromMs: number;
   readonly expiresAtMs: number;
-  /** Why it is missing or not renewed; `""` when nothing has failed. */
+  /** Why the certificate is missing or not renewed; `""` if nothing has failed. */
   readonly problem: string;
 }
 
@@ -24,13 +24,13 @@ export interface GatewayNotes {
   readonly complete: boolean;
 }
 
-/** Longer than a gateway needs to move to another replica. */
+/** How long a gateway report stays valid. Longer than a gateway needs to move to another replica. */
 export const REPORT_LIFE_MS = 15_000;
 
-/** Keep a report well below the megabyte of a message between replicas. */
+/** These limits keep a report well below the 1 MB limit of a message between replicas. */
 export const REPORT_LIMITS = { certificates: 100, name: 300, problem: 500, note: 262_144 } as const;
 
-/** As many as a report takes, the most urgent first. */
+/** Truncates the certificate list and its texts to `REPORT_LIMITS`, earliest expiry first. */
 export function reportable(all: readonly CertificateState[]): CertificateState[] {
   return all
     .toSorted((a, b) => a.expiresAtMs - b.expiresAtMs)
@@ -42,7 +42,7 @@ export function reportable(all: readonly CertificateState[]): CertificateState[]
     }));
 }
 
-/** The last sixth of a certificate's life: renewal begins with the last third, so by then it has failed for long. */
+/** Whether a certificate is in the last sixth of its lifetime. Renewal starts in the last third, so it is long overdue. */
 export function isOverdue(
   { validFromMs, expiresAtMs }: Pick<CertificateState, "validFromMs" | "expiresAtMs">,
   wallMs: number,

@@ -22,7 +22,7 @@ export function hash64(text: string): bigint {
  * is hashed with it, so that ("a", "bc") and ("ab", "c") differ. Reusable: `start` resets it.
  */
 export class SequenceHash {
-  /** The lanes, low and high: a typed array keeps them unboxed. */
+  /** The low and high 32-bit lanes. A typed array keeps them unboxed. */
   readonly #lanes = new Int32Array(2);
 
   start(): void {
@@ -49,7 +49,7 @@ export class SequenceHash {
     this.#lanes[0] = low;
   }
 
-  /** An unordered set of pairs: hashes their count and the sum of their hashes. */
+  /** Hashes an unordered set of pairs, using their count and the sum of their hashes. */
   pairs(pairs: ReadonlyMap<string, string>): void {
     this.number(pairs.size);
     if (pairs.size === 0) return;
@@ -76,12 +76,12 @@ export class SequenceHash {
     this.#lanes[0] = low;
   }
 
-  /** After `finish`: 32 of the bits, signed. */
+  /** The high 32 bits of the hash, signed. Valid after `finish`. */
   get high(): number {
     return this.#lanes[1] ?? 0;
   }
 
-  /** After `finish`: the other 32 bits, signed. */
+  /** The low 32 bits of the hash, signed. Valid after `finish`. */
   get low(): number {
     return this.#lanes[0] ?? 0;
   }

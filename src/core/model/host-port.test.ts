@@ -6,7 +6,7 @@ test.each([
   ["[::1]:65535", "::1", 65_535],
   ["[fe80::1%eth0]:80", "fe80::1%eth0", 80],
   ["shop_db_1.example.:5432", "shop_db_1.example.", 5_432],
-])("%s is read, split and written alike", (text, host, port) => {
+])("%s is parsed, split and joined consistently", (text, host, port) => {
   expect(parseHostPort(text)).toEqual({ host, port });
   expect(splitHostPort(text)).toEqual({ host, port });
   expect(joinHostPort(host, port)).toBe(text);
@@ -27,7 +27,7 @@ test.each([
   "a:80\n",
 ])("%j is not an address", (text) => expect(parseHostPort(text)).toBeUndefined());
 
-test("a Host header may lack its port, and a socket's peer its brackets", () => {
+test("splitHostPort accepts a Host header without a port, and an IPv6 peer address without brackets", () => {
   expect(splitHostPort("[::1]", 80)).toEqual({ host: "::1", port: 80 });
   expect(splitHostPort("::ffff:10.0.0.1:4711")).toEqual({ host: "::ffff:10.0.0.1", port: 4_711 });
 });

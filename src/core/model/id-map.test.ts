@@ -7,10 +7,10 @@ interface Entry {
   readonly version: number;
 }
 
-test("behaves like a Map under random insertions and deletions", () => {
+test("IdMap behaves like a Map under random insertions and deletions", () => {
   const change = fc.record({
     kind: fc.constantFrom("set", "set", "delete", "get"),
-    // Few enough to repeat, enough to make the table grow.
+    // Few enough ids that they repeat, but enough to make the table grow.
     id: fc.nat(200).map((n) => `instance-${n}`),
     version: fc.nat(),
   });
@@ -33,7 +33,7 @@ test("behaves like a Map under random insertions and deletions", () => {
   );
 });
 
-test("deleted ids do not fill it up", () => {
+test("IdMap does not fill up with deleted entries", () => {
   const ids = new IdMap<Entry>();
   for (let version = 0; version < 100_000; version++) {
     ids.set({ id: `instance-${version}`, version });

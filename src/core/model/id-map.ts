@@ -5,13 +5,13 @@ interface Identified {
   readonly id: string;
 }
 
-/** A power of two. */
+/** The minimum capacity. Must be a power of two. */
 const SMALLEST = 8;
 
 /**
- * A hash table of values by their own id, for sets of thousands where most lookups miss. A Map
- * compares strings scattered over the heap; here the hashes lie side by side, in half the memory of a
- * Map. Ids made to collide cost one comparison with a neighbouring number each.
+ * An open-addressing hash table keyed by each value's `id`, for thousands of entries where most lookups miss. Unlike a
+ * Map, which compares strings scattered over the heap, it stores the hashes contiguously, in half the memory. A
+ * deliberate collision costs only one comparison with the adjacent hash.
  */
 export class IdMap<Value extends Identified> {
   /** 0 marks a free slot. A hash without a value marks a deleted entry. */
@@ -54,23 +54,23 @@ export class IdMap<Value extends Identified> {
     return true;
   }
 
-  /** One of the values; `undefined` when there is none. */
+  /** Returns an arbitrary value; `undefined` if the map is empty. */
   any(): Value | undefined {
     return this.#values.find((value) => value !== undefined);
   }
 
-  /** A copy, in no particular order. */
+  /** Returns a new array of the values, in no particular order. */
   values(): Value[] {
     return this.#values.filter((value) => value !== undefined);
   }
 
-  /** Those with greater ids, ascending. The map must not change meanwhile. */
+  /** Yields the values with ids greater than `id`, in ascending order. Do not modify the map while iterating. */
   *after(id: string): Generator<Value> {
     this.#order ??= new SortedKeys(() => this.values().map((value) => value.id));
     for (const next of this.#order.after(id)) yield this.get(next) as Value;
   }
 
-  /** The slot of the id, or the free one where it would go. */
+  /** Returns the slot that holds the id, or the free slot where it would be inserted. */
   #find(id: string, hash: number): number {
     const mask = this.#hashes.length - 1;
     let slot = hash & mask;
@@ -103,7 +103,7 @@ export class IdMap<Value extends Identified> {
   }
 }
 
-/** Never 0, which marks a free slot. */
+/** Returns a non-zero hash, because 0 marks a free slot. */
 function hashOf(id: string): number {
   return hash32(id) | 0 || 1;
 }

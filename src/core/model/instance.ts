@@ -18,7 +18,7 @@ export interface Port {
   readonly protocol: Protocol;
 }
 
-/** Where something runs, from the largest area to the smallest; an empty part is unknown. */
+/** A location, from the largest area to the smallest. An empty part means unknown. */
 export interface Locality {
   readonly region: string;
   readonly zone: string;
@@ -35,7 +35,7 @@ export type Metadata = ReadonlyMap<string, string>;
 /** Shared by all instances without labels: most have none, and a Map costs 200 bytes. */
 export const NO_METADATA: Metadata = new Map();
 
-/** Leaves room for steps of 5 % in both directions. */
+/** A default of 100 allows adjustments in steps of 5 % in both directions. */
 export const DEFAULT_WEIGHT = 100;
 
 /** One running copy of a service, as it registered itself: the client's part of a record. */
@@ -44,40 +44,40 @@ export interface Instance {
   readonly service: string;
   readonly id: InstanceId;
   readonly address: Address;
-  /** The first one is the default. */
+  /** The first port is the default. */
   readonly ports: readonly Port[];
-  /** 0..10000; 0 takes no new requests. */
+  /** 0..10000. An instance with weight 0 gets no new requests. */
   readonly weight: number;
-  /** 0 serves first (master); larger numbers serve while no smaller one can (backup). */
+  /** 0 for a master. Higher numbers are backups, which serve when lower numbers cannot. */
   readonly priority: number;
   readonly locality: Locality;
   readonly metadata: Metadata;
   readonly health: Health;
   readonly registrationId: RegistrationId;
-  /** How often this registrationId attached; counted by the client. */
+  /** The number of times that this registration has attached to a replica, counted by the client. */
   readonly generation: number;
   /** The instance expires after this long without a renewal. */
   readonly leaseMs: number;
   /**
-   * What a client of another registry registered, where the fields above cannot hold it: the registry's name, a colon,
+   * Registration data from another registry's client that the fields above cannot hold: the registry's name, a colon,
    * and JSON. Replicated and saved, but never sent to agents. Replicas of release 0.1 drop it.
    */
   readonly native?: string;
-  /** The identity that it belongs to, as the guard decided. Earlier releases drop it. */
+  /** The identity that owns the registration, as determined by the guard. Earlier releases drop this field. */
   readonly registeredBy?: string;
 }
 
-/** In UTF-16 units. With it, an instance still fits into one message of NATS. */
+/** The limit on `Instance.native` in UTF-16 units, so that an instance fits into one NATS message. */
 export const MAX_NATIVE_LENGTH = 128 * 1024;
 
 /** Service-wide defaults that an instance registers with. */
 export interface ServiceDefaults {
   readonly protocol: Protocol;
-  /** A balancing policy's name; `""` leaves it to the agent. */
+  /** The balancing policy's name; `""` lets the agent choose. */
   readonly policy: string;
 }
 
-/** `10.0.0.7:80`, `[::1]:80`, `db.local:5432` or `unix:/run/x.sock`, for people and keys. */
+/** Formats an address for display or as a key: `10.0.0.7:80`, `[::1]:80`, `db.local:5432` or `unix:/run/x.sock`. */
 export function formatAddress(address: Address, port: number): string {
   if (address.kind === "unix") return `unix:${address.value}`;
   return joinHostPort(address.value, port);

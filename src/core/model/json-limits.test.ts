@@ -3,18 +3,18 @@ import { jsonExcess, jsonText, limitJson } from "./json-limits.ts";
 
 const nested = (depth: number) => `${'{"a":['.repeat(depth / 2)}${"]}".repeat(depth / 2)}`;
 
-test("nesting is limited to 32 levels", () => {
+test("JSON nesting is limited to 32 levels", () => {
   expect(jsonExcess(nested(32))).toBeUndefined();
   expect(() => limitJson(`[${nested(32)}]`)).toThrow("body: is nested more than 32 levels deep");
 });
 
-test("values are counted, and marks inside strings are not", () => {
+test("the JSON value limit ignores brackets and commas inside strings", () => {
   expect(jsonExcess(JSON.stringify(Array(9).fill('\\"[{,'.repeat(50))), 10)).toBeUndefined();
   expect(jsonExcess(JSON.stringify(Array(10).fill(1)), 10)).toBe("has more than 10 values");
   expect(() => limitJson(JSON.stringify(Array(100).fill({})))).not.toThrow();
 });
 
-test("every value has a text", () => {
+test("jsonText converts any JSON value to a string, even an object with a toString field", () => {
   expect([1.5, "a", null, { toString: 1 }].map(jsonText)).toEqual([
     "1.5",
     "a",

@@ -1,14 +1,14 @@
 import { invalidArgument } from "./violations.ts";
 
-/** Real messages have five levels. Code that walks a value recurses, and would run out of stack. */
+/** Real messages have five levels. Deeper nesting could overflow the stack in recursive code. */
 const MAX_DEPTH = 32;
 
-/** One registration with its metadata and checks has some hundred. Each invalid one costs a validator a kilobyte. */
+/** A registration with metadata and checks has a few hundred values. Each invalid value costs a validator 1 KB. */
 const MAX_VALUES = 10_000;
 
 /**
- * Measures a JSON text before it is parsed.
- * @returns the limit that it exceeds, in words; `undefined` within them, whether it is valid JSON or not
+ * Checks a JSON text's depth and value count before it is parsed.
+ * @returns a description of the exceeded limit; `undefined` if within the limits, even for invalid JSON
  */
 export function jsonExcess(text: string, maxValues = MAX_VALUES): string | undefined {
   const isSmall = text.length < maxValues && hasFew(text, "{") && hasFew(text, "[");
@@ -29,18 +29,18 @@ function excessOf(text: string, maxValues: number): string | undefined {
   return undefined;
 }
 
-/** Call it before a request's body is parsed. @throws MeshError INVALID_ARGUMENT that names the limit */
+/** Enforces the JSON limits. Call before parsing a request body. @throws MeshError INVALID_ARGUMENT that names the limit */
 export function limitJson(body: string, maxValues?: number): void {
   const description = jsonExcess(body, maxValues);
   if (description !== undefined) throw invalidArgument([{ field: "body", description }]);
 }
 
-/** Any JSON value as text. `String` would throw for an object with a field `toString`. */
+/** Converts any JSON value to a string. `String` would throw for an object with a `toString` field. */
 export function jsonText(value: unknown): string {
   return typeof value === "object" ? JSON.stringify(value) : String(value);
 }
 
-/** Spares nearly all requests the loop over their characters. */
+/** Whether `mark` occurs too rarely to exceed the depth limit. Lets nearly all requests skip the full scan. */
 function hasFew(text: string, mark: string): boolean {
   let count = 0;
   for (let at = text.indexOf(mark); at >= 0; at = text.indexOf(mark, at + 1)) {

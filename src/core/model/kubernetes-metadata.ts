@@ -1,11 +1,11 @@
-/** Metadata of an instance: the name of its pod, whether the controller or the pod's agent registered it. */
+/** The metadata key for an instance's pod name. Set by both the controller and the pod's agent. */
 export const POD_KEY = "kubernetes.pod";
 
-/** Metadata of an instance that a controller registered: the name of its cluster. */
+/** The metadata key for the cluster name of an instance that a controller registered. */
 export const CLUSTER_KEY = "kubernetes.cluster";
 
-/** Metadata of a pod's instance: what Kubernetes says of it. Unlike its state, an operator's drain does not hide it. */
+/** The metadata key for the pod's Kubernetes condition. Unlike the instance's state, a drain does not hide it. */
 export const CONDITION_KEY = "kubernetes.condition";
 
-/** That condition, and that readiness, of a pod that its Service no longer selects. */
+/** The condition and readiness value of a pod that its Service no longer selects. */
 export const UNSELECTED = "unselected";

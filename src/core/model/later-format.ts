@@ -1,6 +1,6 @@
 import { MeshError } from "./mesh-error.ts";
 
-/** Stored data that a later release wrote. It is not damaged, so it must never be set aside or replaced. */
+/** Thrown for stored data that a later release wrote. The data is intact, and must never be moved or replaced. */
 export class LaterFormatError extends MeshError {
   /**
    * @param what names the file or value

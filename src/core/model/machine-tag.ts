@@ -2,8 +2,8 @@ import type { Endpoint } from "./endpoint.ts";
 import { isThisMachine } from "./loopback.ts";
 
 /**
- * A loopback address that is only a default is valid on one machine only, so its registration id ends in a tag of that machine.
- * The id carries it, because replicas and files of every release keep the id unchanged, and it is no data of the user's.
+ * Introduces the machine tag at the end of a registration id, which marks a default loopback address as valid on one
+ * machine only. The tag is in the id because every release preserves the id, and it is not user data.
  */
 const MARK = "@machine-";
 
@@ -19,10 +19,10 @@ export function machineOf(registrationId: string): string {
     : "";
 }
 
-/** Every request asks for its endpoint's machine. An endpoint that changes is a new object. */
+/** Caches each endpoint's machine, which every request needs. Safe because endpoints are immutable. */
 const machines = new WeakMap<object, string>();
 
-/** Whether the address of an endpoint would lead to another program on this machine. `false` where either machine is unknown. */
+/** Whether the endpoint has a loopback address on a different machine. `false` if either machine is unknown. */
 export function isForeignLoopback(
   endpoint: Pick<Endpoint, "address" | "registrationId">,
   machine: string,

@@ -7,16 +7,16 @@ export type MeshErrorCode =
   | "SERVICE_NOT_FOUND"
   | "INSTANCE_NOT_FOUND"
   | "LEASE_NOT_FOUND"
-  /** The service has no policy, or the policy no such revision. */
+  /** The service has no policy, or the policy has no such revision. */
   | "POLICY_NOT_FOUND"
   | "RESOURCE_NOT_FOUND"
   /** The resource changed after the caller read it. */
   | "ETAG_MISMATCH"
-  /** A change does not fit the state of the service's rollout. */
+  /** The change conflicts with the state of the service's rollout. */
   | "ROLLOUT_CONFLICT"
-  /** Another process holds the id, or held it last. */
+  /** Another process holds the instance id, or was the last to hold it. */
   | "SUPERSEDED"
-  /** An operator evicted the process, or a client deregistered it: it may not come back. */
+  /** An operator evicted the process, or a client deregistered it. The process may not register again. */
   | "EVICTED"
   | "LIMIT_REACHED"
   | "PERMISSION_DENIED"
@@ -33,11 +33,11 @@ export type MeshErrorCode =
   | "UNIMPLEMENTED"
   /** No connection to the address: refused, no route, or no such name. Seen by clients only. */
   | "UNREACHABLE"
-  /** No answer within the time limit. */
+  /** No response arrived before the timeout. */
   | "TIMEOUT"
   /** A port is in use, or the address does not belong to this machine. */
   | "LISTEN_FAILED"
-  /** No endpoint of the service can take a request. This code and the next three occur in the library only. */
+  /** No endpoint of the service can serve the request. This code and the next three occur only in the library. */
   | "NO_ENDPOINT"
   /** An endpoint could not be reached, or closed the connection early. */
   | "ENDPOINT_FAILED"
@@ -55,18 +55,18 @@ export interface FieldViolation {
 
 export interface MeshErrorDetail {
   readonly violations?: readonly FieldViolation[];
-  /** Subject and limit of a quota that was reached. */
+  /** The subject and limit of the quota that was reached. */
   readonly quota?: { readonly subject: string; readonly description: string };
   /** How long to wait before retrying. */
   readonly retryAfterMs?: number;
-  /** For programs: becomes `ErrorInfo.metadata`. */
+  /** Machine-readable details, sent as `ErrorInfo.metadata`. */
   readonly info?: Readonly<Record<string, string>>;
   /** A program that fails to start with this error fails again until an operator acts. Not sent to clients. */
   readonly isPermanent?: boolean;
   readonly cause?: unknown;
 }
 
-/** `code` is for programs, `message` for people: what happened, why, and what to do. */
+/** An error with a machine-readable `code`, and a `message` that tells people what happened, why, and what to do. */
 export class MeshError extends Error {
   override readonly name = "MeshError";
   readonly code: MeshErrorCode;
@@ -79,7 +79,7 @@ export class MeshError extends Error {
   }
 }
 
-/** The message of whatever was thrown. */
+/** Returns the message of any thrown value. */
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -2,15 +2,15 @@ import type { Metadata } from "./instance.ts";
 import type { ServiceKey } from "./names.ts";
 
 /**
- * Marks an instance whose ports take mutual TLS with the identity of its service. It is metadata, because replicas
- * and files of every release carry that, and older agents ignore it.
+ * Marks an instance whose ports accept mutual TLS with its service's identity. The mark is metadata, which replicas and
+ * files of every release preserve and older agents ignore.
  */
 export const MESH_TLS_MARK = { key: "weir-tls", value: "mesh" } as const;
 
-/** The ALPN protocol of mutual TLS to a TCP port. It tells the mesh's handshake from one of the program's own protocol. */
+/** The ALPN protocol for mutual TLS to a TCP port. Distinguishes the mesh's handshake from the application's own TLS. */
 export const MESH_TCP_PROTOCOL = "weir-tcp";
 
-/** Tells a program the SPIFFE ID of its caller. Every listener removes it from what clients send. */
+/** The header that gives an application its caller's SPIFFE ID. Every listener strips it from client requests. */
 export const CALLER_HEADER = "x-weir-caller";
 
 export function speaksMeshTls({ metadata }: { readonly metadata: Metadata }): boolean {
@@ -21,15 +21,15 @@ export function withMeshTlsMark(metadata: Metadata): Metadata {
   return new Map(metadata).set(MESH_TLS_MARK.key, MESH_TLS_MARK.value);
 }
 
-/** Plain TLS to endpoints outside the mesh. */
+/** Settings for ordinary (non-mesh) TLS to endpoints outside the mesh. */
 export interface BackendTlsSpec {
-  /** The name that their certificates must have. Default: an endpoint's address. */
+  /** The name that the endpoints' certificates must contain. Default: the endpoint's address. */
   readonly serverName?: string | undefined;
-  /** PEM. Default: the system's CAs. */
+  /** The trusted CAs as PEM. Default: the system's CAs. */
   readonly ca?: string | undefined;
 }
 
-/** How connections to an endpoint are secured. Equal settings are one object, so that pools can compare them. */
+/** How connections to an endpoint are secured. Equal settings share one object, so pools compare by reference. */
 export type EndpointTls =
   | { readonly kind: "mesh"; readonly service: ServiceKey; readonly isTcp: boolean }
   | ({ readonly kind: "backend" } & BackendTlsSpec);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MetricsText } from "./metrics-text.ts";
 
-test("prints families with escaped labels and cumulative buckets", () => {
+test("MetricsText prints metric families with escaped labels and cumulative buckets", () => {
   const text = new MetricsText();
   text.counter("a_total", "All.", [{ labels: { x: 'q"\\\n' }, value: 3 }]);
   text.gauge("b", "Now.", [{ value: 0.5 }]);

@@ -1,6 +1,6 @@
 /** Prometheus' text format. Source: prometheus.io/docs/instrumenting/exposition_formats, 0.0.4. */
 
-/** Of a response that holds this text. */
+/** The content type of the Prometheus text format. */
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 export type Labels = Readonly<Record<string, string>>;
@@ -13,7 +13,7 @@ export interface Sample {
 /** A histogram: one count per bucket, the last one for everything above the highest bound. */
 export interface HistogramSample {
   readonly labels?: Labels;
-  /** Not cumulative; one entry more than there are bounds. */
+  /** The count per bucket, not cumulative. Has one more entry than there are bounds. */
   readonly counts: ArrayLike<number>;
   readonly sum: number;
 }
@@ -33,7 +33,7 @@ export interface MetricFamily {
   readonly series: readonly MetricSeries[];
 }
 
-/** Collects families and prints them. */
+/** Collects metric families and prints them in the Prometheus text format. */
 export class MetricsText {
   readonly families: MetricFamily[] = [];
 
@@ -91,7 +91,7 @@ function seriesOf(name: string, samples: readonly Sample[]): MetricSeries[] {
   return samples.map(({ labels = {}, value }) => ({ name, labels, value }));
 }
 
-/** `1.0`: Prometheus 3 stores a bare `1` under that name, and older versions do not. */
+/** Formats a bucket bound, writing `1` as `1.0`. Prometheus 3 normalises bounds this way, but older versions do not. */
 function boundText(bound: number): string {
   return Number.isInteger(bound) ? `${bound}.0` : String(bound);
 }

@@ -16,7 +16,7 @@ test.each([
   expect(natsDefectsOf(version)).toHaveLength(count);
 });
 
-test("the shipped version has no known defect", () => {
+test("the shipped NATS version has no known defect", () => {
   const { nats } = JSON.parse(readFileSync("packaging/versions.json", "utf8"));
   expect(natsDefectsOf(nats.version.slice(1))).toEqual([]);
 });

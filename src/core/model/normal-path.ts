@@ -3,7 +3,10 @@ const UNRESERVED = /[A-Za-z0-9._~-]/;
 
 const NEEDS_WORK = /[%\\]|\/[./]/;
 
-/** Dot segments that only some servers see: beside an escaped slash or a backslash, with parameters, or escaped twice. */
+/**
+ * Dot segments that only some servers resolve: next to an escaped slash or a backslash, with parameters, or
+ * double-escaped.
+ */
 const HIDDEN_DOTS =
   /(?:\/|\\|%(?:25)*(?:2F|5C))(?:\.|%(?:25)+2E){1,2}(?:$|[/\\;]|%(?:25)*(?:2F|5C|3B|3F|23|20|09|00))/i;
 
@@ -28,7 +31,7 @@ export function normalPath(path: string): string | undefined {
   return HIDDEN_DOTS.test(normal) ? undefined : normal;
 }
 
-/** As `normalPath`, but repeated slashes stay, unless a dot segment makes their meaning uncertain. */
+/** Like `normalPath`, but keeps repeated slashes unless a dot segment makes them ambiguous. */
 export function normalPathWithSlashes(path: string): string | undefined {
   const normal = normalPath(path);
   if (normal === undefined || !path.includes("//")) return normal;
@@ -40,7 +43,7 @@ export function mergedSlashes(path: string): string {
   return path.includes("//") ? path.replace(/\/{2,}/g, "/") : path;
 }
 
-/** Writes escapes in capitals. @param write gets each character that needs no escape */
+/** Decodes unnecessary percent-escapes and uppercases the rest. @param write maps each decoded character */
 export function normalEscapes(text: string, write = (character: string) => character): string {
   return text.replace(/%([0-9A-F]{2})/gi, (escaped, hex: string) => {
     const character = String.fromCharCode(Number.parseInt(hex, 16));

@@ -1,4 +1,4 @@
-/** Stands for all operations of a service that have no row of their own. */
+/** The catch-all name for a service's operations that are not tracked individually. */
 export const OTHER = "other";
 
 export const MAX_OPERATION_LENGTH = 160;

@@ -1,7 +1,7 @@
-/** One run of a replica: the only writer of the changes that it numbers, and of the attachments that it owns. */
+/** One run of a replica. It is the only writer of its numbered changes and of the attachments that it owns. */
 export interface Origin {
   readonly replicaId: string;
-  /** Higher at each start; a safe integer, in practice wall milliseconds. */
+  /** Increases at each start. A safe integer, in practice the wall-clock time in milliseconds. */
   readonly epoch: number;
 }
 

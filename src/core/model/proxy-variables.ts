@@ -1,6 +1,6 @@
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** This machine, and the metadata services of clouds, which answer only direct requests from the machine. */
+/** Loopback hosts, and cloud metadata services, which respond only to direct requests from the machine. */
 const NEVER_PROXIED = [
   "localhost",
   "127.0.0.1",
@@ -16,17 +16,17 @@ const JAVA_PROXY = /-D\S*(proxyHost|useSystemProxies)/i;
 export interface ProxyOptions {
   /** Further hosts that need no proxy. */
   readonly direct?: readonly string[];
-  /** Whether the agent may also be the proxy for TLS, which Go's and Java's gRPC use for plaintext too. */
+  /** Whether the agent may also be the HTTPS proxy, which Go's and Java's gRPC use even for plaintext. */
   readonly takesTls: boolean;
   /** The program's arguments, which may name a proxy for Java. */
   readonly command?: readonly string[];
-  /** Default: JAVA_TOOL_OPTIONS, which every version reads. */
+  /** The variable that receives the Java options. Default: JAVA_TOOL_OPTIONS, which every Java version reads. */
   readonly javaVariable?: string;
 }
 
 /**
- * The variables that send a program's HTTP and gRPC through its agent, in every language. A proxy that is set already, even
- * to nothing, is kept; with an `http_proxy`, none is added.
+ * Returns the environment variables that route a program's HTTP and gRPC through its agent, in any language. Existing
+ * proxy variables are kept, even if empty. If `http_proxy` is set, no variables are added.
  */
 export function proxyVariables(
   env: Environment,
@@ -51,8 +51,8 @@ export function proxyVariables(
 }
 
 /**
- * Sends the calls to these names past proxies that are not the agent, and know nothing of the mesh.
- * @returns the variables, and what the user must do
+ * Makes calls to these host names bypass proxies other than the agent, which cannot resolve mesh names.
+ * @returns the environment variables to set, and advice if the user must act
  */
 export function pastOtherProxies(
   env: Environment,
@@ -81,18 +81,18 @@ function javaOptionsOf(env: Environment, command: readonly string[]): string {
   return [...command, ...JAVA_OPTIONS.map((name) => env[name])].join(" ");
 }
 
-/** `no_proxy` in both spellings, with further hosts. */
+/** Returns `no_proxy` and `NO_PROXY` with the hosts appended. */
 export function exceptions(
   env: Environment,
   hosts: readonly string[],
 ): { no_proxy: string; NO_PROXY: string } {
   const given = noProxyOf(env);
-  // Beside other entries, curl takes `*` for a name.
+  // Keep a lone `*`, because curl treats `*` as a host name when there are other entries.
   const text = given === "*" ? given : [given, ...hosts].filter((part) => part !== "").join(",");
   return { no_proxy: text, NO_PROXY: text };
 }
 
-/** The entry of the program's `no_proxy` that sends a call to one of these names past every proxy. */
+/** Returns the `no_proxy` entry, if any, that makes one of these names bypass all proxies. */
 export function exceptionFor(env: Environment, names: readonly string[]): string | undefined {
   return noProxyOf(env)
     .split(/[,\s]+/)
@@ -106,7 +106,7 @@ function noProxyOf(env: Environment): string {
   return env["no_proxy"] ?? env["NO_PROXY"] ?? "";
 }
 
-/** Java has patterns where others match a domain's subdomains, and knows neither networks nor ports. */
+/** Converts proxy settings to Java properties. Java needs wildcards for subdomains, and supports no CIDRs or ports. */
 function javaProperties(agentUrl: string, noProxy: string): string[] {
   const [, host = "", port = ""] = /^http:\/\/\[?(.*?)\]?:(\d+)$/.exec(agentUrl) ?? [];
   const patterns = noProxy.split(/[,\s]+/).flatMap((entry) => {

@@ -1,7 +1,7 @@
-/** A gateway marks its requests with this header, so that the agents behind it tell their client nothing of the mesh. */
+/** A gateway marks its requests with this header, so that downstream agents reveal no mesh details to the client. */
 export const PUBLIC_HEADER = "x-weir-public";
 
-/** All that a client outside the mesh learns of an error. */
+/** Returns the generic error message for clients outside the mesh. */
 export function publicMessage(status: number, reason: string): string {
   return `Error ${status} (${reason}).`;
 }

@@ -24,7 +24,7 @@ export function degradedBy(name: string, problem: string): ReadinessCheck {
   return readinessCheck(name, problem === "" ? "ok" : "degraded", problem);
 }
 
-/** A line for each check, and the verdict. */
+/** Formats one line per check, followed by the overall result. */
 export function readinessText(checks: readonly ReadinessCheck[]): string {
   const lines = checks.map(
     ({ name, state, why }) => `[${MARKS[state]}]${name} ${state}${why === "" ? "" : `: ${why}`}`,

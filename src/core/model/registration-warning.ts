@@ -1,6 +1,6 @@
 /** A reason why callers cannot reach an instance that was registered. */
 export interface RegistrationWarning {
-  /** The id of the rule of `weir check` that reports the same problem. */
+  /** The id of the `weir check` rule that reports the same problem. */
   readonly check: string;
   readonly message: string;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { RepeatedMessages } from "./repeated-messages.ts";
 
-test("each message is due once a minute, whatever comes in between", () => {
+test("each log message is due once a minute, even when interleaved with other messages", () => {
   const messages = new RepeatedMessages();
   const due = (nowMs: number): boolean[] =>
     ["a", "b", "c"].map((text) => messages.isDue(text, nowMs));
@@ -12,7 +12,7 @@ test("each message is due once a minute, whatever comes in between", () => {
   expect(due(60_001)).toEqual([true, true, true]);
 });
 
-test("the memory for messages is limited", () => {
+test("RepeatedMessages remembers a bounded number of messages", () => {
   const messages = new RepeatedMessages();
   for (let i = 0; i < 64; i++) messages.isDue(String(i), 0);
   expect(messages.isDue("0", 0)).toBe(false);

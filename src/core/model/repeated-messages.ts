@@ -1,12 +1,12 @@
-/** An outage of hours must not fill a disk with repeated log lines. */
+/** The minimum interval between identical messages, so that a long outage does not fill the disk with logs. */
 const REPEAT_AFTER_MS = 60_000;
 
 /** Enough for all failures of a few servers. When full, the memory is cleared and messages repeat once. */
 const MAX_KEPT = 64;
 
 /**
- * Remembers recently reported messages. Comparing with only the last one is not enough, because attempts at
- * several failing servers alternate between messages.
+ * Suppresses repeated log messages. Remembers several messages, because attempts at several failing servers produce
+ * alternating messages.
  */
 export class RepeatedMessages {
   readonly #reportedAtMs = new Map<string, number>();

@@ -1,7 +1,7 @@
-/** Of another replica. Those that are `dead` or `left` are listed for operators; their records have no live owner. */
+/** The state of a peer replica. `dead` and `left` replicas stay listed for operators; their records have no live owner. */
 export type ReplicaState = "alive" | "suspect" | "dead" | "left";
 
-/** Whether a replica in that state is presumed to serve; a suspect one still is. `unheard`: only others receive it. */
+/** Whether a replica is presumed to be serving, which includes `suspect`. `unheard`: only other replicas hear from it. */
 export function isLive(state: ReplicaState | "unheard" | "unknown" | undefined): boolean {
   return state === "alive" || state === "suspect";
 }

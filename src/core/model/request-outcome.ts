@@ -1,6 +1,6 @@
 import type { AttemptOutcome } from "./attempt-outcome.ts";
 
-/** How a request ended for its caller, after all retries. The names are labels of metrics. */
+/** How a request ended for its caller, after all retries. The names are used as metric labels. */
 export const REQUEST_OUTCOMES = [
   "success",
   "client_error",
@@ -17,8 +17,8 @@ export type OutcomeCounts = Record<RequestOutcome, number>;
 export interface RequestResult {
   readonly outcome: RequestOutcome;
   /**
-   * Of an error, its HTTP status or gRPC code. Of a refusal, `access`, `overload`, `limit:NAME` or `rule:NAME`. Without a
-   * response, a word such as `timeout`. Otherwise, and when it is not known, `""`.
+   * For an error, the HTTP status or gRPC code. For a refusal, `access`, `overload`, `limit:NAME` or `rule:NAME`. For a
+   * missing response, a word such as `timeout`. Otherwise, or if unknown, `""`.
    */
   readonly cause: string;
 }
@@ -33,12 +33,12 @@ export const REFUSED_BY = "x-weir-refused-by";
 
 const REFUSAL_CAUSE = /^(?:access|overload|(?:limit|rule):[\w.()-]{1,70})$/;
 
-/** @param cause of a header, so it may be anything */
+/** Parses the cause of a refusal. @param cause an untrusted header value */
 export function refusalBy(cause: string): RequestResult | undefined {
   return REFUSAL_CAUSE.test(cause) ? { outcome: "refused", cause } : undefined;
 }
 
-/** For a request of which only its last attempt is known. */
+/** Maps the outcome of a request's last attempt to a request result, for use when nothing more is known. */
 export const RESULT_OF_ATTEMPT: Readonly<Record<AttemptOutcome, RequestResult>> = {
   success: SUCCESS,
   client_error: { outcome: "client_error", cause: "" },
@@ -46,12 +46,12 @@ export const RESULT_OF_ATTEMPT: Readonly<Record<AttemptOutcome, RequestResult>> 
   cancelled: ABANDONED,
 };
 
-/** Whether the service did what it was asked, or said that the request was wrong. */
+/** Whether the service handled the request, either successfully or with a client error. */
 export function isAnswered(outcome: RequestOutcome): boolean {
   return outcome === "success" || outcome === "client_error";
 }
 
-/** For people: `503`, `UNAVAILABLE`, `timeout`, `refused by access`. */
+/** Formats a result for display: `503`, `UNAVAILABLE`, `timeout`, `refused by access`. */
 export function resultText({ outcome, cause }: RequestResult): string {
   if (cause === "") return outcome.replace("_", " ");
   return outcome === "refused" ? `refused by ${cause}` : cause;

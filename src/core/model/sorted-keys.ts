@@ -1,7 +1,7 @@
-/** After this many changes without a read, sorting anew is cheaper than moving the array's tail for each. */
+/** After this many changes without a read, a full sort is cheaper than splicing the array for each change. */
 const MAX_EDITS = 256;
 
-/** The keys of a collection in order, for reading it in pages. It costs nothing until the first read, and little between pages. */
+/** A sorted index of a collection's keys, for pagination. Built at the first read, then updated incrementally. */
 export class SortedKeys {
   readonly #all: () => Iterable<string>;
   #keys: string[] | undefined;
@@ -11,19 +11,19 @@ export class SortedKeys {
     this.#all = all;
   }
 
-  /** @param key was not in the collection */
+  /** Records an insertion. @param key must not have been in the collection */
   added(key: string): void {
     const keys = this.#edited();
     keys?.splice(firstAfter(keys, key), 0, key);
   }
 
-  /** @param key was in the collection */
+  /** Records a deletion. @param key must have been in the collection */
   deleted(key: string): void {
     const keys = this.#edited();
     keys?.splice(firstAfter(keys, key) - 1, 1);
   }
 
-  /** The greater keys, ascending. The collection must not change meanwhile. */
+  /** Yields the keys greater than `key`, in ascending order. Do not modify the collection while iterating. */
   *after(key: string): Generator<string> {
     this.#keys ??= [...this.#all()].sort();
     this.#edits = 0;

@@ -20,6 +20,6 @@ test.each([
   { text: 'a"\\b', shown: '"a\\"\\\\b"' },
   { text: "a\nb\u202e\ud800", shown: '"a\\u000ab\\u202e\\ud800"' },
   { text: "x".repeat(10_240), shown: `"${"x".repeat(40)}..." (10240 characters)` },
-])("a message quotes it as $shown", ({ text, shown }) => {
+])("echo quotes untrusted text as $shown", ({ text, shown }) => {
   expect(echo(text)).toBe(shown);
 });

@@ -1,4 +1,4 @@
-/** Untrusted text: its length on the wire, and how to show it safely. */
+/** Helpers to measure untrusted text and display it safely. */
 
 /** How much untrusted text a message quotes: enough to recognise it, too little to flood a log. */
 const ECHO_CHARACTERS = 40;
@@ -20,7 +20,7 @@ export function utf8Length(text: string): number {
   return bytes;
 }
 
-/** A surrogate pair is 4 bytes: its 2 units, and the 2 more that `utf8Length` added for the first half. */
+/** Whether a surrogate pair starts at `index`. */
 function isPairAt(text: string, index: number): boolean {
   if ((text.charCodeAt(index) & 0xfc00) !== 0xd800) return false;
   return (text.charCodeAt(index + 1) & 0xfc00) === 0xdc00;
@@ -34,14 +34,14 @@ export function echo(text: string): string {
     : `"${start}..." (${text.length} characters)`;
 }
 
-/** Cuts a text that may quote a user's input of any length. */
+/** Truncates a text that may contain user input of any length, and appends `...` if it was cut. */
 export function shortened(text: string, maxCharacters: number): string {
   return text.length <= maxCharacters ? text : `${text.slice(0, maxCharacters).toWellFormed()}...`;
 }
 
-/** Writes all other characters as JSON does: `\u00e9`. */
+/** Escapes every character that is not printable ASCII, as JSON does: `\u00e9`. */
 export function printableAscii(text: string): string {
-  // A replacement by a function is slow even where nothing matches.
+  // Search first, because `replace` with a callback is slow even when nothing matches.
   return text.search(NOT_PRINTABLE_ASCII) < 0
     ? text
     : text.replace(NOT_PRINTABLE_ASCII, escapeUnit);

@@ -13,7 +13,7 @@ export function isTransient(error: unknown): error is MeshError {
   return error instanceof MeshError && TRANSIENT.has(error.code);
 }
 
-/** One error for the failures at all replicas. Advice that several of them give is given once, at the end. */
+/** Combines the failures at all replicas into one error. Repeated advice is kept only once, at its last position. */
 export function allFailed(failures: readonly MeshError[]): MeshError {
   const { code = "UNREACHABLE" } = failures.find((one) => one.code !== "UNREACHABLE") ?? {};
   const clauses = failures.flatMap(({ message }) => message.split("; "));

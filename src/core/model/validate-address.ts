@@ -5,12 +5,12 @@ import { type Violations, violation } from "./violations.ts";
 /** Represents a missing address. */
 export const NO_ADDRESS: Address = Object.freeze({ kind: "ip", value: "" });
 
-/** `sockaddr_un.sun_path` on Linux, less its final zero. */
+/** The size of `sockaddr_un.sun_path` on Linux, minus the terminating null byte. */
 const MAX_UNIX_PATH_BYTES = 107;
 /** Source: RFC 1035, 2.3.4. */
 const MAX_HOSTNAME_CHARACTERS = 253;
 
-/** Source: RFC 1123, 2.1, and the underscores that real zones have. */
+/** A host name label as in RFC 1123, 2.1, plus underscores, which occur in real DNS zones. */
 const HOSTNAME_LABEL = "[A-Za-z0-9_](?:[-A-Za-z0-9_]{0,61}[A-Za-z0-9_])?";
 const HOSTNAME = new RegExp(`^${HOSTNAME_LABEL}(?:\\.${HOSTNAME_LABEL})*\\.?$`);
 /** Resolvers read a last label of digits as part of an IPv4 address. Source: WHATWG URL, "ends in a number". */
@@ -21,8 +21,8 @@ const WILDCARD = /^(?:0\.0\.0\.0|[0:]*:[0:]*)$/;
 
 /**
  * Adds a violation unless the address can be dialled.
- * @param field path of the address within its request.
- * @param isIp decides on literal IPv4 and IPv6 addresses.
+ * @param field the path of the address within its request.
+ * @param isIp tests whether a text is a literal IPv4 or IPv6 address.
  */
 export function checkAddress(
   found: Violations,

@@ -51,7 +51,7 @@ test.each<{ what: string; change: Partial<Instance> }>([
   { what: "a zone", change: { locality: { region: "eu-1", zone: "a", subZone: "rack/7" } } },
   { what: "32 labels", change: { metadata: labels(32, "v") } },
   { what: "a label of 256 bytes", change: { metadata: new Map([["k", "é".repeat(128)]]) } },
-])("$what is accepted", ({ change }) => {
+])("instance validation accepts $what", ({ change }) => {
   expect(fieldsOf(change)).toBeUndefined();
 });
 
@@ -112,11 +112,11 @@ test.each<{ field: string; change: Partial<Instance> }>([
   { field: "metadata", change: { metadata: new Map([["k", "v".repeat(257)]]) } },
   { field: "metadata", change: { metadata: new Map([["k", "\ud800"]]) } },
   { field: "metadata", change: { metadata: new Map([["a b", "v"]]) } },
-])("a bad $field is named: $change", ({ field, change }) => {
+])("instance validation reports an invalid $field: $change", ({ field, change }) => {
   expect(fieldsOf(change)).toEqual([`instance.${field}`]);
 });
 
-test("all violations are reported at once", () => {
+test("instance validation reports all violations at once", () => {
   const change = { service: "*", id: "" as InstanceId, weight: 99_999, leaseMs: 1 };
   expect(fieldsOf(change)).toEqual([
     "instance.service",

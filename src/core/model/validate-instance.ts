@@ -11,26 +11,26 @@ export const DEFAULT_LEASE_MS = 15_000;
 export const MIN_LEASE_MS = 3_000;
 /** With longer leases, agents would send requests to dead instances for too long. */
 export const MAX_LEASE_MS = 300_000;
-/** Enough for every protocol that a program speaks; all ports are sent with each change. */
+/** Enough for all protocols of one program, but limited because all ports are sent with each change. */
 export const MAX_PORTS = 16;
 /** The default of 100 allows steps of 1 %; the maximum is a hundred times that. */
 export const MAX_WEIGHT = 10_000;
-/** More tiers than a service needs, in seven bits. */
+/** The highest priority number. Fits in seven bits, and allows more tiers than a service needs. */
 export const MAX_PRIORITY = 127;
 
 declare const VALID: unique symbol;
 
-/** An instance without violations. Only what validates makes one, so that no protocol can forget to. */
+/** An instance that passed validation. The brand ensures that no protocol can skip validation. */
 export type ValidInstance = Instance & { readonly [VALID]: true };
 
 const LOCALITY_PART = /^[A-Za-z0-9._/-]{0,63}$/;
 
 /**
- * Validates an instance that a client wants to register. An empty registrationId and generation 0
- * are valid: the registry derives them.
- * @param path of the instance within its request, for example `instance`.
- * @param isIp decides on literal IPv4 and IPv6 addresses.
- * @returns `undefined` when nothing is wrong.
+ * Validates an instance that a client wants to register. An empty registrationId and generation 0 are valid, because
+ * the registry derives them.
+ * @param path the path of the instance within its request, for example `instance`.
+ * @param isIp tests whether a text is a literal IPv4 or IPv6 address.
+ * @returns `undefined` if the instance is valid.
  */
 export function instanceViolations(
   instance: Instance,

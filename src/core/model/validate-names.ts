@@ -8,7 +8,7 @@ export const MAX_REGISTRATION_ID_CHARACTERS = 64;
 const NAME_RULE = "use 1 to 63 of a-z, 0-9 and -, with a letter or digit at both ends";
 const ID_RULE = "use A-Z, a-z, 0-9 and - . _ : @, with a letter or digit at both ends";
 
-/** True for a client's registration id. */
+/** Whether the text is a valid client-supplied registration id. */
 export function isRegistrationId(text: string): boolean {
   return text.length <= MAX_REGISTRATION_ID_CHARACTERS && isInstanceId(text);
 }
@@ -24,7 +24,7 @@ export function checkInstanceId(found: Violations, field: string, text: string):
   return violation(found, field, `${problemOf(text)}; use 1 to 128 characters, ${ID_RULE}`);
 }
 
-/** Adds a violation unless `text` is a registration id or empty, which leaves it to the server. */
+/** Adds a violation unless `text` is a valid registration id, or empty, in which case the server chooses the id. */
 export function checkRegistrationId(found: Violations, field: string, text: string): Violations {
   if (text === "" || isRegistrationId(text)) return found;
   return violation(found, field, `${problemOf(text)}; use 1 to 64 characters, ${ID_RULE}`);

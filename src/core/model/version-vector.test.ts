@@ -13,21 +13,21 @@ function after(...answers: (readonly OriginPosition[])[]): OriginPosition[] {
   return seen.list();
 }
 
-test("the newest position of each origin is kept", () => {
+test("a version vector keeps the newest position of each origin", () => {
   expect(after([at("r1", 5, 10)], [at("r1", 5, 12)])).toEqual([at("r1", 5, 12)]);
   expect(after([at("r1", 5, 10)], [at("r1", 5, 9)])).toEqual([at("r1", 5, 10)]);
   expect(after([at("r1", 5, 10)], [at("r1", 6, 1)])).toEqual([at("r1", 6, 1)]);
   expect(after([at("r1", 6, 1)], [at("r1", 5, 10)])).toEqual([at("r1", 6, 1)]);
 });
 
-test("an origin stays when an answer does not mention it", () => {
+test("a version vector keeps an origin that an update does not mention", () => {
   expect(after([at("r1", 1, 1), at("r2", 1, 1)], [at("r1", 1, 2)], [])).toEqual([
     at("r1", 1, 2),
     at("r2", 1, 1),
   ]);
 });
 
-test("the number of positions is bounded, and the newest stay", () => {
+test("a version vector has a bounded size, and keeps the most recently added origins", () => {
   const many = Array.from({ length: 100 }, (_, i) => at(`r${i}`, 1, 1));
   expect(after(many)).toHaveLength(MAX_POSITIONS);
   const seen = after(many.slice(0, MAX_POSITIONS), many.slice(MAX_POSITIONS));
@@ -35,7 +35,7 @@ test("the number of positions is bounded, and the newest stay", () => {
   expect(seen.at(-1)).toEqual(at("r99", 1, 1));
 });
 
-test("an epoch from the future gives way to a current epoch only", () => {
+test("a future epoch is replaced by a current epoch, but not by a lower future epoch", () => {
   const seen = new VersionVector();
   seen.merge([at("r1", 9e9, 1), at("r2", 9e9, 1)], 1_000);
   seen.merge([at("r1", 900, 4), at("r2", 8e9, 4)], 1_000);

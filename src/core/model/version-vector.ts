@@ -1,4 +1,4 @@
-/** How far a replica has received the changes of one origin: its answers include them up to there. */
+/** The latest change that a replica has received from one origin. Its responses include all changes up to it. */
 export interface OriginPosition {
   readonly replicaId: string;
   /** Identifies one run of the origin's replica. */
@@ -6,19 +6,19 @@ export interface OriginPosition {
   readonly sequence: number;
 }
 
-/** The origin of resources, such as weights. Its epoch is the store's identity. No replica can have this id. */
+/** The pseudo replica id for the origin of resources, such as weights. Its epoch is the store's identity. */
 export const RESOURCES_ORIGIN = "/resources";
 
-/** More than any cluster has replicas; the oldest entry is dropped first. */
+/** The maximum number of origins, above the size of any cluster. The oldest entry is dropped first. */
 export const MAX_POSITIONS = 64;
 
-/** A smaller clock error corrects itself within this time. */
+/** An epoch further ahead than this is treated as a clock error. Smaller errors resolve themselves within this time. */
 const MAX_SKEW_MS = 3_600_000;
 
 /**
- * A version vector: the newest position of each origin that any replica sent to this agent. The agent
- * presents it to the next replica, which thus knows whether its own answers are older. Origins that an
- * answer does not mention stay, because the answer may have been encoded before their replica joined.
+ * The newest position of each origin that any replica has sent to this agent. The agent presents the vector to its next
+ * replica, which can then detect that it lags. Origins missing from a response are kept, because the response may have
+ * been encoded before their replica joined.
  */
 export class VersionVector {
   readonly #positions = new Map<string, OriginPosition>();
@@ -28,8 +28,8 @@ export class VersionVector {
   }
 
   /**
-   * Merges the positions that came with an answer. An epoch from a clock that was ahead gives way to a current one:
-   * the cluster may have forgotten that run, and every replica would then seem to lag until that date.
+   * Merges the positions of a response. A current epoch replaces an epoch from a clock that was ahead. Otherwise, if
+   * the cluster has forgotten that run, every replica would seem to lag until that date.
    */
   merge(positions: readonly OriginPosition[], wallMs = Number.POSITIVE_INFINITY): void {
     const isFuture = ({ epoch }: OriginPosition): boolean => epoch > wallMs + MAX_SKEW_MS;
@@ -46,14 +46,14 @@ export class VersionVector {
     }
   }
 
-  /** Whether an answer with these positions may lack a resource that an earlier answer included. */
+  /** Whether a response with these positions may lack a resource that an earlier response included. */
   hasNewerResources(positions: readonly OriginPosition[]): boolean {
     const known = this.#positions.get(RESOURCES_ORIGIN);
     const offered = known && positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
     return known !== undefined && (offered === undefined || isBefore(offered, known));
   }
 
-  /** A settled replica's store is the current one, even if an earlier store had a higher identity. */
+  /** Adopts a settled replica's resource store as the current store, even if an earlier store had a higher identity. */
   followStore(positions: readonly OriginPosition[]): void {
     const offered = positions.find(({ replicaId }) => replicaId === RESOURCES_ORIGIN);
     if (offered !== undefined && offered.epoch !== this.#positions.get(RESOURCES_ORIGIN)?.epoch)
