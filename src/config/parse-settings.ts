@@ -208,7 +208,7 @@ function unknownKey(key: string, known: readonly string[]): string {
   return `is not a setting; ${hint}`;
 }
 
-/** `instances[0].ports[1].name`. */
+/** Formats a setting's path, for example `instances[0].ports[1].name`. */
 function dotted(path: readonly PropertyKey[]): string {
   return path
     .map((step, i) => {

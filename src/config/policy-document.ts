@@ -2,7 +2,7 @@ import { z } from "zod";
 import { policyViolations, type ServicePolicy } from "../core/policies/service-policy.ts";
 import { type DocumentKind, parseDocuments } from "./yaml-documents.ts";
 
-/** `{ policy: adaptive, session: cookie:cart }` means `adaptive?session=cookie:cart`. */
+/** Converts the object form `{ policy: adaptive, session: cookie:cart }` to `adaptive?session=cookie:cart`. */
 export function balancingText(balancing: unknown): unknown {
   if (typeof balancing !== "object" || balancing === null) return balancing;
   const { policy = "", ...parameters } = balancing as Readonly<Record<string, unknown>>;
@@ -37,17 +37,17 @@ const POLICY: DocumentKind<z.infer<typeof schema>> = {
   example: '"service: orders" and "balancing: peak_ewma"',
 };
 
-/** A policy to apply, and the etag that the document names; `""` when it names none. */
+/** A policy to apply, and the etag from its document; `""` if the document has no etag. */
 export interface WantedPolicy {
   readonly policy: ServicePolicy;
   readonly etag: string;
 }
 
 /**
- * Parses the policies of a YAML or JSON text: one per document, or lists of them.
- * @param path as the user gave it, for messages.
- * @param namespace the default for policies without one.
- * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its place.
+ * Parses the policies in YAML or JSON text. Each document is one policy or a list of policies.
+ * @param path the file's path, for error messages
+ * @param namespace the default for policies without a namespace
+ * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its location.
  */
 export function parsePolicies(path: string, text: string, namespace: string): WantedPolicy[] {
   return parseDocuments(path, text, POLICY, ({ service, balancing, etag, ...more }) => {

@@ -1,17 +1,18 @@
 import { isDeepStrictEqual } from "node:util";
 
-/** What a reload did with the settings that differ from those in use, by their names. */
+/** The result of a reload: the names of changed settings that were applied, and of those that need a restart. */
 export interface Reloaded {
   readonly applied: readonly string[];
   readonly needRestart: readonly string[];
-  /** Parts that could not take their settings, each with the cause. */
+  /** The components that failed to apply their new settings, each with the cause. */
   readonly failed?: readonly string[];
 }
 
 /**
- * Decides which changes a running program takes. The others stay as they are, so the next reload names them again.
+ * Decides which changed settings a running program applies. The others keep their old values, so the next reload
+ * reports them again.
  * @param live the settings that can change without a restart
- * @returns the settings to use from now on
+ * @returns the settings to use after the reload
  */
 export function planReload<Settings extends object>(
   running: Settings,

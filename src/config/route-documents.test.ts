@@ -24,7 +24,7 @@ interface Asked {
   readonly host?: string;
   readonly headers?: Record<string, string>;
   readonly caller?: string;
-  /** Those with healthy instances. */
+  /** The versions that have healthy instances. */
   readonly versions?: readonly string[];
   readonly others?: readonly ServiceRules[];
 }
@@ -63,7 +63,7 @@ function percents(rules: ServiceRules, asked: Asked = {}) {
   );
 }
 
-describe("precedence does not depend on the order of the rules", () => {
+describe("rule precedence does not depend on the order of the rules", () => {
   const matches = {
     all: {},
     short: { path: { prefix: "/a/" } },
@@ -100,13 +100,13 @@ describe("precedence does not depend on the order of the rules", () => {
     ["/a/b/1", { host: "shop.example.com" }, "wildcard"],
     ["/shop/1", { host: "SHOP.example.com.:8080" }, "host"],
     ["/shop/1", { host: "example.com" }, "all"],
-  ])("%s %o is taken by %s", (path, asked, name) => {
+  ])("a request for %s with %o matches the rule %s", (path, asked, name) => {
     for (const order of [rules, rules.toReversed()])
       expect(ask(rulesOf({ rules: order }), path, asked).rule.name).toBe(name);
   });
 });
 
-test("the index finds what trying every match in turn finds", () => {
+test("the rule index finds the same rule as a linear scan of all matches", () => {
   const word = fc.constantFrom("a", "b", "c");
   const path = fc.array(word, { maxLength: 2 }).map((parts) => `/${parts.join("/")}`);
   const headers = fc.dictionary(word, fc.oneof(word, fc.record({ present: fc.boolean() })), {
@@ -142,7 +142,7 @@ test("the index finds what trying every match in turn finds", () => {
   fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
-test("a thousand rules that differ in one header cost a request two looks at it", () => {
+test("with 1,000 rules that differ in one header, a request reads that header only twice", () => {
   const { index } = rulesOf({
     rules: Array.from({ length: 1_000 }, (_, i) => ({
       matches: [{ headers: { tenant: `t${i}` } }],
@@ -156,7 +156,7 @@ test("a thousand rules that differ in one header cost a request two looks at it"
   expect(looks).toBe(2);
 });
 
-test("a growing share moves users one way only, and each agent agrees on them", () => {
+test("raising a sticky split's percentage moves users only to the new version, deterministically", () => {
   const at = (percent: number) => [
     rulesOf({ sticky: "cookie:user", backends: [v("v2", percent), v("v1", 100 - percent)] }),
     rulesOf({}, { to: { version: "v2" }, percent, sticky: "cookie:user" }),
@@ -178,7 +178,7 @@ test("a growing share moves users one way only, and each agent agrees on them", 
   }
 });
 
-describe("a new visitor of a split that is sticky by a cookie", () => {
+describe("a new visitor in a cookie-sticky split", () => {
   const at = (percent: number) =>
     rulesOf({}, { to: { version: "v2" }, percent, sticky: "cookie:user" });
   const visit = (rules: ServiceRules, asked: Asked = {}) => {
@@ -195,7 +195,7 @@ describe("a new visitor of a split that is sticky by a cookie", () => {
       rulesOf({ rules: [{ backends: [{ service: "orders" }] }] }, undefined, "edge"),
       {},
     ],
-  ])("stays on the first backend of %s", (_, rules, first) => {
+  ])("a new visitor stays on the first assigned backend with %s", (_, rules, first) => {
     const others = [at(50)];
     for (let user = 0; user < 100; user++) {
       const { name, cookie } = visit(rules, { others, ...first });
@@ -204,7 +204,7 @@ describe("a new visitor of a split that is sticky by a cookie", () => {
     }
   });
 
-  test("is assigned by the weights, and gets a cookie only if there is a choice to remember", () => {
+  test("a new visitor is assigned by weight, and gets a cookie only if there is a choice to remember", () => {
     expect(percents(at(10))).toEqual({ "version=v2": 10, "not version=v2": 90 });
     expect(visit(at(10)).cookie).toMatch(/^weir-split\.user\.default\.orders=\w+$/);
     expect(visit(at(100)).cookie).toBeUndefined();
@@ -212,7 +212,7 @@ describe("a new visitor of a split that is sticky by a cookie", () => {
   });
 });
 
-describe("shares", () => {
+describe("traffic shares", () => {
   const three = { backends: [v("v1", 50), v("v2", 25), v("v3", 25)] };
   const to = { version: "v2" };
   test.each([
@@ -273,12 +273,12 @@ describe("shares", () => {
       {},
       { "version=v2": 100 },
     ],
-  ])("%s", (_, route, rollout, asked, expected) => {
+  ])("traffic shares %s", (_, route, rollout, asked, expected) => {
     expect(percents(rulesOf(route, rollout), asked)).toEqual(expected);
   });
 });
 
-test("another service applies its rules once, and its settings complete those of the first", () => {
+test("a backend service's rules are applied once, and their settings are merged with the calling rule's settings", () => {
   const to = (service: string, more: object) => ({ rules: [{ backends: [{ service }], ...more }] });
   const first = rulesOf(
     to("carts", {
@@ -309,12 +309,12 @@ test.each([
   expect(ask(rules, "/old/7?q", { host }).redirect).toEqual({ status: 302, location });
 });
 
-test("a backend with a status keeps its share, and takes none of an empty one", () => {
+test("a fixed-status backend keeps its share, and gets none of an empty backend's share", () => {
   const rules = rulesOf({ rules: [{ backends: [{ status: 500 }, v("v1"), v("v4", 2)] }] });
   expect(percents(rules)).toEqual({ "status 500": 25, "version=v1": 75 });
 });
 
-test("a backend's port holds through the rules of its service, until they name another", () => {
+test("a backend's port carries through its service's rules, unless they name another port or service", () => {
   const edge = rulesOf(
     { rules: [{ backends: [{ service: "orders", port: "admin" }] }] },
     undefined,
@@ -326,13 +326,13 @@ test("a backend's port holds through the rules of its service, until they name a
   expect(backends.map(portWith)).toEqual(["admin", "web", undefined]);
 });
 
-test("a delay that is longer than the attempt's time ends it as a timeout", () => {
+test("an injected delay that exceeds the attempt timeout ends the attempt as a timeout", () => {
   const fault = { delayMs: 50, delayShare: 1, abortStatus: 503, abortShare: 1 };
   expect(drawFault(fault, 100, random)).toEqual({ delayMs: 50, status: 503 });
   expect(drawFault(fault, 20, random)).toEqual({ delayMs: 20, status: LATE });
 });
 
-test("an expression that would backtrack for ever runs in linear time", () => {
+test("a regex that is prone to catastrophic backtracking runs in linear time", () => {
   const rules = rulesOf({ rules: [{ matches: [{ path: { regex: "/(a+)+b" } }] }] });
   expect(ask(rules, `/${"a".repeat(5_000)}`).rule.name).toBe("default");
 });
@@ -353,29 +353,29 @@ test.each([
   [{ backends: [v("v1", 0)] }, "weight above 0"],
   [{ mirror: { percent: 5 } }, "needs a service or a subset"],
   [{ name: "default" }, "is taken"],
-])("the rule %j is refused", (rule, why) => {
+])("the rule %j is rejected", (rule, why) => {
   expect(() => rulesOf({ rules: [rule] })).toThrow(why);
 });
 
-describe("a rollout holds within a subset that is chosen elsewhere", () => {
+describe("a rollout within a subset that is chosen outside the service's rules", () => {
   const to = { version: "v2" };
   const backends = [{ service: "orders", subset: { pool: "" } }];
   const edge = rulesOf({ rules: [{ backends }] }, undefined, "edge");
   const aborted = rulesOf({}, { to, retired: [to] });
 
-  test("by another service's rule", () => {
+  test("a rollout splits traffic within the subset that another service's rule selects", () => {
     expect(percents(edge, { others: [rulesOf({}, { to, percent: 10 })] })).toEqual({
       "pool= not version=v2": 90,
       "pool=,version=v2": 10,
     });
   });
 
-  test("whose last resort is a retired version, but no instance outside the subset", () => {
+  test("a rollout within a subset falls back to a retired version, but never to instances outside the subset", () => {
     expect(percents(edge, { others: [aborted] })).toEqual({ "pool= not version=v2": 100 });
     expect(percents(edge, { others: [aborted], versions: ["v2"] })).toEqual({ "pool=": 100 });
   });
 
-  test("by a mirror", () => {
+  test("mirrored requests avoid a rollout's retired version", () => {
     const facts = {
       random,
       caller: () => "",

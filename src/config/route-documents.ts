@@ -12,7 +12,7 @@ import {
 import { compileRules, type ServiceRules } from "../core/routing/service-rules.ts";
 import { rolloutTrafficShape, routeSchema, SPEC_READERS } from "./route-schema.ts";
 
-/** The rest of a rollout is the control plane's own. */
+/** The Rollout fields that clients need for routing. Only the control plane uses the other fields. */
 const rolloutTraffic = z.object({
   ...rolloutTrafficShape,
   state: z.string().optional(),
@@ -21,12 +21,12 @@ const rolloutTraffic = z.object({
 
 const ROUTING_KINDS = [ROUTE_KIND, FILTERED_ROUTE_KIND, GUARDED_ROUTE_KIND, ROLLOUT_KIND];
 
-/** The resources among a service's that route its requests. */
+/** Filters a service's resources to the kinds that route requests. */
 export function routingResources(all: readonly DeliveredResource[] = []): DeliveredResource[] {
   return all.filter(({ kind }) => ROUTING_KINDS.includes(kind));
 }
 
-/** For callers that follow a rollout, but no Route. */
+/** Compiles only a service's Rollout, for callers that do not apply Routes. */
 export function readRollout(
   service: ServiceKey,
   all: readonly DeliveredResource[] = [],
@@ -37,7 +37,7 @@ export function readRollout(
   );
 }
 
-/** @returns `undefined` for a service without rules, and the reason for resources that this release cannot apply */
+/** @returns the compiled rules; `undefined` if there are none; or an error message if this release cannot apply them */
 export function readRules(
   service: ServiceKey,
   resources: readonly Pick<DeliveredResource, "kind" | "spec">[],
@@ -55,7 +55,7 @@ export function readRules(
     return form && routeSchema.safeParse(JSON.parse(form.spec)).data;
   };
   try {
-    // One with a filter of a later release leaves the form in which its rule is closed.
+    // If a form uses a filter from a later release, fall back to the older form, in which that rule fails closed.
     const whole = ifReadable(GUARDED_ROUTE_KIND) ?? ifReadable(FILTERED_ROUTE_KIND);
     const route = whole ?? specOf(ROUTE_KIND, routeSchema);
     const rollout = specOf(ROLLOUT_KIND, rolloutTraffic);

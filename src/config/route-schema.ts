@@ -38,7 +38,7 @@ export const SPEC_READERS: SpecReaders = {
   durationMs: (text) => STORED_DURATION.parse(text),
 };
 
-/** `90s` is stored as it is written, `0.5s` as `500ms`. */
+/** A duration, stored in normalized form: `90s` is unchanged, and `0.5s` becomes `500ms`. */
 export const durationField = DURATION.transform(durationText);
 
 const NO_PERCENT = { error: "must be a number of 0..100" };
@@ -61,7 +61,7 @@ export const stickyField = z
 
 const regex = text.max(MAX_REGEX_LENGTH).superRefine((source, context) => {
   try {
-    // Alone first, because `a)(b` would be valid inside the anchors. Proxies and gRPC have no lookaround.
+    // Compile without anchors, inside which `a)(b` would be valid. Proxies and gRPC do not support lookaround.
     linearRegExp(source);
     if (/\(\?<?[=!]/.test(source.replace(/\\./g, ""))) throw new SyntaxError("it looks around");
   } catch (error) {
@@ -195,7 +195,7 @@ const rule = z
       context.addIssue({ code: "custom", path: [field], message });
   });
 
-/** What counts in a rule that sends no request on. */
+/** The fields allowed in a rule that responds directly instead of forwarding the request. */
 const WITH_ANSWER = ["name", "matches", "redirect", "responseHeaders", ...FILTER_FIELDS];
 
 function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string]> {
@@ -211,7 +211,7 @@ function* conflictsOf(spec: RuleSpec): Generator<[field: string, message: string
   }
   if (mirror !== undefined && (mirror.service ?? mirror.subset) === undefined)
     yield ["mirror", "needs a service or a subset"];
-  // Other rules only get a warning, because such documents may be stored already.
+  // Only guarded rules fail here. Other rules get a warning, because such documents may already be stored.
   for (const why of guardsOf(spec).length > 0 ? foreignSyntax(matches) : []) yield ["matches", why];
 }
 
@@ -225,7 +225,7 @@ function* conflictsOfAnswer(spec: RuleSpec): Generator<[field: string, message: 
     yield [field, `has no effect in a rule with a ${redirect ? "redirect" : "response"}`];
 }
 
-/** A list of rules, also for other documents than a `Route`. */
+/** A list of rules with unique names. Also used by documents other than `Route`. */
 export const rulesField = z.array(rule).superRefine((rules, context) => {
   const names = new Set([DEFAULT_RULE]);
   for (const [i, spec] of rules.entries()) {
@@ -260,7 +260,7 @@ const errorPage = z.strictObject({
   contentType: headerValue.optional(),
 });
 
-/** Logs and statistics refer to guards and rules by name alone. */
+/** Checks that guard names are unique, since logs and statistics identify guards and rules by name alone. */
 function checkGuardNames({ rules = [], guards = [] }: RouteSpec, context: z.RefinementCtx): void {
   const names = new Set([DEFAULT_RULE, ...rules.map(ruleName)]);
   for (const [i, name] of guards.map(guardName).entries()) {

@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-/** What the fields of rules and of their filters are made of. */
+/** Schema building blocks shared by rules and their filters. */
 
 const MAX_CONDITIONS = 16;
 
@@ -22,7 +22,7 @@ export function nameFault(name: string): string {
   return TOKEN.test(name) ? "" : "is not the name of a header";
 }
 
-/** These frame a message, belong to one connection, or are the mesh's own word. */
+/** Headers that rules must not change: message framing, hop-by-hop headers, and headers that the mesh sets. */
 const PROTECTED =
   /^(content-length|transfer-encoding|connection|keep-alive|upgrade|te|trailer|expect|http2-settings|grpc-(timeout|status|message)|x-forwarded-client-cert|(proxy|x-weir|endpoint-load)-.*)$/i;
 

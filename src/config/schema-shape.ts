@@ -3,13 +3,13 @@ import { z } from "zod";
 /** One setting of a schema, and how text from a flag or variable is converted for it. */
 export interface Leaf {
   readonly path: readonly string[];
-  /** `whole` is a list of mappings, or a mapping with free keys: only a file can set it. */
+  /** `whole` is a list of mappings, or a mapping with arbitrary keys. Only a settings file can set it. */
   readonly kind: "text" | "number" | "switch" | "list" | "whole";
   /** The schema of each step of `path`. */
   readonly fields: readonly z.ZodType[];
 }
 
-/** All settings of a schema; a mapping is split into its parts. */
+/** Lists all settings of a schema, with nested objects flattened into their fields. */
 export function leavesOf(
   schema: z.ZodType,
   path: readonly string[] = [],
@@ -41,7 +41,7 @@ export function keysAt(schema: z.ZodType, path: readonly PropertyKey[]): string[
   return next === undefined ? [] : keysAt(next, rest);
 }
 
-/** The schema without surrounding defaults, options and transformations. */
+/** Strips default, optional and transform wrappers from a schema. */
 export function unwrapped(schema: z.ZodType): z.ZodType {
   if (
     schema instanceof z.ZodDefault ||
@@ -54,6 +54,6 @@ export function unwrapped(schema: z.ZodType): z.ZodType {
   }
   if (!(schema instanceof z.ZodPipe)) return schema;
   const input = schema.in as z.ZodType;
-  // A preprocessing step has no type of its own; the schema after it has.
+  // A preprocessing step has no type, so use the schema that follows it.
   return unwrapped(input instanceof z.ZodTransform ? (schema.out as z.ZodType) : input);
 }

@@ -12,23 +12,23 @@ function wrong(settings: z.input<typeof schema>, ports: Record<string, string> =
 const PAIR = { cert: "a.crt", key: "a.key" };
 const FAR = { listen: "127.0.0.1:1", admin: "0.0.0.0:2" };
 
-describe("ports", () => {
-  test("may be plaintext on loopback only", () => {
+describe("listener port security", () => {
+  test("a plaintext port is allowed only on loopback", () => {
     expect(wrong({}, { listen: "127.0.0.1:1", admin: "[::1]:2" })).toEqual([]);
     expect(wrong({}, FAR)).toEqual(["admin"]);
     expect(wrong({}, { listen: "[::]:1", admin: "10.0.0.1:2" })).toEqual(["listen", "admin"]);
   });
 
-  test("may be on any address with TLS, or with plaintext explicitly allowed", () => {
+  test("a port may use any address with TLS, or if plaintext is explicitly allowed", () => {
     expect(wrong({ tls: PAIR }, FAR)).toEqual([]);
     expect(wrong({ insecure: true }, FAR)).toEqual([]);
   });
 
-  test("need TLS even with a token, which could be intercepted", () => {
+  test("a non-loopback port needs TLS even with a token, which could be intercepted", () => {
     expect(wrong({ tokenFile: "tokens" }, FAR)).toEqual(["admin"]);
   });
 
-  test("without any protection may leave loopback only when that is said, whatever protects the others", () => {
+  test("a port whose protocol has no security needs --insecure outside loopback, even if TLS is configured", () => {
     const wrongOpen = (settings: z.input<typeof schema>, dns: string | undefined) =>
       openPortViolations(schema.parse(settings), { dns }).map(({ path }) => path.join("."));
     expect(wrongOpen({ tls: PAIR, tokenFile: "tokens" }, "0.0.0.0:53")).toEqual(["dns"]);
@@ -44,6 +44,6 @@ test.each([
   [{ clientCa: "ca.crt" }, ["tls.clientCa"]],
   [{ cert: "a.crt", clientCa: "ca.crt" }, ["tls.cert", "tls.clientCa"]],
   [{ ...PAIR, clientCa: "ca.crt" }, []],
-])("%j", (tls, expected) => {
+])("the TLS settings %j are checked for a complete certificate and key pair", (tls, expected) => {
   expect(wrong({ tls })).toEqual(expected);
 });

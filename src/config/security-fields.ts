@@ -7,7 +7,7 @@ import { setting } from "./setting.ts";
 /** The path of a file. */
 export const filePath = z.string().min(1);
 
-/** How a program's ports are protected; the same for every program that listens. */
+/** The TLS and token settings shared by all programs that listen on ports. */
 export const securityShape = {
   tls: z
     .strictObject({
@@ -33,7 +33,10 @@ const securitySchema = z.strictObject(securityShape);
 
 type SecuritySettings = z.infer<typeof securitySchema>;
 
-/** Violations of a program's security settings. @param ports addresses by the name of their setting. */
+/**
+ * Validates a program's security settings.
+ * @param ports listen addresses by setting name
+ */
 export function securityViolations(
   { tls, insecure }: SecuritySettings,
   ports: Readonly<Record<string, string>>,
@@ -64,9 +67,9 @@ export function securityViolations(
 }
 
 /**
- * Violations of ports whose protocol knows neither encryption nor credentials, so that certificates and tokens do not protect
- * them.
- * @param ports addresses by the name of their setting; `undefined` for one that is not opened
+ * Validates ports whose protocol supports neither encryption nor credentials, so that certificates and tokens cannot
+ * protect them.
+ * @param ports listen addresses by setting name; `undefined` for a port that is not opened
  */
 export function openPortViolations(
   { insecure }: SecuritySettings,

@@ -2,24 +2,24 @@ import type { z } from "zod";
 import { durationText } from "../core/model/duration-text.ts";
 import { type Leaf, leavesOf } from "./schema-shape.ts";
 
-/** What a setting's flag, help and reference page say, and how programs treat it. */
+/** A setting's metadata: the text for its help and reference page, and its reload and flag behaviour. */
 export interface SettingFacts {
-  /** `<file>`; `""` for a switch, and for what only a file can set. */
+  /** The flag's value placeholder, such as `<file>`; `""` for a boolean flag or a file-only setting. */
   readonly value: string;
   readonly help: string;
-  /** In words, where the schema's default is missing or depends on the machine. */
+  /** A description of the default, if the schema has none or it depends on the machine. */
   readonly default?: string;
-  /** A reload applies it. For a mapping, it holds for all its parts. */
+  /** Whether a reload applies the setting. For a mapping, this covers all of its fields. */
   readonly isLive?: true;
-  /** Its flag may be given several times, and all values count. */
+  /** Whether the flag can be repeated to give several values. */
   readonly isRepeatable?: true;
 }
 
 const FACTS = new WeakMap<z.ZodType, SettingFacts>();
 
 /**
- * Declares a setting. Its flag, its variable, its help and its row in docs/reference/settings.md follow from the key that it gets.
- * @param help begins with the flag's value, if it takes one: `<file> settings file (YAML)`
+ * Declares a setting. Its flag, variable and row in docs/reference/settings.md are derived from its schema key.
+ * @param help begins with the flag's value placeholder, if any: `<file> settings file (YAML)`
  */
 export function setting<Field extends z.ZodType>(
   field: Field,
@@ -27,7 +27,7 @@ export function setting<Field extends z.ZodType>(
   more: Pick<SettingFacts, "default" | "isLive" | "isRepeatable"> = {},
 ): Field {
   const [, value = "", text = ""] = /^(?:(<[^>]+>) )?(.*)$/.exec(help) ?? [];
-  // A copy, since fields are shared.
+  // Clone the schema, because several settings may share it.
   const own = field.clone();
   FACTS.set(own, { value, help: text, ...more });
   return own;
@@ -35,14 +35,14 @@ export function setting<Field extends z.ZodType>(
 
 export const LIVE = { isLive: true } as const;
 
-/** A setting of a program, with all its names. */
+/** A declared setting, with its dotted name, flag and environment variable. */
 export interface DeclaredSetting extends SettingFacts, Pick<Leaf, "kind"> {
-  /** `timeouts.connect`. */
+  /** The dotted name, for example `timeouts.connect`. */
   readonly name: string;
-  /** `--timeouts-connect` and `WEIR_TIMEOUTS_CONNECT`; `""` for what only a file can set. */
+  /** For example `--timeouts-connect`; `""` for a file-only setting. */
   readonly flag: string;
   readonly variable: string;
-  /** `""` for none. */
+  /** The default value as text; `""` if there is no default. */
   readonly default: string;
 }
 
@@ -59,7 +59,7 @@ export function settingsOf(schema: z.ZodType): DeclaredSetting[] {
   });
 }
 
-/** The keys whose settings a reload applies. */
+/** Returns the keys of the settings that can be reloaded without a restart. */
 export function liveKeysOf<Shape extends z.ZodRawShape>(shape: Shape): (keyof Shape & string)[] {
   return Object.keys(shape).filter((key) => FACTS.get(shape[key] as z.ZodType)?.isLive);
 }

@@ -4,7 +4,7 @@ import { readYaml, unreadable } from "./yaml-reader.ts";
 
 /** The text of a settings file. */
 export interface SettingsFile {
-  /** As the user gave it, for messages. */
+  /** The path as the user typed it, for error messages. */
   readonly path: string;
   readonly text: string;
 }
@@ -14,7 +14,7 @@ export type RawValues = Readonly<Record<string, unknown>>;
 
 export interface ReadFile {
   readonly values: RawValues;
-  /** `FILE:LINE` of a setting, or of the nearest enclosing one. */
+  /** Returns `FILE:LINE` of a setting, or of its nearest enclosing mapping. */
   readonly placeOf: (path: readonly PropertyKey[]) => string;
 }
 

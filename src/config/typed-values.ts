@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { unwrapped } from "./schema-shape.ts";
 
-/** A number or a boolean in YAML, which may as well be meant as text: `1.10`, `1234e56`, `true`. */
+/** An unquoted YAML number or boolean, which the user may have meant as a string: `1.10`, `1234e56`, `true`. */
 export class Unquoted {
   readonly text: string;
   readonly value: unknown;
@@ -13,10 +13,10 @@ export class Unquoted {
 }
 
 /**
- * Gives the scalars of a document the types that a schema asks for: `version: 1.10` stays that text, and `port: "8080"`,
- * as templates write it, is a number. What does not fit stays as it is, and the schema rejects it.
+ * Converts a document's scalars to the types that a schema expects: `version: 1.10` stays a string, and a templated
+ * `port: "8080"` becomes a number. Invalid values are left for the schema to reject.
  *
- * @param schema without one, scalars have the types that YAML gives them.
+ * @param schema if omitted, scalars keep their YAML types.
  */
 export function typedValues(content: unknown, schema?: z.ZodType): unknown {
   const wanted = schema && optionsOf(schema);
@@ -36,7 +36,10 @@ export function typedValues(content: unknown, schema?: z.ZodType): unknown {
   );
 }
 
-/** Converts text, also that of a flag or variable. @returns the text itself when it is not of that kind */
+/**
+ * Converts text from a file, flag or variable to a number or boolean.
+ * @returns the input if it is not convertible
+ */
 export function fromText(given: string, kind: "number" | "switch"): unknown {
   const text = given.trim();
   if (kind === "number") return /^-?\d+(\.\d+)?$/.test(text) ? Number(text) : given;
@@ -50,7 +53,7 @@ function typedScalar(scalar: string | Unquoted, wanted: readonly z.ZodType[]): u
   if (wanted.some((one) => one.def.type === "number"))
     return typeof value === "string" ? fromText(text, "number") : value;
   if (wanted.some((one) => one.def.type === "boolean")) return fromText(text, "switch");
-  // Some lists may be written as one text with commas.
+  // Some lists may be written as a comma-separated string.
   return wanted.some((one) => one.def.type === "array") ? text : value;
 }
 
@@ -59,7 +62,7 @@ function optionsOf(schema: z.ZodType): z.ZodType[] {
   return inner instanceof z.ZodUnion ? (inner.options as z.ZodType[]).flatMap(optionsOf) : [inner];
 }
 
-/** Of the mappings in a union, the one whose literals match: `kind: Policy`. */
+/** Whether a union member's literal fields, such as `kind: Policy`, match the document's entries. */
 function fits(schema: z.ZodType, pairs: readonly [string, unknown][]): boolean {
   return (
     schema instanceof z.ZodObject &&

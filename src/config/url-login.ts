@@ -1,6 +1,6 @@
 import { unescape as percentDecoded } from "node:querystring";
 
-/** The credentials of a URL as a header, and the forms in which they must not be shown. */
+/** Returns a URL's credentials as an Authorization header, and the secret strings to mask in output. */
 export function loginOf({
   username,
   password,

@@ -19,6 +19,6 @@ test.each([
     { tokenFile: "/etc/token", metadata: { dbPassword: "hunter2", version: "v1" } },
     { tokenFile: "/etc/token", metadata: { dbPassword: "***", version: "v1" } },
   ],
-])("%o is shown as %o", (value, shown) => {
+])("the setting value %o is shown with secrets masked as %o", (value, shown) => {
   expect(withoutSecrets(value)).toEqual(shown);
 });

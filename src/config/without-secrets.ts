@@ -1,16 +1,16 @@
-/** Replaces a secret. Has no meaning in shells and URLs. */
+/** The placeholder for a masked secret. */
 const HIDDEN = "***";
 
-/** User and password of a URL, or its token. Up to the last `@`, because users forget to write %40 in a password. */
+/** Matches a URL's credentials up to the last `@`, because users forget to escape `@` in passwords. */
 const URL_USER = /(:\/\/).*@/g;
 
 /** Query parameters such as `?token=...`. */
 const URL_SECRET = /([?&][^\s=&"']*(?:passw|secret|token|key)[^\s=&"']*=)[^\s&"']+/gi;
 
-/** Its id is no secret. */
+/** Matches a Weir token. The captured prefix, which includes the token's id, is not secret. */
 const OWN_TOKEN = /(weir-(?:join|bearer)-\d+\.\w+\.)\S+/g;
 
-/** Names of labels that probably hold a secret. Settings that end in File hold a path. */
+/** Keys that probably hold a secret. Settings that end in `File` hold a path, and do not match. */
 const SECRET_NAME = /(?:passw(?:or)?d|secret|token|credentials?|api.?key)$/i;
 
 /** Masks tokens, and the secrets of URLs, in a text. */

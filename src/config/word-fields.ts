@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isInstanceId, isName } from "../core/model/names.ts";
 
-/** Building blocks of settings that are names and numbers: each error says what is valid. */
+/** Schemas for names and numbers in settings. Each error message describes the valid values. */
 
 /** A namespace, a service or a port name. */
 export const nameField = z.string().refine(isName, {
@@ -25,13 +25,13 @@ function isServiceName(text: string): boolean {
   return parts.length <= 2 && parts.every(isName);
 }
 
-/** A whole number within limits, both included. */
+/** A schema for an integer between `min` and `max`, inclusive. */
 export function wholeNumber(min: number, max: number) {
   const error = `must be a whole number from ${min} to ${max}`;
   return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });
 }
 
-/** One of a few words. */
+/** An enum schema whose error message lists the allowed values. */
 export function oneOf<const Words extends readonly [string, ...string[]]>(words: Words) {
   return z.enum(words, {
     error: ({ input }) => `${quote(input)} is not one of ${words.join(", ")}`,

@@ -5,28 +5,28 @@ import { closest } from "./closest.ts";
 import { typedValues } from "./typed-values.ts";
 import { readYaml, unreadable, type YamlDocument } from "./yaml-reader.ts";
 
-/** What a file may hold. */
+/** Describes a kind of YAML document: its schema, and the texts for error messages. */
 export interface DocumentKind<Content> {
-  /** `a policy`, for messages. */
+  /** The kind's name in error messages, such as `a policy`. */
   readonly name: string;
   readonly schema: z.ZodType<Content>;
-  /** Decides the types of scalars, where `schema` leaves them open. */
+  /** A schema that determines the types of scalars, for cases where `schema` does not. */
   readonly types?: z.ZodType;
-  /** Names that a misspelled one may mean. */
+  /** The known field names, used to suggest corrections for typos. */
   readonly fields: readonly string[];
-  /** What to write into an empty file. */
+  /** Example content, suggested when the file is empty. */
   readonly example: string;
-  /** Why a document is for another program; said in place of all that the schema misses in it. */
+  /** Explains that a document is meant for another program. The message replaces the schema errors. */
   readonly whyForeign?: (content: unknown) => string | undefined;
-  /** Default: 1. */
+  /** The maximum file size in MiB. Default: 1. */
   readonly maxMib?: number;
 }
 
 /**
- * Parses a YAML or JSON text with one document or more, or lists of them.
- * @param path as the user gave it, for messages.
- * @param accept turns a document into what it means, or returns what is wrong with it.
- * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its place.
+ * Parses YAML or JSON text with one or more documents, or lists of documents.
+ * @param path the file's path, for error messages
+ * @param accept converts a validated document to a result, and returns any further violations
+ * @throws MeshError INVALID_ARGUMENT that lists every invalid field with its location.
  */
 export function parseDocuments<Content, Result>(
   path: string,
@@ -63,7 +63,7 @@ function documentsOf(
   text: string,
   { name, example, maxMib }: Pick<DocumentKind<unknown>, "name" | "example" | "maxMib">,
 ): YamlDocument[] {
-  // A parsed document takes a hundred times its text, so it is parsed again when a line is asked for.
+  // A parsed document uses 100 times the memory of its text, so parse again when a line number is needed.
   const lineIn = (index: number, at: readonly PropertyKey[]): number => {
     let before = index;
     for (const { lineOf } of readYaml(path, text, maxMib)) if (before-- === 0) return lineOf(at);

@@ -19,7 +19,7 @@ const parse = (text: string) =>
   parseSettings(schema, { flags: {}, env: {}, file: { path: "a.yaml", text } }).settings;
 
 test.each(["1.10", "1234e56", "007", "0x1F", "True", ".inf", "12345678901234567890"])(
-  "%s stays as typed where text is wanted",
+  "the unquoted value %s is kept verbatim where the schema expects a string",
   (text) => {
     const settings = parse(
       `id: ${text}\nnames: ${text}\nentries: [{ port: 1, metadata: { ${text}: ${text} } }]`,
@@ -32,7 +32,7 @@ test.each(["1.10", "1234e56", "007", "0x1F", "True", ".inf", "123456789012345678
   },
 );
 
-test("quoted numbers and switches, as templates write them, are numbers and switches", () => {
+test("quoted numbers and booleans, as templates write them, are converted", () => {
   expect(parse('on: "yes"\nentries: [{ port: "8080" }]')).toMatchObject({
     on: true,
     entries: [{ port: 8080 }],
@@ -40,7 +40,7 @@ test("quoted numbers and switches, as templates write them, are numbers and swit
   expect(() => parse('entries: [{ port: "80a" }]')).toThrow("a.yaml:1: entries[0].port");
 });
 
-test("each use of an anchor gets the type of its place, and mappings can be merged", () => {
+test("each use of a YAML anchor gets the type expected at its position, and mappings can be merged", () => {
   const { entries } = parse(
     "entries:\n- &one { port: &p 80, metadata: { p: *p } }\n- { <<: *one, port: 81 }",
   );
@@ -55,7 +55,7 @@ test.each(["\r", "\r\n", "\n"])("lines may end in %j", (end) => {
   expect(() => parse(["# first", "id: a", "of: true"].join(end))).toThrow("a.yaml:3: of");
 });
 
-test("the documents of a union get the types of their own kind", () => {
+test("each document of a union schema is typed according to its own kind", () => {
   const kinds = z.discriminatedUnion("kind", [
     z.object({ kind: z.literal("a"), value: z.number() }),
     z.object({ kind: z.literal("b"), value: z.string() }),
@@ -81,7 +81,7 @@ test.each([
   ["two documents", "id: a\n---\nid: b", "several documents"],
   ["an unfilled template", "id: {{ name }}", "put a template's {{ }} in quotes"],
   ["stray commas", `id: [${",".repeat(10_000)}]`, "is not YAML"],
-])("%s is refused with the reason", (_name, text, says) => {
+])("YAML with %s is rejected with a specific error", (_name, text, says) => {
   expect(() => parse(text)).toThrow(says);
 });
 

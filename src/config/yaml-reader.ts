@@ -18,7 +18,7 @@ import { Unquoted } from "./typed-values.ts";
 /** The deepest setting has six levels. The parser recurses, and would run out of stack. */
 const MAX_DEPTH = 32;
 
-/** For each MiB that a file may have. Real files have fewer; each value takes a kilobyte while it is parsed. */
+/** The value limit per MiB of allowed file size. Real files have fewer, and each value needs 1 kB to parse. */
 const MAX_VALUES_A_MIB = 100_000;
 
 const VALUE_TOKENS =
@@ -26,17 +26,17 @@ const VALUE_TOKENS =
 
 /** One document of a YAML or JSON text. */
 export interface YamlDocument {
-  /** Lists, mappings, strings, `null` and `Unquoted`: `typedValues` gives them the types that a schema asks for. */
+  /** Lists, mappings, strings, `null` and `UnquotedScalar`, which `typedValues` converts to a schema's types. */
   readonly content: unknown;
-  /** The line of a value, or of the nearest enclosing one. */
+  /** Returns the line of a value, or of its nearest enclosing value. */
   lineOf(path: readonly PropertyKey[]): number;
 }
 
 /**
  * Reads the documents of a text one by one, within limits of size, nesting and number of values.
  *
- * @param path as the user gave it, for messages.
- * @param maxMib files that people write are smaller than the default.
+ * @param path the file's path, for error messages
+ * @param maxMib the size limit in MiB; the default is enough for hand-written files
  * @throws MeshError INVALID_ARGUMENT that names the line, or the limit.
  */
 export function* readYaml(path: string, text: string, maxMib = 1): Generator<YamlDocument> {
@@ -57,7 +57,7 @@ class YamlSource {
     string,
     { readonly value: unknown; readonly count: number; readonly depth: number }
   >();
-  /** With those that aliases repeat. */
+  /** The number of values, including those that aliases repeat. */
   #valueCount = 0;
   #deepest = 0;
   #failure: MeshError | undefined;
@@ -68,9 +68,9 @@ class YamlSource {
   }
 
   documents(text: string): Iterable<Document.Parsed> {
-    // Its own check for duplicate keys takes quadratic time.
+    // The composer's check for duplicate keys takes quadratic time.
     const composer = new Composer({ uniqueKeys: false });
-    // It would collect all errors, each with a stack trace.
+    // Fail at the first error. By default, the composer collects all errors, each with a stack trace.
     Reflect.set(
       composer,
       "onError",
@@ -103,7 +103,7 @@ class YamlSource {
         if (token.type === "error") this.#fail(token.offset, `is not YAML: ${token.message}`);
         yield token;
       }
-      // Indicators without values, such as a row of commas, take memory as well.
+      // Indicators without values, such as a row of commas, also use memory.
       count += VALUE_TOKENS.test(CST.tokenType(lexeme) ?? "") ? 1 : 0;
       if (lexeme === ":" || lexeme === ",") indicators++;
       // The stack also holds the document and a scalar.
@@ -150,7 +150,7 @@ class YamlSource {
       if (own.has(name))
         this.#fail(at, `is not YAML: keys must be unique, and ${echo(name)} is repeated`);
       const content = this.#valueOf(value, depth);
-      // `<<: *defaults`; the first of several wins.
+      // A merge key, `<<: *defaults`. If several mappings are merged, the first takes precedence.
       if (name === "<<")
         merged = [content]
           .flat()
@@ -176,7 +176,7 @@ class YamlSource {
     );
   }
 
-  /** Keeps the first failure: the composer catches it, and reports it as another one. */
+  /** Always throws the first failure, because the composer catches it and reports it as a new error. */
   #fail(offset: number | undefined, why: string): never {
     const { line, col } = this.lines.linePos(offset ?? 0);
     this.#failure ??= unreadable(
