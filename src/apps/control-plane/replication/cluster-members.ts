@@ -57,9 +57,9 @@ export class ClusterMembers {
     });
   }
 
-  /** Where clients reach the others. Replicas that are leaving or out of reach are not listed. */
+  /** Returns the client addresses of the other replicas, omitting those that are leaving or unreachable. */
   addresses(): ReplicaAddress[] {
-    // An isolated replica cannot tell which of the others are isolated.
+    // An isolated replica also lists suspect peers, because it cannot tell which of them are reachable.
     const { isIsolated } = this.membership;
     const isThere = (state: ReplicaState) =>
       state === "alive" || (isIsolated && state === "suspect");
@@ -68,7 +68,7 @@ export class ClusterMembers {
       .map(({ origin: { replicaId }, address }) => ({ replicaId, address }));
   }
 
-  /** Offsets of the others' wall clocks to this one's. The clock of the replica that went last breaks a tie. */
+  /** The offsets of the peers' wall clocks from the local clock. The most recently lost peer's clock breaks a tie. */
   get clockOffsetsMs(): number[] {
     const nowMs = this.#clock.nowMs();
     const ownMs = this.#clock.wallMs() - nowMs;
@@ -80,20 +80,20 @@ export class ClusterMembers {
     );
   }
 
-  /** False while clients may be connected to a replica that this one does not hear. */
+  /** False while clients may be connected to a replica that this replica cannot reach. */
   get hearsAll(): boolean {
     if (this.membership.isIsolated) return false;
     return this.list().every((one) => one.state === "left" || !isSilent(one) || isGivenUp(one));
   }
 
-  /** Whether any other replica is heard. */
+  /** Whether any other replica is reachable. */
   get hearsAny(): boolean {
     return !this.membership.isIsolated && this.list().some(({ state }) => state === "alive");
   }
 
   heard(heartbeat: Heartbeat): void {
     const { replicaId, epoch } = heartbeat.origin;
-    // Against the monotonic clock: our wall clock may be set before the next heartbeat comes.
+    // Measure the offset from the monotonic clock, because the wall clock may be adjusted before the next heartbeat.
     const nowMs = this.#clock.nowMs();
     this.#apply(this.membership.heard(heartbeat, nowMs, nowMs));
     if (!heartbeat.flags.isSettled || this.#ready.get(replicaId) === epoch) return;

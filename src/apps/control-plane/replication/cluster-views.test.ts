@@ -3,7 +3,7 @@ import { aControlPlane, anInput } from "../../../../test/support/control-plane/c
 import { ReplicaPair } from "../../../../test/support/replication/replica-pair.ts";
 import { serverMetrics } from "../admin/metrics.ts";
 
-test("replicas see each other's states, lags, and whether they hold the same", async () => {
+test("replicas report each other's state and lag, and whether their records agree", async () => {
   const pair = new ReplicaPair();
   const one = pair.start("one");
   const two = pair.start("two");
@@ -28,7 +28,7 @@ test("replicas see each other's states, lags, and whether they hold the same", a
   });
 });
 
-test("a silent replica is suspected, and one that lost the bus is isolated", async () => {
+test("a silent replica is marked suspect, and a partitioned replica reports itself isolated", async () => {
   const pair = new ReplicaPair();
   const one = pair.start("one");
   const two = pair.start("two");
@@ -58,6 +58,6 @@ test("each replica reports the leader that it knows", async () => {
   expect(serverMetrics(other, other.admin.status())).toContain("weir_cluster_leader 0");
 });
 
-test("a server without a cluster has none to show", () => {
+test("a standalone server reports no cluster status", () => {
   expect(aControlPlane(new ReplicaPair().clock).admin.cluster()).toBeUndefined();
 });

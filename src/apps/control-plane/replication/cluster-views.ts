@@ -15,28 +15,28 @@ import type { Peer } from "./peer.ts";
 import type { Replicator } from "./replicator.ts";
 
 interface ClusterParts {
-  /** The cluster's. */
+  /** The cluster's name. */
   readonly name: string;
   readonly bus: Bus;
-  /** Where this replica is reached; `""` when no address is configured. */
+  /** This replica's advertised address, or `""` if none is configured. */
   readonly address: string;
   readonly softwareVersion: string;
   readonly replicator: Pick<Replicator, "own" | "peers" | "garbageCount" | "incoming">;
-  /** Instances served here that a replica owns. */
+  /** Returns how many of the locally known instances the given replica owns. */
   readonly ownedCount: (replicaId: string) => number;
   readonly members: () => readonly MemberView[];
-  /** What this replica's own heartbeats report. */
+  /** Returns the flags that this replica's heartbeats report. */
   readonly flags: () => MemberFlags;
   readonly isSynced: () => boolean;
   readonly identity: () => ReplicaIdentity;
-  /** `undefined` when orphans are not cared for. */
+  /** Returns the orphan counts, or `undefined` if orphan handling is disabled. */
   readonly orphans: () => OrphanCounts | undefined;
   readonly releases: Pick<MixedReleases, "waiting" | "strays">;
-  /** Without it there is no leader. */
+  /** Omitted if the cluster elects no leader. */
   readonly leadership?: Pick<Leadership, "leader">;
 }
 
-/** The cluster as operators see it. */
+/** The cluster status as shown to operators. */
 export class ClusterViews implements ClusterView {
   readonly name: string;
   readonly #parts: ClusterParts;
@@ -50,7 +50,7 @@ export class ClusterViews implements ClusterView {
     return this.#parts.bus.state;
   }
 
-  /** An isolated replica cannot know which changes it has missed. */
+  /** Whether this replica has all peers' changes. False while isolated, when it cannot know what it missed. */
   get isSynced(): boolean {
     return this.#parts.isSynced() && !this.#parts.flags().isIsolated;
   }

@@ -25,7 +25,7 @@ function statesAt(plane: ControlPlane): string[] {
     .sort();
 }
 
-test("an agent of one replica receives what registers at the other, changes there, and leaves", async () => {
+test("an agent receives the registration, health change and removal of an instance at another replica", async () => {
   const { pass, one, other } = two();
   await pass(3_000);
   const agent = new TestAgent(other, "agent-1").watch();
@@ -55,7 +55,7 @@ test("an agent of one replica receives what registers at the other, changes ther
   expect(changes).toEqual(["+a:healthy", "+a:unhealthy", "-a:deregistered"]);
 });
 
-test("a client that moves to the other replica changes nothing for agents, and its old lease ends nothing", async () => {
+test("an instance whose client moves to another replica is not removed when its old lease expires", async () => {
   const { pass, one, other } = two();
   await pass(3_000);
   const agent = new TestAgent(one, "agent-1").watch();
@@ -74,7 +74,7 @@ test("a client that moves to the other replica changes nothing for agents, and i
   expect(one.admin.status().instanceCount).toBe(1);
 });
 
-test("a replica that joins does not settle before it holds what the other owns", async () => {
+test("a joining replica does not settle before it has its peer's instances", async () => {
   const { network, pass, one, other } = two();
   network.outage();
   one.replica.register(anInput({ id: "a" }));
@@ -85,7 +85,7 @@ test("a replica that joins does not settle before it holds what the other owns",
   expect(other.admin.status().instanceCount).toBe(1);
 });
 
-test("clients get the addresses of live replicas, and not of one that is leaving", async () => {
+test("clients receive the addresses of live replicas, but not of a replica that is leaving", async () => {
   const { pass, one, other } = two();
   await pass(2_000);
   const idsToldBy = (plane: typeof one) => plane.watches.peers().map(({ replicaId }) => replicaId);
@@ -96,7 +96,7 @@ test("clients get the addresses of live replicas, and not of one that is leaving
   expect(idsToldBy(one)).toEqual(["one"]);
 });
 
-test("an answer has its replica's position in both origins, and another replica waits for as much", async () => {
+test("an update carries a version vector, and another replica catches up to it before serving the agent", async () => {
   const { network, pass, one, other } = two();
   await pass(3_000);
   const first = new TestAgent(one, "agent-1").watch();
@@ -117,7 +117,7 @@ test("an answer has its replica's position in both origins, and another replica 
   expect(moved.told.join()).toContain("+b:healthy");
 });
 
-test("an agent that saw changes which no replica has any more is still answered", async () => {
+test("an agent is still served if no replica has the changes that it has seen", async () => {
   const { pass, other } = two();
   await pass(3_000);
   const moved = new TestAgent(other, "agent-1", true, [
@@ -128,7 +128,7 @@ test("an agent that saw changes which no replica has any more is still answered"
   expect(moved.told).toHaveLength(1);
 });
 
-test("of two processes with one id, the older one stops", async () => {
+test("when two processes have the same replica id, the older process stops", async () => {
   const { cluster, pass, one } = two();
   await pass(2_000);
   const twin = cluster.replica("one", "twin");
@@ -139,7 +139,7 @@ test("of two processes with one id, the older one stops", async () => {
   expect(() => new TestAgent(twin, "agent-1")).not.toThrow();
 });
 
-test("a replica that comes after another one died gets its records from those with a copy", async () => {
+test("a replica that joins after a peer has died receives that peer's records from the other replicas", async () => {
   const { cluster, network, pass, one, other } = two();
   cluster.replica("three");
   await pass(3_000);
@@ -154,7 +154,7 @@ test("a replica that comes after another one died gets its records from those wi
   expect(late.admin.status().instanceCount).toBe(1);
 });
 
-test("of a dead replica's instances, one of the others keeps those that answer and ends the rest, for all", async () => {
+test("a survivor keeps a dead replica's responsive instances and removes the rest, on all replicas", async () => {
   const { cluster, network, pass, one, other } = two();
   const third = cluster.replica("three");
   await pass(3_000);
@@ -175,13 +175,13 @@ test("of a dead replica's instances, one of the others keeps those that answer a
   await pass(40_000);
   expect(statesAt(other)).toEqual(["a:suspect", "c:suspect"]);
   expect(statesAt(third)).toEqual(statesAt(other));
-  // A client that comes later takes its registration along.
+  // A client that reconnects later reclaims its registration.
   other.replica.register(anInput({ id: "a", address: PROBE_ADDRESS, generation: 2 }));
   await pass(100);
   expect(statesAt(third)).toEqual(["a:healthy", "c:suspect"]);
 });
 
-test("a replica whose clock was set back takes an epoch that peers accept", async () => {
+test("a replica whose clock was set back raises its epoch until peers accept it", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   one.replica.register(anInput({ id: "a" }));
@@ -198,7 +198,7 @@ test("a replica whose clock was set back takes an epoch that peers accept", asyn
   expect(cluster.fenced).toEqual([]);
 });
 
-test("a replica that does not hear another one gets its records from a third one", async () => {
+test("a replica that cannot reach a peer receives that peer's records through a third replica", async () => {
   const { cluster, network, pass, one, other } = two();
   const third = cluster.replica("three");
   await pass(3_000);
@@ -212,7 +212,7 @@ test("a replica that does not hear another one gets its records from a third one
   expect(third.admin.status().instanceCount).toBe(0);
 });
 
-test("registrations after all wall clocks were set back arrive at once", async () => {
+test("registrations replicate immediately after all wall clocks are set back", async () => {
   const { cluster, pass, one, other } = two();
   await pass(3_000);
   one.replica.register(anInput({ id: "a" }));
@@ -224,7 +224,7 @@ test("registrations after all wall clocks were set back arrive at once", async (
   expect(other.admin.status().instanceCount).toBe(2);
 });
 
-test("a life of which only the beginning was heard counts as well", async () => {
+test("a restarted replica raises its epoch above that of an earlier run that peers saw only briefly", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   one.replica.register(anInput({ id: "a" }));
@@ -243,14 +243,14 @@ test("a life of which only the beginning was heard counts as well", async () => 
   expect(other.admin.status().instanceCount).toBe(2);
 });
 
-/** A client or an agent, and how often it was asked to move to another replica. */
+/** Attaches a client, and returns a function that counts how often it was asked to move to another replica. */
 function visitor(plane: ControlPlane): () => number {
   let asked = 0;
   plane.replica.attach("client", { notice() {}, drain: () => void asked++, end() {} });
   return () => asked;
 }
 
-test("a replica that is cut off sends its clients to the others, but not after a hiccup", async () => {
+test("a cut-off replica redirects its clients, but not after a brief interruption", async () => {
   const { cluster, network, pass, one } = two();
   cluster.replica("three");
   await pass(15_000);
@@ -265,7 +265,7 @@ test("a replica that is cut off sends its clients to the others, but not after a
   expect(asked()).toBe(1);
 });
 
-test("an agent keeps what it saw across a split at a replica that has not received it", async () => {
+test("an agent keeps its endpoints after moving to a partitioned replica that lacks them", async () => {
   const { cluster, network, one, other } = two();
   cluster.replica("three");
   await cluster.pass(15_000, 100);
@@ -283,14 +283,14 @@ test("an agent keeps what it saw across a split at a replica that has not receiv
   expect(here.updates.map(({ kind, settled }) => [kind, settled])).toEqual([["pending", false]]);
   network.calm();
   await cluster.pass(20_000, 1_000);
-  // The first stream was sent away.
+  // Open a new stream, because the first stream was redirected.
   const back = new TestAgent(one, "agent-1", true, positions ?? []).watch();
   await cluster.pass(1_000, 100);
   expect(back.updates.at(-1)).toMatchObject({ settled: true });
   expect(back.told.join(" ")).toContain("+a:");
 });
 
-test("a start time that cannot be is not believed, neither of this replica's id nor of another one's", async () => {
+test("a heartbeat with an implausible epoch is ignored by the named replica and by its peers", async () => {
   const { cluster, network, pass, one, other } = two();
   await pass(3_000);
   const stranger = network.join("stranger");

@@ -33,36 +33,36 @@ import { type CallHandlers, OwnerCalls } from "./owner-calls.ts";
 import { PeerCopies } from "./peer-copies.ts";
 import { HEARTBEAT_MS, Replicator } from "./replicator.ts";
 
-/** Every running replica has been heard by then. */
+/** The time within which a heartbeat arrives from every running replica. */
 const HEARD_WITHIN_MS = 2 * HEARTBEAT_MS;
 
-/** How long a start waits for a silent bus: then this replica serves what it has, but does not settle. */
+/** How long startup waits for the bus. After that, the replica serves its own data but does not settle. */
 export const WAIT_FOR_BUS_MS = 10_000;
 
-/** All replicas may be cut off: then a list that may be short is better than none. */
+/** How long startup waits for peers. All replicas may be cut off, and an incomplete list is better than none. */
 const WAIT_FOR_PEERS_MS = 30_000;
 
-/** How long a start waits for records with future timestamps: clocks differ by less, or are wrong for hours. */
+/** How long startup waits for records with future timestamps. Clocks differ by less than this, or by hours. */
 const WAIT_FOR_CLOCKS_MS = 60_000;
 
-/** Three heartbeats of another process with our id. */
+/** How long to listen for another process with this replica's id: three heartbeats. */
 const TWIN_HEARD_WITHIN_MS = 3 * HEARTBEAT_MS;
 
-/** What a replica needs to reach its peers. */
+/** The dependencies with which a replica reaches its peers. */
 export interface ClusterOptions {
   readonly bus: Bus;
   readonly codec: ReplicationCodec;
   readonly subjects: ClusterSubjects;
-  /** For what agents see of their requests. Default: replicas do not tell each other. */
+  /** The codec for agents' traffic statistics. Without it, replicas do not share the statistics. */
   readonly trafficCodec?: TrafficCodec;
   /** Where agents and clients reach this replica, `host:port`; `""` when no address is configured. It can change, so do not copy it. */
   readonly address: string;
   readonly random: Random;
-  /** Probes a dead replica's instances; without it they stay until their clients reconnect. */
+  /** Probes a dead replica's instances. Without a prober, they stay until their clients reconnect. */
   readonly prober?: Prober<TcpProbeTarget>;
-  /** For the work that only the leader does; without it there is no leader. */
+  /** The leader election. Omitted if the cluster elects no leader. */
   readonly leadership?: Leadership;
-  /** Such a replica is not waited for after a start. */
+  /** Whether a replica was revoked. Startup does not wait for revoked replicas. */
   readonly isRevoked?: ((replicaId: string) => boolean) | undefined;
 }
 
@@ -70,45 +70,45 @@ export interface ClusterOptions {
 export interface ClusterContext {
   readonly members: ClusterMembers;
   readonly registry: JournaledRegistry;
-  /** Called while this replica is cut off, and when it has caught up again. */
+  /** Notified while this replica is cut off, and when it has caught up again. */
   readonly discovery: Discovery;
   readonly softwareVersion: string;
   readonly clock: Clock;
-  /** Other replicas' timestamps are checked against it. */
+  /** The clock against which other replicas' timestamps are checked. */
   readonly clusterClock: Clock;
   readonly log: Log;
   readonly epoch: number;
   readonly store: Pick<RegistryStore, "peerCopies">;
   /** Whether this replica has the resources that a client has seen. */
   readonly hasResources: (seen: OriginPosition) => boolean;
-  /** What the last run saved. */
+  /** The state that the previous run saved. */
   readonly loaded: Pick<LoadedState, "header" | "peerCopies">;
 }
 
-/** What the program does for the cluster. */
+/** The callbacks that the cluster layer invokes on the rest of the replica. */
 export interface ClusterDuties extends CallHandlers {
-  /** Asks a share of the streams, 0..1, to leave for other replicas. */
+  /** Asks a fraction (0..1) of the streams to move to other replicas. */
   rebalance(share: number, reason?: string, moveTo?: string): void;
   /** Called each second: whether all clients should look for another replica, because this one is cut off. */
   sendAway(isCutOff: boolean): void;
-  /** The clients that could move to other replicas. */
+  /** Counts the client streams that could move to other replicas. */
   streams(): StreamCounts;
-  /** Called each second, to give other replicas their shares of them. */
+  /** Called each second to rebalance clients across the replicas. */
   balance(): void;
-  /** Another process has this replica's id and is newer: this one must stop. */
+  /** Called when a newer process has this replica's id. This process must stop. */
   fenced(reason: string): void;
 }
 
-/** The replicas that share their records, as this one sees them. */
+/** This replica's participation in the cluster: membership, replication and calls to peers. */
 export class Cluster {
   readonly replicator: Replicator;
   readonly members: ClusterMembers;
-  /** For what only other replicas may change or know. */
+  /** Calls to other replicas, about the leases and agents that only they manage. */
   readonly calls: OwnerCalls;
   readonly releases: MixedReleases;
   readonly contact: ClusterContact;
   readonly missing: MissingReplicas;
-  /** For operators. */
+  /** The cluster status for operators. */
   readonly view: ClusterViews;
   readonly #options: ClusterOptions;
   readonly #context: ClusterContext;
@@ -122,7 +122,7 @@ export class Cluster {
   #startedAtMs = 0;
   #isLeaving = false;
 
-  /** To be called before anything is registered or restored: earlier changes would never be sent. */
+  /** Must be constructed before anything is registered or restored, or those changes are never replicated. */
   constructor(options: ClusterOptions, context: ClusterContext) {
     this.#options = options;
     this.#context = context;
@@ -235,19 +235,19 @@ export class Cluster {
     );
   }
 
-  /** Announces that this replica is about to stop: clients are no longer sent here. */
+  /** Announces that this replica is about to stop, so that peers stop directing clients to it. */
   leave(): void {
     this.#isLeaving = true;
   }
 
-  /** @param isGoodbye its clients have moved: other replicas need not wait for it. */
+  /** @param isGoodbye true if the clients have moved, so that peers need not wait for this replica */
   stop(isGoodbye: boolean): void {
     if (isGoodbye) this.replicator.leave();
     for (const end of this.#ends) end();
     this.replicator.stop();
   }
 
-  /** True when no record of a replica that is heard is missing, and every replica had time to be heard. */
+  /** True when all replicas have had time to send a heartbeat, and no record of a reachable replica is missing. */
   get isSynced(): boolean {
     const { isConnected, sinceMs } = this.#options.bus.state;
     const nowMs = this.#context.clock.nowMs();
@@ -257,21 +257,21 @@ export class Cluster {
     return isAllTaken || nowMs - this.#startedAtMs >= WAIT_FOR_CLOCKS_MS;
   }
 
-  /** True when all other replicas are heard as well: nothing that is missing is on its way. */
+  /** True when this replica is synced and reaches all other replicas, so that no record can still be missing. */
   get isComplete(): boolean {
     return this.isSynced && this.members.hearsAll;
   }
 
   /**
-   * True when a missing instance may be taken for gone. Beside incompatible replicas that needs a settled peer:
-   * without one they are the running cluster, and this replica does not know their instances.
+   * True when an unknown instance may be treated as nonexistent. If incompatible replicas are present, this needs a
+   * settled peer: otherwise they are the real cluster, and their instances are unknown here.
    */
   get maySettle(): boolean {
     if (!this.isSynced || this.contact.isCutOff || this.#copies?.isPending) return false;
     return this.releases.strays.length === 0 || this.#hasAllOfSettledPeer();
   }
 
-  /** Whether the cluster's clock is more than this replica's own, or there is nothing more. */
+  /** Whether the cluster clock includes a peer's clock, or there are no peers. */
   get hasClockWitness(): boolean {
     return this.members.hearsAny || this.contact.hearsAll;
   }
@@ -295,7 +295,7 @@ export class Cluster {
     return { members: this.list(), isListComplete };
   }
 
-  /** While cut off, a replica cannot know what is missing; afterwards that has to arrive first. */
+  /** Tells discovery whether this replica's data is complete. After a partition, the missed changes must arrive first. */
   #tellCompleteness(): void {
     const { discovery, clock } = this.#context;
     this.#restoreCopies();
@@ -324,7 +324,7 @@ export class Cluster {
     });
   }
 
-  /** Where clients reach the replicas, this one first; replicas without an address are left out. */
+  /** Returns the client addresses of all replicas that have one, starting with this replica's. */
   addresses(): ReplicaAddress[] {
     const { address } = this.#options;
     const others = this.members.addresses();
@@ -347,7 +347,7 @@ export class Cluster {
   #memberEvents(duties: ClusterDuties): MemberEvents {
     return {
       ready: (liveCount, { streams, origin }) => {
-        // A replica of release 0.1 does not say how many it has, and is taken to have none.
+        // A replica of release 0.1 reports no stream counts, and is assumed to have no streams.
         if (streams === undefined) duties.rebalance(1 / liveCount, undefined, origin.replicaId);
       },
       fenced: (reason) => duties.fenced(reason),
@@ -402,7 +402,7 @@ export class Cluster {
     });
   }
 
-  /** All replicas are reached on loopback: then instances with loopback addresses can be probed. */
+  /** Whether all replicas use loopback addresses, in which case loopback instances can be probed. */
   #isOneMachine(): boolean {
     const addresses = [this.#options.address, ...this.list().map(({ address }) => address)];
     return addresses.every((address) => address !== "" && isLoopback(address));

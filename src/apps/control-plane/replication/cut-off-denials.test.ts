@@ -20,7 +20,7 @@ async function withOneCutOff() {
   return { cluster, caller, one: one.access.registry, two: two.access.registry };
 }
 
-test("only a replica in contact says that there are no services", async () => {
+test("a cut-off replica fails a service listing instead of returning an empty list", async () => {
   const { caller, one, two } = await withOneCutOff();
   const page = {
     namespace: "",
@@ -35,7 +35,7 @@ test("only a replica in contact says that there are no services", async () => {
   expect(serviceNames({ registry: two, caller }, page).count).toBe(0);
 });
 
-test("only a replica in contact says that a virtual address of Eureka has no instances", async () => {
+test("a cut-off replica returns 503 instead of an empty result for a Eureka virtual address", async () => {
   const { caller, one, two } = await withOneCutOff();
   const request = { caller, method: "GET", path: ["eureka", "vips", "orders"], accept: "" };
   const ask = async (registry: typeof one) =>
@@ -47,7 +47,7 @@ test.each([
   ["before it ends", false, 0],
   ["after it stays", true, 1],
 ])(
-  "a deregistration by name: a registration on the other side from %s",
+  "a deregistration by name during a partition: a registration on the other side from %s",
   async (_, isAfter, count) => {
     const { cluster, caller, one, two } = await withOneCutOff();
     const register = () =>
@@ -65,7 +65,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "the later decision wins, whichever side made more: draining is %s",
+  "after a partition, the later drain decision wins even if the other side made more (draining: %s)",
   async (isDraining) => {
     const cluster = new FakeCluster();
     const [one, two] = [cluster.replica("one"), cluster.replica("two"), cluster.replica("three")];

@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test("a change that is under way keeps no new replica from serving", async () => {
+test("a resource change that is still replicating does not stop a new replica from serving", async () => {
   const pair = new ReplicaPair();
   await replica(pair, "old").store.write(policyChange(orders, "random"));
   await pair.pass(31_000);
@@ -71,7 +71,7 @@ test("a change that is under way keeps no new replica from serving", async () =>
 test.each([
   { what: "the first leader gives lists at once", term: 1, isWaiting: false },
   { what: "a later leader waits 30 s for others", term: 7, isWaiting: true },
-])("with an empty disk and no peer heard, $what", async ({ term, isWaiting }) => {
+])("with an empty disk and no reachable peer, $what", async ({ term, isWaiting }) => {
   const pair = new ReplicaPair();
   const { plane, ready } = replica(pair, "new", {
     term: () => term,

@@ -5,50 +5,53 @@ import type { Registry } from "../../../core/registry/registry.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 import type { Clock } from "../../../ports/clock.ts";
 
-/** With more, a clock is more than a little off, and waiting does not help. */
+/** The limit on held-back future-dated entries. More indicates a badly wrong clock, for which waiting does not help. */
 const MAX_EARLY = 10_000;
 
-/** The same after this long. A date matters only between processes of one id, whereas callers miss the instance. */
+/**
+ * How long a future-dated entry is held back. Its timestamp only orders processes of one id, while callers need the
+ * instance.
+ */
 const MAX_WAIT_MS = 10_000;
 
 type Early = StateEntry & { readonly sinceMs: number; readonly senders: ReadonlySet<string> };
 
 const NOTHING = { isNews: false, isOutdated: false };
 
-/** Merges what other replicas know into the registry. */
+/** Merges instance states from other replicas into the registry. */
 export class IncomingStates {
   readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #isHeard: (replicaId: string) => boolean;
-  /** Instances whose first registration lies too far ahead: they would win over all others. */
+  /** Entries held back because their registration time is too far in the future, and would win every conflict. */
   readonly #early = new Map<string, Early>();
 
-  /** @param clock its wall time is the cluster's: other replicas' timestamps are checked against it */
+  /** @param clock a clock with the cluster's agreed wall time, for checking other replicas' timestamps */
   constructor(registry: Registry, clock: Clock, isHeard: (replicaId: string) => boolean) {
     this.#isHeard = isHeard;
     this.#registry = registry;
     this.#clock = clock;
   }
 
-  /** Instances that wait for the time of their first registration. */
+  /** The number of instances held back because their registration time is in the future. */
   get earlyCount(): number {
     return this.#early.size;
   }
 
-  /** Of those, the ones that a replica owns. */
+  /** Returns the number of held-back instances that the given replica owns. */
   earlyOf(replicaId: string): number {
     const entries = [...this.#early.values()];
     return entries.filter(({ state }) => state[0]?.attachment?.owner.replicaId === replicaId)
       .length;
   }
 
-  /** Whether a change of that replica waits, perhaps behind a later process of another one. */
+  /** Whether a change from the given replica is held back, possibly behind another replica's future-dated entry. */
   holdsBack(replicaId: string): boolean {
     const isSender = ({ senders }: Early): boolean => senders.has(replicaId);
     return this.earlyOf(replicaId) > 0 || [...this.#early.values()].some(isSender);
   }
 
-  /** @param from the replica that sent it. @returns see `Registry.merge` */
+  /** @param from the replica that sent the entry @returns the result of `Registry.merge` */
   merge(entry: StateEntry, from = ""): ReturnType<Registry["merge"]> {
     if (!this.#isEarly(entry, this.#clock.wallMs())) return this.#apply(entry, from);
     const key = `${entry.service}/${entry.id}`;
@@ -61,7 +64,7 @@ export class IncomingStates {
     return NOTHING;
   }
 
-  /** Called each second: time has passed. */
+  /** Applies the held-back entries that are due. Called each second. */
   retry(): void {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     for (const [key, entry] of this.#early) {
@@ -76,14 +79,14 @@ export class IncomingStates {
     return this.#registry.merge(entry.service, entry.id, this.#believed(entry, from), time);
   }
 
-  /** An owner that is heard says itself whether a guess about its instance is right. */
+  /** Drops other replicas' guesses about an instance whose owner is reachable, because the owner is authoritative. */
   #believed({ service, id, state }: StateEntry, from: string): StateEntry["state"] {
     const record = this.#registry.services.get(service)?.records.get(id);
     if (record === undefined || record.group.ownerId === from) return state;
     return this.#isHeard(record.group.ownerId) ? withoutGuess(record, state) : state;
   }
 
-  /** Timestamps decide between processes; that of a known process is trusted, and so is that of its successor. */
+  /** Whether an entry is dated too far ahead. The timestamps of a known process and of its successor are trusted. */
   #isEarly({ service, id, state: [newest] }: StateEntry, wallMs: number): boolean {
     if (newest === undefined || newest.firstHlc === 0) return false;
     if (this.#registry.hlc.isPlausible(newest.firstHlc, wallMs)) return false;

@@ -1,12 +1,12 @@
 import type { Registry, RegistryTime } from "../../../core/registry/registry.ts";
 import type { StateEntry } from "../../../core/replication/messages.ts";
 
-/** Every replica that runs is heard by then. */
+/** The time within which a heartbeat arrives from every running replica. */
 const HEARD_WITHIN_MS = 3_000;
 
 /**
- * After an absence of more than half an hour, other replicas may have forgotten that an instance ended. Until all of
- * them have listed theirs, this replica tells only of what it owns; then it drops what none of them has.
+ * Handles recovery after over half an hour without contact, when peers may have dropped tombstones. This replica shares
+ * only its own instances until all peers have sent full lists, and then drops instances that no peer has.
  */
 export class LongAbsence {
   readonly #registry: Registry;
@@ -18,7 +18,7 @@ export class LongAbsence {
     this.#registry = registry;
   }
 
-  /** True while instances of other replicas may be over. */
+  /** True during recovery, while the local copies of other replicas' instances may be obsolete. */
   get isOpen(): boolean {
     return this.#sinceMs !== undefined;
   }
@@ -29,14 +29,14 @@ export class LongAbsence {
     this.#listed.clear();
   }
 
-  /** A replica has listed all its instances. */
+  /** Records a replica's full list of instances. */
   answered(replicaId: string, entries: readonly StateEntry[]): void {
     if (!this.isOpen) return;
     this.#answered.add(replicaId);
     for (const { service, id } of entries) this.#listed.add(`${service}/${id}`);
   }
 
-  /** @param heard the replicas that can be asked */
+  /** Ends the recovery once all reachable replicas have sent their lists. @param heard the reachable replicas' ids */
   end(heard: readonly string[], time: RegistryTime): void {
     const { nowMs } = time;
     if (this.#sinceMs === undefined || nowMs - this.#sinceMs < HEARD_WITHIN_MS) return;

@@ -14,7 +14,7 @@ import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 import { type ClusterMembers, isGivenUp, isSilent } from "./cluster-members.ts";
 import { ReplicaPorts } from "./replica-ports.ts";
 
-/** A revoked replica cannot sign its goodbye, so one missed heartbeat shows that it has left. */
+/** A revoked replica cannot sign its leave message, so one missed heartbeat is taken to mean that it has left. */
 const REVOKED_SILENCE_MS = 1_500;
 
 const NEVER_HEARD = {
@@ -31,26 +31,29 @@ export interface MissingReplicasOptions {
   readonly clock: Clock;
   readonly members: ClusterMembers;
   readonly selfId: string;
-  /** Of this replica. */
+  /** This replica's own address. */
   readonly address: string;
-  /** Those that the last run knew. */
+  /** The peers that the previous run knew. */
   readonly formerPeers: readonly ReplicaAddress[];
   readonly prober: Prober<TcpProbeTarget> | undefined;
   readonly isRevoked?: ((replicaId: string) => boolean) | undefined;
-  /** All replicas run on this machine: loopback addresses can be probed. */
+  /** Whether all replicas run on this machine, so that loopback addresses can be probed. */
   readonly isOneMachine: () => boolean;
 }
 
-/** A replica that this one does not hear. */
+/** A replica whose heartbeats do not arrive. */
 export interface MissingReplica extends ReplicaAddress {
   readonly silentMs: number;
-  /** This run has never heard it: it is known from the disk, or from other replicas. */
+  /** True if this run has never had a heartbeat from the replica, and knows it only from disk or from peers. */
   readonly isUnmet: boolean;
-  /** False when its port is closed, or it has been silent for so long that no partition explains it. */
+  /**
+   * Whether the replica may still serve clients. False if its port is closed, or it has been silent too long for a
+   * partition.
+   */
   readonly mayServe: boolean;
 }
 
-/** The replicas that may be running out of this one's reach, from all that it knows of them. */
+/** Tracks the replicas that are unreachable but may still be running. */
 export class MissingReplicas {
   readonly #options: MissingReplicasOptions;
   readonly #ports: ReplicaPorts;
@@ -62,7 +65,10 @@ export class MissingReplicas {
     this.#startedAtMs = options.clock.nowMs();
   }
 
-  /** One that said goodbye is listed when its port is open: it has started again, and is cut off. */
+  /**
+   * Lists the missing replicas. A replica that left cleanly is included if its port is open, as it has restarted cut
+   * off.
+   */
   list(): MissingReplica[] {
     const members = this.#members();
     const silent = members
@@ -75,7 +81,7 @@ export class MissingReplicas {
     return [...silent, ...this.#unmetPeers(), ...this.#mentioned(members)];
   }
 
-  /** For operators: one that runs again after its goodbye, or has not come back since this one started, needs them as a dead one does. */
+  /** Lists members for operators. Replicas that restarted cut off, or are absent since startup, are shown as dead. */
   shown(): MemberView[] {
     const members = this.#options.members.list().map((one): MemberView => {
       const isBack = one.state === "left" && !this.isDown(one.origin.replicaId);
@@ -95,7 +101,7 @@ export class MissingReplicas {
     );
   }
 
-  /** Some are missing, and no port of theirs accepts or refuses a connection. */
+  /** True if replicas are missing and all probes of their ports go unanswered. */
   get isNoneInReach(): boolean {
     const states = this.list().map(({ replicaId }) => this.#ports.stateOf(replicaId));
     return states.length > 0 && states.every((state) => state === undefined);
@@ -108,7 +114,7 @@ export class MissingReplicas {
     return port === "closed" || (hasLeft && port !== "open");
   }
 
-  /** For the next run, which may start without hearing them. */
+  /** Returns the peers to save for the next run, which may start without contact with them. */
   peers(): ReplicaAddress[] {
     const members = this.#members().filter((one) => one.state !== "left" && !isGivenUp(one));
     return [
@@ -119,10 +125,10 @@ export class MissingReplicas {
     ];
   }
 
-  /** To be called each second. */
+  /** Probes the ports of the silent replicas. Call it every second. */
   probe(): void {
     const members = this.#members();
-    // Another replica may have the address by now.
+    // Skip addresses that a live replica has taken over.
     const taken = new Set(members.filter((one) => !isSilent(one)).map(({ address }) => address));
     const silent = members
       .filter(isSilent)
@@ -171,7 +177,10 @@ export class MissingReplicas {
       );
   }
 
-  /** Hearsay does not say whether a replica has said goodbye, so one that no replica hears counts for little. */
+  /**
+   * Lists replicas known only from peers' heartbeats. They may have left, so they count as serving only while a peer
+   * reaches them.
+   */
   #mentioned(members: readonly MemberView[]): MissingReplica[] {
     return knownReplicas(members, this.#options.selfId)
       .filter((one) => one.state === "unheard" && !isGivenUp(one))
@@ -183,8 +192,8 @@ export class MissingReplicas {
 }
 
 /**
- * Whether a replica that hears no other one has none to wait for. Peers that are down may have run longer, and with an empty disk
- * only the cluster's first leader can tell.
+ * Whether a replica without contact has no peers to wait for. Peers that are down may have newer data, and with an
+ * empty disk only the cluster's first leader can rule them out.
  */
 export function isAlone(
   formerPeers: readonly unknown[] | undefined,

@@ -23,7 +23,7 @@ function start(pair: ReplicaPair, replicaId: string) {
 
 const each = (ids: string) => REPLICA_CAPABILITIES.map(() => ids);
 
-test("no feature is in force before the replica could hear all others", async () => {
+test("no gated feature is enabled while the replica may not know all its peers", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   start(pair, "two");
@@ -36,7 +36,7 @@ test("no feature is in force before the replica could hear all others", async ()
   expect(one.waitsFor()).toEqual(each(""));
 });
 
-test("a feature waits for an older replica and says so once, until that one is upgraded", async () => {
+test("a feature waits until an older replica is upgraded, and logs the wait once", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   const stop = otherRelease(pair, "old");
@@ -50,7 +50,7 @@ test("a feature waits for an older replica and says so once, until that one is u
   expect(one.lines).toContain("all replicas have format-guard");
 });
 
-test("each feature waits for its own capability, and unknown ones do no harm", async () => {
+test("each feature waits only for its own capability, and unknown capabilities are harmless", async () => {
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   const capabilities = [...REPLICA_CAPABILITIES.slice(1), "of-a-later-release", "not\na name"];
@@ -61,7 +61,7 @@ test("each feature waits for its own capability, and unknown ones do no harm", a
   expect(cluster?.members[1]?.capabilities).toEqual(capabilities.slice(0, -1));
 });
 
-test("an older replica that has stopped is awaited until it counts as retired", async () => {
+test("features wait for a stopped older replica until it counts as retired", async () => {
   const pair = new ReplicaPair();
   const one = start(pair, "one");
   start(pair, "two");
@@ -75,7 +75,7 @@ test("an older replica that has stopped is awaited until it counts as retired", 
 });
 
 test.each([1, 3])(
-  "a stray of protocol %i stops neither a cluster nor its rolling restart",
+  "an incompatible replica with protocol %i disrupts neither the cluster nor a rolling restart",
   async (protocolVersion) => {
     const pair = new ReplicaPair();
     const one = start(pair, "one");
@@ -117,7 +117,7 @@ test("replicas that start beside an incompatible cluster settle only when it is 
   expect(settled()).toEqual([true, true]);
 });
 
-test("a stray that holds the leader's lease does not silence the alarms", async () => {
+test("alarms are still sent while an incompatible replica holds the leader lease", async () => {
   const pair = new ReplicaPair();
   const { plane } = start(pair, "one");
   otherRelease(pair, "stray", { protocolVersion: 1 });

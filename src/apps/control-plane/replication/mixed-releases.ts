@@ -8,7 +8,7 @@ import { type Stray, Strays, strayText } from "../../../core/replication/strays.
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 
-/** What this replica knows of peers that run other releases: older ones that features wait for, and incompatible ones. */
+/** Tracks peers on other releases: older replicas that features wait for, and incompatible replicas. */
 export class MixedReleases {
   readonly #facts: () => GateFacts;
   readonly #clock: Clock;
@@ -24,8 +24,8 @@ export class MixedReleases {
   }
 
   /**
-   * A feature that needs all replicas asks this before each use, and refuses with the message.
-   * The answer can change back, because a replica may return with an older release.
+   * Returns why a capability cannot be used yet, or `undefined` if all replicas have it. Check before each use, because
+   * a replica may return with an older release.
    */
   waitingFor(capability: ReplicaCapability): WaitingFeature | undefined {
     return waitingFor(capability, this.#facts());

@@ -2,19 +2,19 @@ import { type OriginPosition, RESOURCES_ORIGIN } from "../../../core/model/versi
 import type { Clock } from "../../../ports/clock.ts";
 import type { Replicator } from "./replicator.ts";
 
-/** How often waiting agents are checked; an agent stays for longer than that. */
+/** The interval for rechecking waiting agents. */
 const POLL_MS = 20;
 
 export interface MonotonicReadsOptions {
   readonly clock: Clock;
   readonly selfId: string;
   readonly replicator: Pick<Replicator, "peers" | "incoming">;
-  /** Whether every replica that any reachable one knows has been reported. */
+  /** Whether this replica knows every replica that its reachable peers know. */
   readonly isToldOfAll: () => boolean;
   readonly hasResources: (seen: OriginPosition) => boolean;
 }
 
-/** Agents that wait until this replica has received what they saw elsewhere. */
+/** Delays agents until this replica has received the changes that they saw at another replica. */
 export class MonotonicReads {
   readonly #options: MonotonicReadsOptions;
 
@@ -22,7 +22,7 @@ export class MonotonicReads {
     this.#options = options;
   }
 
-  /** Never rejects. @returns whether all of it arrived in time */
+  /** Never rejects. @returns whether this replica reached all `seen` positions before the timeout */
   wait(seen: readonly OriginPosition[], timeoutMs: number): Promise<boolean> {
     const { clock } = this.#options;
     let missing = seen;
@@ -46,11 +46,11 @@ export class MonotonicReads {
     const { replicaId, epoch, sequence } = seen;
     const { selfId, replicator, isToldOfAll, hasResources } = this.#options;
     if (replicaId === RESOURCES_ORIGIN) return hasResources(seen);
-    // This replica's earlier runs are over; no agent has seen more of this one than was sent.
+    // An agent cannot be ahead of this replica's own changes, and its earlier runs send no more.
     if (replicaId === selfId) return true;
     if (replicator.incoming.earlyCount > 0) return false;
     const received = replicator.peers.get(replicaId)?.received;
-    // Nothing of it is left, or no replica has reported it yet.
+    // An unknown replica is either long gone or not yet reported by any peer.
     if (received === undefined) return isToldOfAll();
     if (!received.isLoaded) return false;
     const { position } = received;

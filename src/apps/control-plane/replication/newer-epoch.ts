@@ -1,13 +1,13 @@
 /**
- * A later life of this replica that peers report: its clock was set back, or another process has its id
- * and is not heard yet.
+ * Tracks a higher epoch that peers report for this replica's id. Either this replica's clock was set back, or another
+ * process has the same id and has not been seen yet.
  */
 export class NewerEpoch {
   readonly #waitMs: number;
   #epoch = 0;
   #sinceMs = 0;
 
-  /** @param waitMs by then, another process that really has this id is heard */
+  /** @param waitMs how long to wait for a heartbeat from another process with this id */
   constructor(waitMs: number) {
     this.#waitMs = waitMs;
   }
@@ -18,7 +18,7 @@ export class NewerEpoch {
     this.#epoch = epoch;
   }
 
-  /** @returns once, the epoch to continue under: peers drop messages of lower ones */
+  /** @returns the new epoch to use, once the wait is over and only once; peers drop messages with lower epochs */
   epochAbove(nowMs: number): number | undefined {
     if (this.#epoch === 0 || nowMs - this.#sinceMs < this.#waitMs) return undefined;
     const above = this.#epoch + 1;

@@ -28,9 +28,9 @@ let isAdopter: boolean;
 let mayJudge: boolean;
 let hasNoClients: boolean;
 let ended: string[];
-/** Of the replica that owns the instances. */
+/** The state of the replica that owns the test instances. */
 let ownerState: ReplicaState | undefined;
-/** Of others. */
+/** The states of other owners, by replica id. */
 const ownersOf = new Map<string, ReplicaState>();
 
 beforeEach(() => {
@@ -68,7 +68,7 @@ async function pass(ms: number): Promise<void> {
   }
 }
 
-/** An instance that another replica owns. */
+/** Adds an instance that another replica owns. */
 function theirRecord(
   id: string,
   of: Parameters<typeof anInstance>[0] = {},
@@ -80,7 +80,7 @@ function theirRecord(
 }
 
 describe("an orphan", () => {
-  test("is left alone for two leases, and then probed", async () => {
+  test("an orphaned instance is left unchanged for two lease periods, and then probed", async () => {
     const record = theirRecord("a");
     ownerState = "dead";
     await pass(30_000);
@@ -91,14 +91,14 @@ describe("an orphan", () => {
     expect(record).toMatchObject({ isOwn: true, isSuspect: true, adoption: 1 });
   });
 
-  test("waits for one lease only after a goodbye", async () => {
+  test("an orphaned instance is adopted after one lease period if its owner left cleanly", async () => {
     const record = theirRecord("a");
     ownerState = "left";
     await pass(19_000);
     expect(record.isOwn).toBe(true);
   });
 
-  test("is not adopted when a client claimed it, at another replica or here", async () => {
+  test("an orphaned instance is not adopted once its client has reconnected to any replica", async () => {
     const [elsewhere, here] = [theirRecord("a"), theirRecord("b")];
     ownerState = "dead";
     await pass(20_000);
@@ -110,7 +110,7 @@ describe("an orphan", () => {
     expect(manager.counts).toEqual({ orphans: 0, unowned: 0 });
   });
 
-  test("is left alone when its owner is back, and cared for again when that dies again", async () => {
+  test("an orphan's grace period is cancelled when its owner returns, and restarts when the owner dies again", async () => {
     const record = theirRecord("a");
     ownerState = "dead";
     await pass(29_000);
@@ -124,7 +124,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("of a replica that was never heard waits until that would be dead, too", async () => {
+  test("an orphan whose owner was never seen also waits for the time that declares a replica dead", async () => {
     const record = theirRecord("a");
     ownerState = undefined;
     await pass(45_000);
@@ -133,7 +133,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("is left to the chosen adopter, unless that one does nothing", async () => {
+  test("an orphan is left to its designated adopter, and adopted later if that replica does not act", async () => {
     isAdopter = false;
     const record = theirRecord("a");
     ownerState = "dead";
@@ -143,7 +143,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("is not judged by a replica that may have missed something, nor right after", async () => {
+  test("a replica probes no orphans while it may have missed changes, nor immediately afterwards", async () => {
     mayJudge = false;
     const record = theirRecord("a");
     ownerState = "dead";
@@ -155,7 +155,7 @@ describe("an orphan", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("belongs to a client that comes during the probe", async () => {
+  test("an orphan stays with a client that reconnects during the probe", async () => {
     answer = "pending";
     const record = theirRecord("a");
     ownerState = "dead";
@@ -168,7 +168,7 @@ describe("an orphan", () => {
   });
 });
 
-describe("evidence", () => {
+describe("probe results", () => {
   async function adopted(id: string, of: Parameters<typeof anInstance>[0] = {}) {
     const record = theirRecord(id, of);
     ownerState = "dead";
@@ -177,7 +177,7 @@ describe("evidence", () => {
     return record;
   }
 
-  test("an instance that refuses is condemned, and acquitted when it answers again", async () => {
+  test("an adopted instance that refuses connections is marked for removal, and unmarked when it accepts again", async () => {
     answer = REFUSED;
     const record = await adopted("a");
     expect(registry.unowned.condemned()).toEqual([record]);
@@ -186,7 +186,7 @@ describe("evidence", () => {
     expect(registry.unowned.condemned()).toEqual([]);
   });
 
-  test("silence is none: the instance is probed for ever", async () => {
+  test("an adopted instance whose probes time out is kept and probed indefinitely", async () => {
     answer = SILENT;
     await adopted("a");
     await pass(600_000);
@@ -199,7 +199,7 @@ describe("evidence", () => {
     ["a socket of its machine", { address: { kind: "unix" as const, value: "/run/a.sock" } }],
     ["an instance without ports", { ports: [] }],
     ["a loopback address", { address: { kind: "ip" as const, value: "127.0.0.1" } }],
-  ])("%s cannot be asked, and is kept", async (_, of) => {
+  ])("%s cannot be probed, so the orphan is kept", async (_, of) => {
     answer = REFUSED;
     await adopted("a", of);
     await pass(60_000);
@@ -208,7 +208,7 @@ describe("evidence", () => {
   });
 });
 
-test("many are probed, eight at a time", async () => {
+test("many orphans are probed, at most eight at a time", async () => {
   const records = Array.from({ length: 100 }, (_, i) => theirRecord(`i${i}`));
   ownerState = "dead";
   await pass(40_000);
@@ -227,7 +227,7 @@ test("probes that hang do not keep other instances from being probed", async () 
   expect(more.isOwn).toBe(true);
 });
 
-test("nothing happens after a stop", async () => {
+test("a stopped orphan manager sends no probes", async () => {
   theirRecord("a");
   ownerState = "dead";
   manager.stop();
@@ -239,7 +239,7 @@ test.each([
   { when: "long before its owner died", aliveMs: 60_000, expected: [] },
   { when: "when its owner died", aliveMs: 0, expected: ["a"] },
 ])(
-  "another service registered an orphan's port $when: $expected ends",
+  "if another service registered an orphan's port $when, the removed instances are $expected",
   async ({ aliveMs, expected }) => {
     const { address } = theirRecord("a").instance;
     await pass(60_000);
@@ -258,7 +258,7 @@ test.each([
 test.each([
   ["is down", true, 45_000],
   ["may only be cut off", false, 0],
-])("an instance of a replica that %s", async (_, isDown, silentMs) => {
+])("an adopted instance's last contact time is estimated for an owner that %s", async (_, isDown, silentMs) => {
   hasNoClients = isDown;
   const record = theirRecord("a", { leaseMs: 30_000 });
   await pass(15_000);

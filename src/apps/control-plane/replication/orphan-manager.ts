@@ -11,32 +11,32 @@ import type { ProbeResult, Prober, TcpProbeTarget } from "../../../ports/prober.
 
 const TICK_MS = 1_000;
 
-/** Each probe holds a socket for up to two seconds; 1,000 instances that answer take a second. */
+/** The limit on concurrent probes. Each holds a socket for up to 2 s; 1,000 responsive instances take a second. */
 const MAX_PROBES = 8;
 
-/** Above the round trip of any network that carries requests. */
+/** The probe timeout, which exceeds the round-trip time of any usable network. */
 const PROBE_TIMEOUT_MS = 2_000;
 
 /** Pause between two probes of an instance without an owner, varied by a quarter. */
 const PROBE_AGAIN_MS = 10_000;
 const PROBE_JITTER = 0.25;
 
-/** After a pause or an isolation, a replica first receives what it missed. */
+/** How long after a pause or isolation a replica waits before judging orphans, to receive missed changes. */
 const SURE_AFTER_MS = 10_000;
 
 /** An orphan is served unchanged for two leases, because its client needs some seconds to reconnect. */
 const GRACE_LEASES = 2;
 
-/** After a goodbye one lease is enough: the clients were asked to reconnect before. */
+/** After an owner's clean shutdown, one lease period is enough: its clients were already asked to reconnect. */
 const GRACE_LEASES_AFTER_GOODBYE = 1;
 
 /** Spreads the start of probes over the replicas. */
 const JITTER_MS = 5_000;
 
-/** The chosen adopter may hang or lack the record: the other replicas act this much later. */
+/** How much later other replicas adopt an orphan, in case the designated adopter hangs or lacks the record. */
 const FALLBACK_ADOPTION_DELAY_MS = 20_000;
 
-/** No probe was possible: no evidence either way. */
+/** The inconclusive result for an instance that cannot be probed. */
 const UNASKED: ProbeResult = { ok: false, detail: "it cannot be asked from here" };
 
 export interface OrphanManagerOptions {
@@ -45,37 +45,37 @@ export interface OrphanManagerOptions {
   readonly random: Random;
   readonly log: Log;
   readonly prober: Prober<TcpProbeTarget>;
-  /** Whether this one of the live replicas adopts a dead one's `SERVICE/ID`. */
+  /** Whether this replica is the designated adopter of a dead replica's instance `SERVICE/ID`. */
   readonly isAdopter: (key: string, formerId: string) => boolean;
-  /** `undefined` for a replica that this one never heard itself. */
+  /** Returns a replica's state, or `undefined` if no heartbeat from it has ever arrived. */
   readonly stateOf: (replicaId: string) => ReplicaState | undefined;
-  /** Whether a replica that is not heard can have no clients, or all are heard again. */
+  /** Whether the given replica is known to be down, or all replicas are reachable again. */
   readonly hasNoClients: (replicaId: string) => boolean;
-  /** False before this replica has settled, while it hears too few others or lacks their changes, and just after a pause. */
+  /** False before this replica has settled, while it is isolated or lacks peers' changes, and just after a pause. */
   readonly mayJudge: () => boolean;
-  /** Replicas and instances share this machine: loopback addresses can be probed. */
+  /** Whether replicas and instances share this machine, so that loopback addresses can be probed. */
   readonly isOneMachine: () => boolean;
   /** Sends changes to agents and other replicas. */
   readonly publish: () => void;
 }
 
 /**
- * Cares for registrations whose owner is gone: leaves them alone while their clients look for another
- * replica, then adopts unclaimed ones as suspect, and ends them with evidence only. Probes these, and those whose
- * silence self-preservation does not believe. The reaper expires instances that refused, or did not answer for long.
+ * Handles orphans: instances whose owning replica is gone. After a grace period for clients to reconnect, it adopts
+ * unclaimed instances as suspect. It probes them, and the silent instances that self-preservation keeps. The reaper
+ * then expires instances that refuse connections or stay unresponsive for long.
  */
 export class OrphanManager {
   readonly #options: OrphanManagerOptions;
-  /** When each owner that is not live was first missed, and how much longer its instances wait. */
+  /** For each absent owner, when it went missing and the random extra delay for its instances. */
   readonly #absent = new Map<string, { readonly sinceMs: number; readonly jitterMs: number }>();
   /** When the owner of each group last counted as alive. */
   readonly #aliveAtMs = new WeakMap<RecordLeases, number>();
-  /** When this replica's instances without a client are probed next. */
+  /** The next probe time of each owned instance that has no client. */
   readonly #nextAtMs = new Map<InstanceRecord, number>();
   readonly #underWay = new Set<InstanceRecord>();
-  /** The instances to probe in this round, the first one last. */
+  /** The instances to probe in this round, in reverse order. */
   #queue: InstanceRecord[] = [];
-  /** With their former owners. */
+  /** The former owner of each adopted instance. */
   readonly #adopted = new WeakMap<InstanceRecord, string>();
   #adoptedCount = 0;
   readonly #abort = new AbortController();
@@ -87,7 +87,7 @@ export class OrphanManager {
     this.#options = options;
   }
 
-  /** Numbers of instances without an owner, and of this replica's without a client. */
+  /** The numbers of instances whose owner is absent, and of owned instances that have no client. */
   get counts(): { readonly orphans: number; readonly unowned: number } {
     const { foreign, unowned } = this.#options.registry;
     const orphans = [...this.#absent.keys()].reduce((n, id) => n + (foreign.get(id)?.size ?? 0), 0);
@@ -130,7 +130,7 @@ export class OrphanManager {
     this.#adoptedCount = 0;
   }
 
-  /** A replica that restarts takes its instances back by itself. */
+  /** Updates the set of absent owners. A replica that restarts reclaims its instances by itself. */
   #missOwners(nowMs: number): void {
     const { registry, stateOf, random } = this.#options;
     for (const [replicaId, group] of registry.foreign) {
@@ -138,7 +138,7 @@ export class OrphanManager {
       if (state === "alive") this.#aliveAtMs.set(group, nowMs);
       if (isLive(state) || group.size === 0) this.#absent.delete(replicaId);
       else if (!this.#absent.has(replicaId)) {
-        // One that this replica never heard may be heard in a moment.
+        // A replica that was never seen may be about to appear, so allow it the full time until it counts as dead.
         const sinceMs = state === undefined ? nowMs + DEAD_AFTER_MS : nowMs;
         this.#absent.set(replicaId, { sinceMs, jitterMs: random() * JITTER_MS });
       }
@@ -162,7 +162,7 @@ export class OrphanManager {
     return [...mine, ...others];
   }
 
-  /** First those that were never probed: others serve them as healthy. */
+  /** Returns the probe queue. Orphans are probed first, because other replicas still serve them as healthy. */
   #due(): InstanceRecord[] {
     const { registry, clock } = this.#options;
     const nowMs = clock.nowMs();
@@ -214,7 +214,8 @@ export class OrphanManager {
   #adopt(record: InstanceRecord, nowMs: number): void {
     const { registry } = this.#options;
     const aliveAtMs = this.#aliveAtMs.get(record.group);
-    // Its owner would have told of a client that was silent for longer than its lease, and may still be hearing it.
+    // A down owner would have reported a client silent beyond its lease. A cut-off owner may still be in contact with
+    // it.
     const isOwnerDown = this.#options.hasNoClients(record.group.ownerId);
     const silentMs = isOwnerDown ? DEAD_AFTER_MS + record.instance.leaseMs : 0;
     if (aliveAtMs !== undefined && !record.isSuspect)
@@ -224,7 +225,10 @@ export class OrphanManager {
     this.#adoptedCount++;
   }
 
-  /** A client that renews at any replica would have come here, unless its former one still confirms its renewals. */
+  /**
+   * Whether an adopted instance's client is gone: it could renew at any replica but has not, and its former owner has
+   * no clients.
+   */
   #hasLapsed(record: InstanceRecord): boolean {
     const formerId = this.#adopted.get(record);
     return (
@@ -240,7 +244,7 @@ export class OrphanManager {
     const { unowned } = registry;
     const nowMs = clock.nowMs();
     if (this.#isOrphan(record)) this.#adopt(record, nowMs);
-    // Its client came back during the probe.
+    // Stop if the instance's client reconnected during the probe.
     if (!unowned.isSilent(record)) return;
     registry.suspect(record, nowMs);
     if (result.isRefused === true || this.#hasLapsed(record)) unowned.refused(record);

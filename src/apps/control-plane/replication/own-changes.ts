@@ -6,7 +6,7 @@ import type { ChangeBatch, StateEntry } from "../../../core/replication/messages
 import type { Clock } from "../../../ports/clock.ts";
 import { Coalescer } from "../discovery/coalescer.ts";
 
-/** The instances that this replica changed, as it sends them to the others. */
+/** Batches this replica's instance changes and sends them to the other replicas. */
 export class OwnChanges {
   #log: ChangeLog;
   readonly #registry: Registry;
@@ -30,16 +30,16 @@ export class OwnChanges {
     return this.#log;
   }
 
-  /** The number that the last written change has, or will get. */
+  /** The sequence number of the latest change, including unsent changes. */
   get lastSeq(): number {
     return this.#log.seq + this.#pending.size;
   }
 
-  /** Numbers changes anew, under a higher epoch: other replicas then compare everything. */
+  /** Restarts the change numbering under a higher epoch, which makes peers run a full comparison. */
   restart(epoch: number): void {
     const { origin, limits } = this.#log;
     this.#log = new ChangeLog({ ...origin, epoch }, limits);
-    // Others report position 0 while they lack instances, so it must not be the last one.
+    // Write a change so that the position exceeds 0, which peers also report while they still lack instances.
     for (const { records } of this.#registry.services.values()) {
       const own = [...records.values()].find(({ isOwn }) => isOwn);
       if (own !== undefined) this.written(own.service.key, own.id);
@@ -47,17 +47,17 @@ export class OwnChanges {
     this.publish();
   }
 
-  /** The instance's state is read when it is sent: several changes cost one message. */
+  /** Marks an instance as changed. Its state is read at send time, so several changes need one message. */
   written(service: ServiceKey, id: InstanceId): void {
     this.#pending.set(`${service}/${id}`, [service, id]);
   }
 
-  /** Sends what was written: now, or within 2 ms together with later changes. */
+  /** Sends the pending changes, immediately or batched with later changes within 2 ms. */
   publish(): void {
     if (this.#pending.size > 0) this.#coalescer.changed();
   }
 
-  /** Sends it now: numbered changes count in the position that agents receive. */
+  /** Sends the pending changes immediately, so that the position given to agents includes them. */
   flush(): void {
     if (this.#pending.size > 0) this.#coalescer.changed(true);
   }

@@ -29,7 +29,7 @@ let other: FakeBus;
 let answering: OwnerCalls;
 let state: "alive" | "dead";
 
-/** Handlers of a replica that does only what a test overrides. */
+/** Returns default call handlers, with the test's overrides. */
 function handlers(of: Partial<CallHandlers> = {}): CallHandlers {
   return {
     renew: (leases) => leases.map(() => "done"),
@@ -75,7 +75,7 @@ beforeEach(() => {
 });
 
 describe("an owner", () => {
-  test("answers for each lease of a call, in order", async () => {
+  test("a forwarded renewal returns one outcome per lease, in order", async () => {
     const sizes: number[] = [];
     answering.serve(
       handlers({
@@ -91,14 +91,14 @@ describe("an owner", () => {
     expect(sizes).toEqual([40]);
   });
 
-  test("that does not exist, or is dead, is not waited for", async () => {
+  test("a renewal for an unknown or dead owner returns immediately without a result", async () => {
     answering.serve(handlers());
     expect(await asking.renew("nobody", [aLease("a")])).toBeUndefined();
     state = "dead";
     expect(await asking.renew("two", [aLease("a")])).toBeUndefined();
   });
 
-  test("that fails is as good as out of reach", async () => {
+  test("an owner whose renewal handler throws is treated as unreachable", async () => {
     const renew = () => {
       throw new Error("a fault");
     };
@@ -110,17 +110,17 @@ describe("an owner", () => {
 describe("a replica that is asked for pending agents", () => {
   const asked = () => during(asking.pending("two", question));
 
-  test("answers", async () => {
+  test("a query for pending agents returns the other replica's answer", async () => {
     const answer = { ...noAgents, agentCount: 3, backAgentIds: ["x"] };
     answering.serve(handlers({ pending: () => answer }));
     expect(await asked()).toMatchObject(answer);
   });
 
-  test("is older and answers no calls: the reason names that", async () => {
+  test("a query for pending agents reports that an older replica has no call handler", async () => {
     expect(await asked()).toContain("its version knows none");
   });
 
-  test("answers something else, nothing, or garbage: the reason names that", async () => {
+  test("a query for pending agents reports an unreadable reply or a timeout as the reason", async () => {
     const subject = subjects.of("call", "two");
     const subscription = other.subscribe(subject, (message) => message.reply(Buffer.from("?")));
     expect(await asked()).toContain("cannot be read");
@@ -129,7 +129,7 @@ describe("a replica that is asked for pending agents", () => {
     expect(await asked()).toContain("in time");
   });
 
-  test("fails: the reason names that, and its own bus is spared", async () => {
+  test("a failing handler for pending agents is reported to the caller, and does not throw into the bus", async () => {
     answering.serve(
       handlers({
         pending: () => {
@@ -141,7 +141,7 @@ describe("a replica that is asked for pending agents", () => {
     expect(other.state.listenerErrorCount).toBe(0);
   });
 
-  test("has more names than a message takes: some come, and the count of the others", async () => {
+  test("an oversized list of pending agents is truncated, with a count of the rest", async () => {
     const pending = Array.from({ length: 300 }, (_, i) => ({
       ...{ agentId: `agent-${i}`, kind: "in-flight" as const },
       detail: "1 requests in flight",
@@ -152,7 +152,7 @@ describe("a replica that is asked for pending agents", () => {
   });
 });
 
-test("noise on the subject of calls is not answered", async () => {
+test("invalid messages on the call subject are ignored", async () => {
   let calls = 0;
   const pending = () => {
     calls++;

@@ -20,13 +20,13 @@ import type { Log } from "../../../ports/log.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
 import type { Peers } from "../peers.ts";
 
-/** A client waits for the answer; a replica that takes longer is as good as gone. */
+/** The timeout of a forwarded renewal. A client is waiting, so a slower owner is treated as unreachable. */
 const OWNER_TIMEOUT_MS = 2_000;
 
-/** Repeated while a drain waits. */
+/** The timeout of a query for pending agents, which is repeated while a drain waits. */
 const PENDING_TIMEOUT_MS = 1_000;
 
-/** Fits a bus with small messages. */
+/** The number of agents to list if the full reply exceeds the bus's message size limit. */
 const FEW_AGENTS = 20;
 
 /** Handlers for calls of other replicas. */
@@ -43,13 +43,13 @@ export interface OwnerCallsOptions {
   readonly log: Log;
   readonly members: () => readonly MemberView[];
   readonly unmet: Peers["unmet"];
-  /** This replica hears too few others to declare any of them dead. */
+  /** Whether this replica reaches too few peers to declare any of them dead. */
   readonly isIsolated: () => boolean;
-  /** This replica has all records of the replicas that it hears. */
+  /** Whether this replica has all records of the reachable replicas. */
   readonly isSynced: () => boolean;
 }
 
-/** Calls between replicas, for what only the owner may change, or only the other one knows. */
+/** Request-reply calls between replicas: forwarded lease renewals, and queries for pending agents. */
 export class OwnerCalls implements Peers {
   readonly #options: OwnerCallsOptions;
 
@@ -73,7 +73,7 @@ export class OwnerCalls implements Peers {
     return this.#options.unmet();
   }
 
-  /** Answers other replicas from now on. @returns stops that */
+  /** Starts handling calls from other replicas. @returns a function that stops handling them */
   serve(handlers: CallHandlers): () => void {
     const { bus, subjects, origin } = this.#options;
     const subject = subjects.of("call", origin.replicaId);
@@ -102,7 +102,7 @@ export class OwnerCalls implements Peers {
     return answer.kind === "failure" ? `it says: ${answer.message}` : "it answers something else";
   }
 
-  /** @returns `undefined` when it cannot be reached */
+  /** @returns the owner's answer, or `undefined` if the owner is unreachable */
   async #askOwner(replicaId: string, ask: Ask): Promise<Answer | undefined> {
     const owner = this.members().find(({ origin }) => origin.replicaId === replicaId);
     if (owner === undefined || owner.state === "dead" || owner.state === "left") return undefined;
@@ -125,7 +125,7 @@ export class OwnerCalls implements Peers {
     }
   }
 
-  /** Never throws into the bus. */
+  /** Handles a call from another replica. Never throws into the bus. */
   #heard(message: BusMessage, handlers: CallHandlers): void {
     const call = this.#options.codec.decode(message.payload);
     if (call?.type !== "call") return;
@@ -140,7 +140,7 @@ export class OwnerCalls implements Peers {
     }
   }
 
-  /** As many as a message takes: the caller needs to know that there are some, more than all their names. */
+  /** Replies with as many pending agents as fit in one message. The caller mainly needs to know that some exist. */
   #tellPending(message: BusMessage, answer: PendingAnswer): void {
     const isSent = this.#reply(message, {
       kind: "pending",

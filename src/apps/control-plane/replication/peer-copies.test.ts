@@ -24,7 +24,7 @@ function aDisk(): RegistryStore {
   };
 }
 
-/** The instance `a` is registered at `three`. */
+/** Starts three replicas, and registers instance `a` at replica `three`. */
 async function three() {
   const cluster = new FakeCluster();
   const disks = { one: aDisk(), two: aDisk(), three: aDisk() };
@@ -47,7 +47,7 @@ const countAt = ({ replica }: ControlPlane) => replica.registry.instanceCount;
 test.each([
   ["a minute", 60_000],
   ["a night", 30_000_000],
-])("after all were down for %s, the instances of one that stays away are served", async (_, ms) => {
+])("after all replicas were down for %s, the instances of a replica that stays down are served", async (_, ms) => {
   const { cluster, start, stop, one, two, owner } = await three();
   await stop(one, two, owner);
   cluster.refused.add("three:7400");
@@ -64,7 +64,7 @@ test.each([
   ]);
 });
 
-test("an owner that starts with them, and without its disk, gets its instances back", async () => {
+test("after a full restart, an owner that lost its disk recovers its instances from its peers", async () => {
   const { cluster, start, stop, one, two, owner } = await three();
   await stop(one, two, owner);
   const again = [start("one"), start("two"), start("three", "new", aDisk())];
@@ -75,7 +75,7 @@ test("an owner that starts with them, and without its disk, gets its instances b
 test.each([
   ["a minute", 60_000, 1],
   ["hours, whose ends are forgotten", 8_000_000, 0],
-])("one that starts cut off after %s", async (_, ms, count) => {
+])("a replica that starts cut off restores peer copies only if they are recent: down for %s", async (_, ms, count) => {
   const { cluster, start, stop, one } = await three();
   await stop(one);
   cluster.clock.wallStepMs = ms;
@@ -85,7 +85,7 @@ test.each([
   expect(countAt(again)).toBe(count);
 });
 
-test("what ended while a replica was down is not served by it for a moment", async () => {
+test("a restarted replica never serves an instance that was deregistered while it was down", async () => {
   const { cluster, start, stop, one, owner } = await three();
   await stop(one);
   await owner.replica.deregister(aLease("a"));
@@ -98,7 +98,7 @@ test("what ended while a replica was down is not served by it for a moment", asy
   expect([...counts]).toEqual([0]);
 });
 
-test("one slow write does not hold back the next ones in a small fleet", async () => {
+test("one slow snapshot write does not delay later writes in a small fleet", async () => {
   const cluster = new FakeCluster();
   const disk = aDisk();
   let delayMs = 5_000;
@@ -120,7 +120,7 @@ test("one slow write does not hold back the next ones in a small fleet", async (
   ]);
 });
 
-test("a registration that was repeated after its deregistration elsewhere outlasts a restart", async () => {
+test("a registration repeated after its deregistration at another replica survives a restart", async () => {
   const { cluster, start, stop, one, owner } = await three();
   const manual = anInput({ id: "m", leaseMs: 300_000, registrationId: "" as RegistrationId });
   const { id, registrationId } = owner.replica.register(manual).instance;
@@ -135,7 +135,7 @@ test("a registration that was repeated after its deregistration elsewhere outlas
   expect([one, again].map(countAt)).toEqual([2, 2]);
 });
 
-test("a replica that starts while its peers are down gives no lists for half a minute", async () => {
+test("a replica that starts while its peers are down serves no lists for 30 s", async () => {
   const { cluster, start, stop, one, two, owner } = await three();
   await stop(one, two, owner);
   for (const id of ["two", "three"]) cluster.refused.add(`${id}:7400`);

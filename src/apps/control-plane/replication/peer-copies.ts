@@ -10,34 +10,34 @@ import type { JournaledRegistry } from "../registry/journaled-registry.ts";
 import { pauseAfterWriteMs } from "../registry/snapshot-scheduler.ts";
 import type { Replicator } from "./replicator.ts";
 
-/** The owners save their instances each second; these copies only stand in for an owner that is missing. */
+/** The minimum time between writes. Owners save every second, and these copies only cover for a missing owner. */
 const INTERVAL_MS = 3_000;
 
-/** Also without a change, so that the file's date says when this replica last ran. */
+/** The interval for rewriting an unchanged file, so that its timestamp shows when this replica last ran. */
 const REWRITE_MS = 300_000;
 
-/** 1 to 3 ms of work. */
+/** The number of entries encoded at once, which takes 1 to 3 ms. */
 const ENTRIES_PER_MESSAGE = 250;
 
 export interface PeerCopiesOptions {
   readonly store: PeerCopyStore;
-  /** Of the last run. */
+  /** The copies that the previous run saved. */
   readonly saved: SavedPeerCopies | undefined;
   readonly codec: ReplicationCodec;
   readonly replicator: Pick<Replicator, "incoming" | "own">;
   readonly registry: JournaledRegistry;
-  /** With the cluster's wall time. */
+  /** A clock with the cluster's agreed wall time. */
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /**
- * Keeps the instances of other replicas on this one's disk, for a start at which their owner is missing or has lost its own.
- * They are merged only after the replicas that are heard have told what ended meanwhile.
+ * Saves other replicas' instances on the local disk, for a restart at which their owner is missing or has lost its
+ * data. The copies are merged only after the reachable replicas have sent the removals made in the meantime.
  */
 export class PeerCopies {
   readonly #options: PeerCopiesOptions;
-  /** The last run's, until they are merged or dropped. The file is not replaced before. */
+  /** The previous run's copies, until they are merged or dropped. The file is not overwritten until then. */
   #saved: SavedPeerCopies | undefined;
   #isChanged = false;
   #writtenAtMs = Number.NEGATIVE_INFINITY;
@@ -62,11 +62,11 @@ export class PeerCopies {
     this.#isChanged = true;
   }
 
-  /** @param heard the replicas whose instances have all arrived. */
+  /** Merges or drops the saved copies. @param heard the replicas whose instances have all arrived */
   restore(heard: readonly MemberView[], isCutOff: boolean): void {
     const { registry, clock } = this.#options;
     if (this.#saved === undefined) return;
-    // A replica that ran meanwhile may have forgotten their ends, and would take them for news.
+    // Old copies are unsafe: a running peer may have dropped their tombstones, and would accept them as new.
     const isOld = clock.wallMs() - this.#saved.savedAtWallMs > registry.records.retentionMs / 2;
     if (isOld && isCutOff) return;
     const entries = this.#saved.messages.flatMap((bytes) => this.#entriesIn(bytes));
@@ -74,7 +74,7 @@ export class PeerCopies {
     const knowing = heard.filter(({ flags }) => isOld || flags.isSettled);
     if (isOld && heard.some(({ flags }) => flags.isSettled)) return;
     const missing = entries.filter(({ service, id, state }) => {
-      // So many processes have had this id that the end of the saved one may be forgotten.
+      // So many processes have used this id that the saved process's tombstone may have been dropped.
       if (registry.records.stateOf(service, id).length > MAX_FORMER) return false;
       const owner = served(state)?.attachment.owner.replicaId;
       return !knowing.some(({ origin }) => origin.replicaId === owner);
@@ -82,7 +82,7 @@ export class PeerCopies {
     this.#merge(missing);
   }
 
-  /** To be called each second. */
+  /** Writes the copies if a write is due. Call it every second. */
   tick(): void {
     const nowMs = this.#options.clock.nowMs();
     const isStale = this.#isChanged || nowMs - this.#writtenAtMs >= REWRITE_MS;
@@ -106,7 +106,7 @@ export class PeerCopies {
     store.write(this.#messages(), clock.wallMs()).then(() => ended(), ended);
   }
 
-  /** The others have compared their instances with this replica already, so it tells them. */
+  /** Merges saved entries and replicates the new ones, because peers have already compared records with this replica. */
   #merge(entries: readonly StateEntry[]): void {
     const { replicator, registry, log } = this.#options;
     const news = entries.filter((entry) => replicator.incoming.merge(entry).isNews);

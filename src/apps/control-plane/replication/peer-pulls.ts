@@ -18,7 +18,7 @@ import type { IncomingStates } from "./incoming-states.ts";
 import type { LongAbsence } from "./long-absence.ts";
 import type { Peer } from "./peer.ts";
 
-/** Above a round trip with a chunk; the session asks again by itself. */
+/** The timeout for one chunk, which exceeds a round trip. The pull session retries by itself. */
 const PULL_TIMEOUT_MS = 2_000;
 
 export interface PeerPullsOptions {
@@ -33,13 +33,13 @@ export interface PeerPullsOptions {
   readonly incoming: IncomingStates;
   readonly peerOf: (replicaId: string) => Peer | undefined;
   readonly heardPeers: () => readonly Peer[];
-  /** Applies changes that waited for an answer. */
+  /** Applies change batches that were buffered until a pull completed. */
   readonly apply: (batches: readonly ChangeBatch[]) => void;
   /** Sends applied changes to agents. */
   readonly publish: () => void;
 }
 
-/** Fetches from peers what is missing here. */
+/** Fetches missing changes and records from peers. */
 export class PeerPulls {
   readonly #options: PeerPullsOptions;
 
@@ -47,7 +47,7 @@ export class PeerPulls {
     this.#options = options;
   }
 
-  /** Sends the requests that are due. */
+  /** Sends the pull requests that are due for a peer. */
   send(peer: Peer): void {
     const { bus, codec, subjects, clock } = this.#options;
     const subject = subjects.of("pull", peer.received.replicaId);
@@ -69,7 +69,7 @@ export class PeerPulls {
   #requestOf(peer: Peer, kind: PullWant["kind"], session: number): PullRequest | undefined {
     const { registry, selfId: requester, absence } = this.#options;
     const { received } = peer;
-    // What was missing has arrived meanwhile.
+    // The missing changes have arrived in the meantime.
     if (kind === "changes" && received.lag === 0) return undefined;
     const { sequence: afterSeq, ...origin } = received.position;
     const sums = absence.isOpen ? new Int32Array(2 * BUCKET_COUNT) : registry.digest.sums;
@@ -88,7 +88,7 @@ export class PeerPulls {
     this.send(peer);
   }
 
-  /** An answer with differences contains all that the peer had received of others, too. */
+  /** Applies the result of a full comparison, which also covers the changes that the peer received from other replicas. */
   #compared(peer: Peer, session: PullSession): void {
     const { clock, absence, heardPeers } = this.#options;
     const { replicaId, isLoaded } = peer.received;
@@ -99,12 +99,13 @@ export class PeerPulls {
     if (!isLoaded) peer.loadCount++;
     else if (session.entries().length > 0) peer.repairCount++;
     if (!isSpreading) return;
-    // A change of a third replica reached some only, and that one may be gone: others may lack it, too.
+    // A third replica's change reached only some replicas, and that replica may be gone, so compare with the others
+    // too.
     if (isLoaded) peer.mismatchCount++;
     for (const other of heardPeers()) if (other !== peer) other.compare(clock.nowMs());
   }
 
-  /** @returns whether it brought news of known instances that the peer does not own */
+  /** @returns whether the pull updated known instances that the peer does not own */
   #merge(session: PullSession, peer: Peer): boolean {
     const { registry, incoming } = this.#options;
     const { replicaId } = peer.received;
@@ -126,7 +127,7 @@ export class PeerPulls {
 
   #failed(peer: Peer, error: unknown): void {
     const { log, clock } = this.#options;
-    // A late chunk is requested again; one that no replica can send is not waited for.
+    // A timed-out chunk is requested again. Any other error fails the pull immediately.
     if (error instanceof BusRequestError && error.reason === "timeout") return;
     const { replicaId } = peer.received;
     if (!(error instanceof BusRequestError)) log.error({ err: error, replicaId }, "a pull failed");

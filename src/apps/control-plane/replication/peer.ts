@@ -5,27 +5,27 @@ import type { PullSlots } from "../../../core/replication/pull-slots.ts";
 import { ReceivedChanges } from "../../../core/replication/received-changes.ts";
 import type { PullCounts } from "../../../ports/cluster-view.ts";
 
-/** Wait for reordered messages before asking; up to doubled at random, so that replicas do not ask at once. */
+/** The wait for reordered messages before a pull. Jitter adds up to 100 %, so that replicas do not pull at once. */
 const GAP_WAIT_MS = 100;
 
-/** After this long a silence its messages may not reach us at all. */
+/** The silence after which a peer counts as unreachable. */
 const UNHEARD_AFTER_MS = 5_000;
 
-/** How often all instances are compared with those of a peer; varied by half, so that replicas do so in turn. */
+/** The interval between full comparisons with a peer, with ±50 % jitter so that replicas do not compare at once. */
 const COMPARE_EVERY_MS = 60_000;
 
 /** Shortest pause between two comparisons with a peer: each reads all instances. */
 const COMPARE_AGAIN_MS = 5_000;
 
-/** Another replica, as far as its changes are concerned. */
+/** The replication state of one other replica. */
 export class Peer {
   readonly received: ReceivedChanges;
   readonly catchUp: CatchUp;
-  /** Monotonic time of its last message; before the first, of its first mention by another replica. */
+  /** The monotonic time of the peer's last message or, before any message, of its first mention by another replica. */
   heardAtMs: number;
   /** False for a replica that was only mentioned by others. */
   #hasSpoken = false;
-  /** Instances that only a comparison brought. */
+  /** The number of full comparisons that found changes which normal replication had missed. */
   mismatchCount = 0;
   loadCount = 0;
   repairCount = 0;
@@ -35,7 +35,7 @@ export class Peer {
   #compareAtMs = Number.POSITIVE_INFINITY;
   readonly #random: Random;
 
-  /** @param wake looks for due pulls at that time */
+  /** @param wake schedules a check for due pulls at the given time */
   constructor(
     replicaId: string,
     nowMs: number,
@@ -53,12 +53,12 @@ export class Peer {
     return { ...this.catchUp.counts, loadCount: this.loadCount, repairCount: this.repairCount };
   }
 
-  /** Whether it can be asked. */
+  /** Whether the peer has sent a message recently, so that it can be pulled from. */
   isHeard(nowMs: number): boolean {
     return this.#hasSpoken && this.isAwaited(nowMs);
   }
 
-  /** Whether its missing changes are waited for. Replicas that were only mentioned count: others have them. */
+  /** Whether to wait for the peer's missing changes. Includes peers known only through others, which have the changes. */
   isAwaited(nowMs: number): boolean {
     return nowMs - this.heardAtMs < UNHEARD_AFTER_MS;
   }
@@ -68,11 +68,11 @@ export class Peer {
     return this.received.isLoaded && this.received.lag === 0;
   }
 
-  /** Any message of a run of it. @returns whether that run is the latest one */
+  /** Records a message from the peer. @returns whether the message belongs to the peer's latest epoch */
   spoke(epoch: number, seq: number, nowMs: number): boolean {
-    // What it sent during a silence is lost.
+    // Messages that the peer sent during a silence are lost, so pull them.
     if (!this.isHeard(nowMs)) this.want("changes", nowMs);
-    // A third replica may have passed on its changes, but without its guesses about this one's instances.
+    // A third replica may have relayed the peer's changes, but not its guesses about this replica's instances.
     if (!this.isHeard(nowMs) && this.received.isLoaded) this.compare(nowMs);
     this.heardAtMs = nowMs;
     this.#hasSpoken = true;
@@ -89,7 +89,7 @@ export class Peer {
     return ready;
   }
 
-  /** After a heartbeat: changes that were missing at the last one, too, are lost. */
+  /** Handles a heartbeat. Changes that are missing at two consecutive heartbeats are considered lost, and are pulled. */
   beat(nowMs: number, sentMs?: number): void {
     if (sentMs !== undefined) this.#echo = { epoch: this.received.epoch, aheadMs: sentMs - nowMs };
     const isBehind = this.received.lag > 0;
@@ -106,7 +106,7 @@ export class Peer {
     this.catchUp.want(kind, dueMs + GAP_WAIT_MS * (1 + this.#random()));
   }
 
-  /** Compares all instances soon, but not right after the last time. */
+  /** Schedules a full comparison, at least `COMPARE_AGAIN_MS` after the previous one. */
   compare(nowMs: number): void {
     this.want("differences", Math.max(nowMs, this.#comparedAtMs + COMPARE_AGAIN_MS));
   }
@@ -116,7 +116,7 @@ export class Peer {
     this.#compareAtMs = nowMs + COMPARE_EVERY_MS * (0.5 + this.#random());
   }
 
-  /** Called each second. */
+  /** Cancels pulls from a silent peer, or schedules the periodic comparison. Called each second. */
   review(nowMs: number): void {
     if (!this.isHeard(nowMs)) this.catchUp.cancel();
     else if (nowMs >= this.#compareAtMs) this.compare(nowMs);

@@ -2,10 +2,13 @@ import { splitHostPort } from "../../../core/model/host-port.ts";
 import type { ReplicaAddress } from "../../../ports/destination.ts";
 import type { Prober, TcpProbeTarget } from "../../../ports/prober.ts";
 
-/** A port responds within a round trip. */
+/** The probe timeout. A port responds within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
 
-/** The ports of replicas that are not heard. One that refuses has no clients; one that accepts may have some. */
+/**
+ * Probes the ports of silent replicas. A replica with a closed port has no clients; one with an open port may have
+ * some.
+ */
 export class ReplicaPorts {
   readonly #prober: Prober<TcpProbeTarget> | undefined;
   readonly #abort = new AbortController();
@@ -16,12 +19,12 @@ export class ReplicaPorts {
     this.#prober = prober;
   }
 
-  /** `undefined` without a response to the last probe. */
+  /** Returns the state of a replica's port, or `undefined` if the last probe got no response. */
   stateOf(replicaId: string): "open" | "closed" | undefined {
     return this.#states.get(replicaId);
   }
 
-  /** Called each second, because a replica may start again without being heard. */
+  /** Probes the silent replicas. Called each second, because a replica may restart without reaching the bus. */
   probe(silent: readonly ReplicaAddress[]): void {
     const ids = new Set(silent.map(({ replicaId }) => replicaId));
     for (const id of this.#states.keys()) if (!ids.has(id)) this.#states.delete(id);

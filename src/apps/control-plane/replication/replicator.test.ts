@@ -14,7 +14,7 @@ import { ClusterSubjects } from "../../../core/replication/subjects.ts";
 import type { ReplicationCodec } from "../../../ports/replication-codec.ts";
 import { Replicator } from "./replicator.ts";
 
-/** Messages pass as they are, by number. */
+/** Returns a fake codec that encodes each message as its index in a shared array. */
 function numberCodec(): ReplicationCodec {
   const messages: ReplicationMessage[] = [];
   return {
@@ -103,7 +103,7 @@ class World {
     return new Replica(id, ++this.#epoch, this);
   }
 
-  /** Lets time pass, and requests be answered in between. */
+  /** Advances the clock in steps, and lets pending promises run between the steps. */
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 10) {
       this.clock.advance(10);
@@ -123,11 +123,11 @@ async function three(seed = 7) {
   return { world, replicas };
 }
 
-/** What each serves, without the owners: they differ between an owner and the others. */
+/** Returns the distinct instance lists that the replicas serve, ignoring owners, which each replica shows differently. */
 const served = (replicas: readonly Replica[]) =>
   new Set(replicas.map(({ view }) => view.map((text) => text.split("@")[0]).join(" ")));
 
-test("what one replica registers, changes and removes is the same on all", async () => {
+test("registrations and removals at one replica are replicated to all replicas", async () => {
   const { world, replicas } = await three();
   const [one, two, three_] = replicas;
   one.register("a", "p1", 1);
@@ -140,7 +140,7 @@ test("what one replica registers, changes and removes is the same on all", async
   expect(served(replicas)).toEqual(new Set(["b=p2.1"]));
 });
 
-test("a client that attaches elsewhere moves, and is never missing on the way", async () => {
+test("an instance whose client attaches to another replica changes owner, and is never missing", async () => {
   const { world, replicas } = await three();
   const [one, two, three_] = replicas;
   one.register("a", "p1", 1);
@@ -156,7 +156,7 @@ test("a client that attaches elsewhere moves, and is never missing on the way", 
   expect(three_.view).toEqual(["a=p1.3@one"]);
 });
 
-test("a goodbye to a replica that does not own the record is valid everywhere, for good", async () => {
+test("a deregistration at a replica that does not own the record applies everywhere, permanently", async () => {
   const { world, replicas } = await three();
   const [one, two, three_] = replicas;
   one.register("a", "p1", 1);
@@ -167,7 +167,7 @@ test("a goodbye to a replica that does not own the record is valid everywhere, f
   expect(() => two.register("a", "p1", 9)).toThrow();
 });
 
-test("a new process takes the id over wherever it registers", async () => {
+test("a new process takes over an instance id at whichever replica it registers", async () => {
   const { world, replicas } = await three();
   const [one, two] = replicas;
   one.register("a", "old", 5);
@@ -178,7 +178,7 @@ test("a new process takes the id over wherever it registers", async () => {
 });
 
 describe("after a fault", () => {
-  test("what was lost in an outage of the bus is caught up with", async () => {
+  test("replicas catch up on the changes lost during a bus outage", async () => {
     const { world, replicas } = await three();
     const [one, two] = replicas;
     one.register("a", "p1", 1);
@@ -211,7 +211,7 @@ describe("after a fault", () => {
     expect(one.view).toEqual(["a=right.1@two"]);
   });
 
-  test("a drain holds where another former process of the id was known", async () => {
+  test("a drain survives a partition whose sides knew different earlier processes of the instance id", async () => {
     const { world, replicas } = await three();
     const [one, two] = replicas;
     one.register("a", "p1", 1);
@@ -222,7 +222,7 @@ describe("after a fault", () => {
     const drained = one.registry.find(aLease("a"));
     if (drained === undefined) throw new Error("there is no a");
     expect(one.registry.setDraining(drained, true)).toBe(1);
-    // There, it takes the place of one that has not left yet.
+    // At this replica, p2 replaces p1, which is still registered.
     two.register("a", "p2", 2);
     world.network.calm();
     await world.pass(10_000);
@@ -233,7 +233,7 @@ describe("after a fault", () => {
 
   const SEEDS = Array.from({ length: 25 }, (_, i) => i + 1);
   test.each(SEEDS)(
-    "lost, doubled and overtaken messages change nothing in the end: seed %i",
+    "replicas converge despite lost, duplicated and reordered messages: seed %i",
     async (seed) => {
       const { world, replicas } = await three(seed);
       world.network.everyLink({ dropShare: 0.2, duplicateShare: 0.2, reorderShare: 0.2 });
@@ -242,7 +242,7 @@ describe("after a fault", () => {
         const replica = replicas[i % 3];
         const id = `i${Math.floor(random() * 20)}`;
         const held = replica?.registry.find(aLease(id));
-        // Only an owner knows that a client is silent; a goodbye may reach any replica.
+        // Only the owner can expire a lease, but any replica can receive a deregistration.
         const reason = held?.isOwn === true && random() < 0.5 ? "expired" : "deregistered";
         if (held !== undefined && random() < 0.4) replica?.end(id, reason);
         else replica?.register(id, `p${i}`, 1);
@@ -256,7 +256,7 @@ describe("after a fault", () => {
     },
   );
 
-  test("a replica that starts anew receives everything, its own instances included", async () => {
+  test("a restarted replica receives all instances, including its own", async () => {
     const { world, replicas } = await three();
     const [one, two, three_] = replicas;
     one.register("a", "p1", 1);
@@ -273,7 +273,7 @@ describe("after a fault", () => {
   });
 });
 
-test("garbage on our subjects is counted and ignored", async () => {
+test("undecodable messages on the replication subjects are counted and ignored", async () => {
   const { world, replicas } = await three();
   const stranger = world.network.join("stranger");
   await world.pass(1_000);

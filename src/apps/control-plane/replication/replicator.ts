@@ -33,10 +33,10 @@ import { OwnChanges } from "./own-changes.ts";
 import { Peer } from "./peer.ts";
 import { PeerPulls } from "./peer-pulls.ts";
 
-/** While the bus works, others' knowledge of this replica is at most this old. */
+/** The heartbeat interval, which bounds the age of peers' knowledge of this replica while the bus works. */
 export const HEARTBEAT_MS = 1_000;
 
-/** As many as members are kept: more names are noise on the bus. */
+/** The limit on tracked peers, equal to the membership limit. Further replica ids are treated as noise. */
 const MAX_PEERS = 1_000;
 
 const EARLIER_EPOCH =
@@ -47,7 +47,7 @@ export interface ReplicatorOptions {
   readonly codec: ReplicationCodec;
   readonly subjects: ClusterSubjects;
   readonly clock: Clock;
-  /** Its wall time is the cluster's: other replicas' timestamps are checked against it. */
+  /** A clock with the cluster's agreed wall time, for checking other replicas' timestamps. */
   readonly clusterClock: Clock;
   readonly log: Log;
   readonly random: Random;
@@ -59,22 +59,22 @@ export interface ReplicatorOptions {
   /** Sends applied changes to agents. */
   readonly publish: () => void;
   readonly flags: () => MemberFlags;
-  /** Default: heartbeats do not report them. */
+  /** Returns the stream counts to report in heartbeats. By default, none are reported. */
   readonly streams?: () => Heartbeat["streams"];
-  /** Called for each heartbeat and goodbye, also of this replica's id, before it is used. */
+  /** Called before each heartbeat or leave message is processed, including those with this replica's id. */
   readonly heard: (message: Heartbeat | Control) => void;
   /** Called for each heartbeat of an incompatible replica. */
   readonly heardStray: (stray: Stray) => void;
 }
 
 /**
- * Keeps the registries of all replicas equal. Each replica sends what it changes, numbered, and merges what it
- * receives; what was lost is asked for, and now and then everything is compared.
+ * Keeps the registries of all replicas in sync. Each replica sends numbered changes and merges the changes that it
+ * receives. Lost changes are pulled, and all records are compared periodically.
  */
 export class Replicator {
   readonly own: OwnChanges;
   readonly peers = new Map<string, Peer>();
-  /** Messages that could not be read. */
+  /** The number of messages that could not be decoded or were invalid. */
   garbageCount = 0;
   readonly #options: ReplicatorOptions;
   readonly #server: PullServer;
@@ -132,7 +132,7 @@ export class Replicator {
     this.#ends.push(repeat(clock, HEARTBEAT_MS, second), () => this.#cancelWake());
   }
 
-  /** Says goodbye: other replicas then do not wait for this one. */
+  /** Announces a clean shutdown, so that other replicas do not wait for this replica. */
   leave(): void {
     this.#send("ctl", { type: "control", origin: this.own.log.origin, kind: "leave" });
   }
@@ -151,7 +151,7 @@ export class Replicator {
     this.own.publish();
   }
 
-  /** How far this replica has received each one's changes, its own included with all that it has written. */
+  /** Returns this replica's version vector, including its own pending changes. */
   positions(): OriginPosition[] {
     this.own.flush();
     const { origin, seq } = this.own.log;
@@ -159,21 +159,24 @@ export class Replicator {
     return [{ ...origin, sequence: seq }, ...loaded.map(({ received }) => received.position)];
   }
 
-  /** What a list of this replica's instances covers: not the changes that it holds back. */
+  /** Returns the positions that this replica's instance list covers, omitting replicas whose changes are held back. */
   #listedPositions(): OriginPosition[] {
     const [own, ...others] = this.positions() as [OriginPosition, ...OriginPosition[]];
     if (this.#absence.isOpen) return [own];
     return [own, ...others.filter(({ replicaId }) => !this.incoming.holdsBack(replicaId))];
   }
 
-  /** True when no change of a replica that is heard is known to be missing. */
+  /** True when no change from a reachable replica is known to be missing. */
   get isSynced(): boolean {
     const nowMs = this.#options.clock.nowMs();
     if (this.#absence.isOpen) return false;
     return [...this.peers.values()].every((peer) => peer.isSynced || !peer.isAwaited(nowMs));
   }
 
-  /** Another replica has received that much of one. When that one does not answer, the other is asked for it. */
+  /**
+   * Handles a position that peer `from` reports for a third replica. Pulls missing changes from that replica, or else
+   * from `from`.
+   */
   learn({ replicaId, epoch, seq }: ReceivedPosition, from: string): void {
     const peer = this.#peer(replicaId);
     const nowMs = this.#options.clock.nowMs();
@@ -182,14 +185,14 @@ export class Replicator {
     else this.peers.get(from)?.compare(nowMs);
   }
 
-  /** Continues under a higher epoch: peers ignore the present one. */
+  /** Switches to a higher epoch, because peers ignore the current one. */
   raise(epoch: number): void {
     this.own.restart(epoch);
     this.#options.registry.raise(epoch);
     this.#beat();
   }
 
-  /** Out of contact for so long that all others may have forgotten what ended. */
+  /** Reloads all records after an absence so long that peers may have dropped their tombstones. */
   reload(): void {
     const nowMs = this.#options.clock.nowMs();
     this.#absence.begin(nowMs);
@@ -233,7 +236,7 @@ export class Replicator {
     else this.#apply(peer.batch(message, nowMs));
   }
 
-  /** Changes of another replica. What it does not know yet is sent to it, and to all others. */
+  /** Merges another replica's changes. If an entry is outdated, the newer state is sent to all replicas. */
   #apply(batches: readonly ChangeBatch[]): void {
     if (batches.length === 0) return;
     for (const { entries, origin } of batches) {
@@ -245,7 +248,7 @@ export class Replicator {
     this.#options.publish();
   }
 
-  /** Called each second. */
+  /** Retries held-back entries, and advances comparisons and recovery. Called each second. */
   #review(): void {
     this.incoming.retry();
     for (const peer of this.peers.values()) peer.review(this.#options.clock.nowMs());
@@ -261,13 +264,13 @@ export class Replicator {
     return [...this.peers.values()].filter((peer) => peer.isHeard(nowMs));
   }
 
-  /** Looks for due pulls at that time. */
+  /** Schedules a check for due pulls at the given time. */
   #wake(dueMs: number): void {
     if (dueMs >= this.#wakesAtMs) return;
     this.#cancelWake();
     this.#wakesAtMs = dueMs;
     const { clock } = this.#options;
-    // Whole milliseconds: a fraction that rounds to nothing would call it for ever.
+    // Wait at least 1 ms, because a delay that rounds to zero would loop forever.
     this.#cancelWake = clock.after(Math.max(1, Math.ceil(dueMs - clock.nowMs())), () => {
       this.#wakesAtMs = Number.POSITIVE_INFINITY;
       for (const peer of this.#heard()) this.#pulls.send(peer);
@@ -285,7 +288,7 @@ export class Replicator {
     const nowMs = clock.nowMs();
     const chunk = this.#server.answer(request, nowMs);
     message.reply(codec.encode(chunk));
-    // What differs may be missing here as well.
+    // If the records differ, this replica may also lack some of the requester's.
     const isDifferent = request.want.kind === "differences" && chunk.entries.length > 0;
     if (isDifferent) this.peers.get(request.requester)?.compare(nowMs);
   }
@@ -314,7 +317,7 @@ export class Replicator {
     return peer;
   }
 
-  /** Messages in between are lost, and another server may allow smaller ones only. */
+  /** Handles a (re)connection: adapts to the server's message size limit, and compares records to recover lost messages. */
   #connected(): void {
     const { maxPayloadBytes } = this.#options.bus.state;
     const room =
@@ -349,7 +352,7 @@ export class Replicator {
     return Array.from(this.peers.values(), (peer) => {
       const { received, heardAtMs } = peer;
       const { replicaId, epoch, sequence } = received.position;
-      // Records that wait for their time have arrived, but no client gets them.
+      // Report 0 while records are held back, because clients cannot see them yet.
       const seq = received.isLoaded && !this.incoming.holdsBack(replicaId) ? sequence : 0;
       const times = { silentMs: nowMs - heardAtMs, echoMs: peer.echoMs(nowMs) };
       return { replicaId, epoch, seq, heardEpoch: epoch, ...times };

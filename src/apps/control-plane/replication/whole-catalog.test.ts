@@ -7,14 +7,14 @@ import type { ControlPlane } from "../start.ts";
 
 const SLOW = { settleAfterMs: 90_000 };
 
-/** What Eureka's clients would get: the services, or no list. */
+/** Returns the service names that Eureka clients would get, or "no list". */
 function listAt({ access }: ControlPlane): string {
   const catalog = access.registry.catalog({ name: "anonymous", peer: "test" }, "");
   const names = catalog.services().map(({ service }) => service);
   return catalog.isWhole ? names.join() : "no list";
 }
 
-/** Every different answer of the next 20 s. */
+/** Returns the distinct service lists that a replica serves during the next 20 s. */
 async function listsAt(cluster: FakeCluster, plane: ControlPlane): Promise<string[]> {
   const lists = new Set<string>();
   for (let ms = 0; ms < 20_000; ms += 10) {
@@ -31,19 +31,19 @@ async function withOrders(options = {}): Promise<FakeCluster> {
   return cluster;
 }
 
-test("a replica that has caught up with a settled one gives whole lists before it settles", async () => {
+test("a replica that has caught up with a settled peer serves full lists before it settles", async () => {
   const cluster = await withOrders();
   const fresh = cluster.replica("two", "two", SLOW);
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
   expect(fresh.discovery.isComplete).toBe(false);
 });
 
-test("replicas that have all just started give none", async () => {
+test("replicas that have all just started serve no service list", async () => {
   const cluster = await withOrders(SLOW);
   expect(await listsAt(cluster, cluster.replica("two", "two", SLOW))).toEqual(["no list"]);
 });
 
-test("a replica that starts without NATS gives none until it has caught up", async () => {
+test("a replica that starts without NATS serves no service list until it has caught up", async () => {
   const cluster = await withOrders();
   cluster.network.outage();
   const fresh = cluster.replica("two", "two", SLOW);
@@ -52,7 +52,7 @@ test("a replica that starts without NATS gives none until it has caught up", asy
   expect(await listsAt(cluster, fresh)).toEqual(["no list", "orders"]);
 });
 
-test("a settled replica that is heard, and dies before it has sent its records, does not count", async () => {
+test("a new replica serves no list if its settled peer dies before sending its records", async () => {
   const cluster = await withOrders();
   cluster.replica("three", "three", SLOW);
   const fresh = cluster.replica("two", "two", SLOW);
@@ -62,7 +62,7 @@ test("a settled replica that is heard, and dies before it has sent its records, 
   expect(await listsAt(cluster, fresh)).toEqual(["no list"]);
 });
 
-test("a Consul client that waits with the index of another replica gets its list then", async () => {
+test("a blocking Consul query with another replica's index is answered once the replica has caught up", async () => {
   const cluster = await withOrders();
   const consul = new TestConsul(cluster.replica("two", "two", SLOW), cluster.clock);
   const lists: unknown[] = [];
@@ -71,7 +71,7 @@ test("a Consul client that waits with the index of another replica gets its list
   expect(lists).toEqual([{ consul: [], orders: [] }]);
 });
 
-test("a replica gives Consul and Nacos no list of its own instances alone before it has met its peers", async () => {
+test("a replica serves no partial list to Consul or Nacos clients before it has reached its peers", async () => {
   const cluster = await withOrders(SLOW);
   cluster.network.outage();
   const fresh = cluster.replica("two", "two", SLOW);

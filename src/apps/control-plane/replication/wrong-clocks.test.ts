@@ -26,7 +26,7 @@ function recordAt({ replica }: ControlPlane) {
   return record;
 }
 
-test.each([MONTHS_MS, -MONTHS_MS])("a replica that starts %d ms off is replicated", async (ms) => {
+test.each([MONTHS_MS, -MONTHS_MS])("a replica that starts with its clock %d ms off still replicates its instances", async (ms) => {
   const { two } = await afterWrongStart(ms);
   expect(two.admin.status().instanceCount).toBe(1);
 });
