@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { invalidArgument, MAX_VIOLATIONS, type Violations, violation } from "./violations.ts";
 
-test("one error names the first three violations and counts the rest", () => {
+test("invalidArgument lists the first three violations in its message and counts the rest", () => {
   const fields = ["a", "b", "c", "d", "e"];
   const found = fields.reduce<Violations>((all, field) => violation(all, field, "bad"), undefined);
   const error = invalidArgument(found ?? []);

@@ -7,10 +7,10 @@ import { shortened } from "./text.ts";
  */
 export type Violations = FieldViolation[] | undefined;
 
-/** More would not help the caller, and all must fit into 4 KiB of gRPC trailers. */
+/** The limit on reported violations. More would not help the caller, and all must fit into 4 KiB of gRPC trailers. */
 export const MAX_VIOLATIONS = 16;
 
-/** How many violations the message spells out; the error's details hold `MAX_VIOLATIONS`. */
+/** The number of violations listed in the error message. The error's details hold up to `MAX_VIOLATIONS`. */
 const MAX_IN_MESSAGE = 3;
 
 /** Adds a violation, unless there are `MAX_VIOLATIONS` already. */
@@ -20,7 +20,7 @@ export function violation(found: Violations, field: string, description: string)
   return found;
 }
 
-/** Adds the violations of a part of a message, whose fields are named from `path` on. A valid part costs no names. */
+/** Adds the violations of a nested message, prefixing their fields with `path`. Allocates nothing if there are none. */
 export function addWithin(found: Violations, path: string, inner: Violations): Violations {
   if (inner === undefined) return found;
   let all = found;
@@ -28,7 +28,7 @@ export function addWithin(found: Violations, path: string, inner: Violations): V
   return all;
 }
 
-/** One error for all of a message's violations. */
+/** Builds one INVALID_ARGUMENT error from all of a request's violations. */
 export function invalidArgument(violations: readonly FieldViolation[]): MeshError {
   const spelledOut = violations
     .slice(0, MAX_IN_MESSAGE)

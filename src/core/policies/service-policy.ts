@@ -6,11 +6,11 @@ import { type Violations, violation } from "../model/violations.ts";
 
 /** Operator settings of a service, which take precedence over what its instances registered. */
 export interface PolicyOverrides {
-  /** How agents balance: see `readBalancing`. */
+  /** The balancing string: see `readBalancing`. */
   readonly balancing: string;
 }
 
-/** An operator's settings of one service; each service has at most one. */
+/** An operator's settings for one service. Each service has at most one policy. */
 export interface ServicePolicy extends PolicyOverrides {
   readonly namespace: string;
   readonly service: string;
@@ -35,7 +35,7 @@ export function policyKey({ namespace, service }: ServicePolicy): ServiceKey {
   return serviceKey(namespace, service);
 }
 
-/** Validates a policy; `undefined` when it is valid. */
+/** Validates a policy. Returns `undefined` if it is valid. */
 export function policyViolations(policy: ServicePolicy, path: string): Violations {
   const field = (name: string): string => (path === "" ? name : `${path}.${name}`);
   let found = checkName(undefined, field("namespace"), policy.namespace);
@@ -53,6 +53,6 @@ export function withOverrides(
   overrides: PolicyOverrides | undefined,
 ): ServiceDefaults | undefined {
   if (overrides === undefined) return registered;
-  // What agents assume when no protocol is given. Source: PROTOCOL_UNSPECIFIED in types.proto.
+  // Agents assume HTTP/1 when no protocol is given. Source: PROTOCOL_UNSPECIFIED in types.proto.
   return { protocol: registered?.protocol ?? "http1", policy: overrides.balancing };
 }

@@ -12,9 +12,9 @@ import {
 import type { InstanceRecord, RegisteredService } from "./record.ts";
 
 export interface RegistryLimits {
-  /** Every replica holds all records in memory: 250,000 take some 200 MB. */
+  /** Limited because every replica holds all records in memory. 250,000 records take about 200 MB. */
   readonly maxInstances: number;
-  /** Every agent that watches a service holds all its endpoints. */
+  /** Limited because every agent that watches a service holds all its endpoints. */
   readonly maxInstancesPerService: number;
   readonly maxServices: number;
 }
@@ -28,9 +28,9 @@ export const DEFAULT_REGISTRY_LIMITS: RegistryLimits = {
 export interface RegisterInput {
   readonly instance: ValidInstance;
   readonly defaults: ServiceDefaults | undefined;
-  /** As its client says, from an earlier registration of the same process, perhaps at another replica. */
+  /** The time of the process's first registration, possibly at another replica, as claimed by the client. */
   readonly firstRegisteredHlc?: number;
-  /** Since its client first sent this registration, if it got no response: a replica may have accepted it then. */
+  /** The time since the client's first unanswered attempt at this registration, which a replica may have accepted. */
   readonly unansweredMs?: number;
   /** See `Attachment.isProvisional`. */
   readonly isProvisional?: boolean;
@@ -38,13 +38,13 @@ export interface RegisterInput {
 
 /** Why a registration was refused; clients must handle each kind. */
 export type RegisterRefusal =
-  /** Another process holds the id. When that one is gone, this one may register again. */
+  /** Another process holds the id. The rejected process may register again once that process is gone. */
   | { readonly kind: "superseded"; readonly message: string }
   /** Final: an operator evicted the process, or a client deregistered it. */
   | { readonly kind: "ended"; readonly message: string }
   /** The attachment ended: the client may register again with a higher generation. */
   | { readonly kind: "stale-generation"; readonly atLeast: number; readonly message: string }
-  /** This replica cannot order the process; another one can. */
+  /** This replica cannot verify the process's registration time. Another replica may be able to. */
   | { readonly kind: "undated"; readonly message: string }
   | { readonly kind: "limit"; readonly subject: string; readonly message: string };
 
@@ -52,23 +52,23 @@ export type RegisterResult =
   | { readonly kind: "registered"; readonly record: InstanceRecord }
   | RegisterRefusal;
 
-/** A registration request, and what is known of its instance. */
+/** A registration request, with the known state of its instance. */
 export interface Candidate {
   readonly key: ServiceKey;
   readonly instance: Instance;
   readonly registrationId: RegistrationId;
   readonly state: InstanceState;
-  /** The process's first registration, as its client or this replica knows it; `undefined` for a new one. */
+  /** The time of the process's first registration, from the client or this replica; `undefined` for a new process. */
   readonly firstHlc: number | undefined;
 }
 
-/** The client's own count; for a manual registration the present one, or the next after an expiry. */
+/** Returns the client's generation. A manual registration keeps its current generation, or gets the next after expiry. */
 function generationOf({ generation }: Instance, known: ProcessState | undefined): number {
   if (generation > 0) return generation;
   return known?.attachment?.instance.generation ?? (known?.end?.generation ?? 0) + 1;
 }
 
-/** Adds the registry's decisions, and shares the names that it has already, which each message would duplicate. */
+/** Fills in the registration id and generation. Reuses the registry's existing name strings to save memory. */
 export function completed(
   instance: Instance,
   { namespace, name }: RegisteredService,
@@ -95,7 +95,7 @@ export function completed(
   return native === undefined ? owned : { ...owned, native };
 }
 
-/** Why what is known of the instance forbids a registration; `undefined` when nothing does. */
+/** Returns a refusal if the registration conflicts with the instance's known state; otherwise `undefined`. */
 export function conflictOf(candidate: Candidate): RegisterRefusal | undefined {
   const { key, instance, registrationId, state, firstHlc } = candidate;
   const name = `${key}/${instance.id}`;
@@ -122,7 +122,7 @@ export function conflictOf(candidate: Candidate): RegisterRefusal | undefined {
   return stale(`the lease of ${name} ended in generation ${ended}`, ended + 1);
 }
 
-/** Which limit forbids one more instance; `undefined` when none does. */
+/** Returns a refusal if one more instance would exceed a limit; otherwise `undefined`. */
 export function limitOf(
   registry: { readonly instanceCount: number; readonly usedServiceCount: number },
   limits: RegistryLimits,

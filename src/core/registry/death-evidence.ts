@@ -6,8 +6,9 @@ import type { Registry } from "./registry.ts";
 import type { SelfPreservation } from "./self-preservation.ts";
 
 /**
- * Registrations whose port is closed, unless these are so many that this replica's network may be at fault. They end
- * however many others are silent, and as the last of their service, too: requests to a closed port fail anyway.
+ * Returns the registrations to remove because their port is closed, unless there are so many that this replica's
+ * network may be at fault. Self-preservation does not keep them, not even a service's last instance, because requests
+ * to a closed port fail anyway.
  */
 export function believedRefusals(
   { instanceCount }: Registry,
@@ -22,7 +23,10 @@ export function believedRefusals(
   );
 }
 
-/** Silent registrations at whose address another process has registered since. One process may serve two services at one port. */
+/**
+ * Finds silent registrations whose address a later process has taken. Registrations that were live at the same time do
+ * not count, because one process may serve two services on one port.
+ */
 export function replacedAtAddress(
   registry: Registry,
   due: readonly RecordLeases[],
@@ -44,7 +48,8 @@ export function replacedAtAddress(
     if (heardAtMs !== undefined) return other.firstRegisteredHlc > hlcOf(heardAtMs + 1);
     const missedAtMs = unowned.missedAtMs.get(record) ?? nowMs;
     if (other.firstRegisteredHlc >= hlcOf(missedAtMs)) return true;
-    // After a restart it is not known whether the two ran side by side, as behind one router; if so, its client is back within a lease.
+    // After a restart, the two may have run concurrently, as behind one router. If so, the client returns within a
+    // lease.
     return nowMs - missedAtMs >= record.instance.leaseMs;
   };
   const replacedBy = (other: InstanceRecord) =>

@@ -13,7 +13,7 @@ let guard: SelfPreservation;
 let removed: string[];
 let sessions: RecordLeases[];
 
-/** `count` sessions with one instance each, in services of `perService`. */
+/** Creates `count` sessions with one instance each, and `perService` instances per service. */
 function fleet(count: number, perService = count, importedCount = 0): void {
   removed = [];
   guard = new SelfPreservation();
@@ -51,14 +51,14 @@ const stateOf = (i: number, service = "default/svc-0") =>
 
 beforeEach(() => fleet(100));
 
-describe("imported pods whose controller is away", () => {
-  test.each([2, 60])("stay as suspects, %i of 100, and hold back no other expiry", (count) => {
+describe("imported pods whose controller is down", () => {
+  test.each([2, 60])("%i of 100 imported pods stay as suspects without their controller, and do not block other expiries", (count) => {
     fleet(100, 100, count);
     run(1_000, 900_000, count + 1);
     expect([removed, stateOf(0), guard.frozenScopes()]).toEqual([[`i${count}`], "suspect", []]);
   });
 
-  test("end when their port is closed, or after a day", () => {
+  test("imported pods without a controller expire when their port is closed, or after a day", () => {
     fleet(100, 100, 2);
     run(1_000, 20_000, 2);
     registry.unowned.refused(registry.silent().find(({ id }) => id === "i1") as InstanceRecord);
@@ -69,7 +69,7 @@ describe("imported pods whose controller is away", () => {
   });
 });
 
-describe("while a replica is unreachable, silence ends no registration", () => {
+describe("expiry while a replica is unreachable", () => {
   const round = (nowMs: number, isAttached: boolean) => {
     for (const group of sessions.slice(1)) registry.heard(group, nowMs);
     const time = { nowMs, wallMs: 1_700_000_000_000 + nowMs };
@@ -81,7 +81,7 @@ describe("while a replica is unreachable, silence ends no registration", () => {
     const [record] = registry.unowned.group.members();
     expect(record).toMatchObject({ id: "i0", isSuspect: true });
     expect(registry.unowned.group.size).toBe(1);
-    // It stays after the replica is reachable again, because it was not probed yet.
+    // The registration stays after the replica is reachable again, because it has not been probed yet.
     run(16_000, 60_000, 1);
     expect(stateOf(0)).toBe("suspect");
     if (record !== undefined) registry.unowned.refused(record);
@@ -89,7 +89,7 @@ describe("while a replica is unreachable, silence ends no registration", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("it also ends when its machine answers no probe for 30 s in a row", () => {
+  test("an unowned registration expires when its machine responds to no probe for 30 s", () => {
     round(15_000, false);
     const { unowned } = registry;
     for (const record of unowned.group.members()) {
@@ -103,7 +103,7 @@ describe("while a replica is unreachable, silence ends no registration", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("machines that answer no probe are kept when they are many", () => {
+  test("unreachable unowned registrations are kept when there are many of them", () => {
     fleet(100, 50);
     const { unowned } = registry;
     for (const record of sessions.slice(0, 16).flatMap((group) => group.members())) {
@@ -125,7 +125,7 @@ describe("while a replica is unreachable, silence ends no registration", () => {
 });
 
 describe("expiry", () => {
-  test("removes a silent instance when its lease runs out, not before", () => {
+  test("a silent instance is removed when its lease runs out, and not before", () => {
     run(0, 14_000, 1);
     expect(removed).toEqual([]);
     for (const group of sessions.slice(1)) registry.heard(group, 15_000);
@@ -134,13 +134,13 @@ describe("expiry", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("removes fifteen of a hundred within a minute", () => {
+  test("15 silent instances of 100 are all removed", () => {
     fleet(100, 50);
     run(0, 17_000, 15);
     expect(removed).toHaveLength(15);
   });
 
-  test("freezes when sixteen of a hundred are silent, and removes none of them", () => {
+  test("expiry freezes when 16 of 100 instances are silent, and removes none of them", () => {
     fleet(100, 50);
     run(0, 60_000, 16);
     expect(removed).toEqual([]);
@@ -149,7 +149,7 @@ describe("expiry", () => {
     expect(guard.freezeCount).toBe(1);
   });
 
-  test("thaws when the silent ones renew again, and they are healthy at once", () => {
+  test("frozen expiry resumes when the silent instances renew, and they become healthy immediately", () => {
     fleet(100, 50);
     run(0, 60_000, 16);
     run(61_000, 63_000, 0);
@@ -158,20 +158,20 @@ describe("expiry", () => {
     expect(removed).toEqual([]);
   });
 
-  test("removes three of a small fleet", () => {
+  test("three silent instances are removed from a small fleet", () => {
     fleet(10);
     run(0, 20_000, 3);
     expect(removed).toHaveLength(3);
   });
 
-  test("freezes only the service that would lose more than half", () => {
+  test("expiry freezes only for a service that would lose more than half of its instances", () => {
     fleet(60, 4);
     run(0, 30_000, 3);
     expect(removed).toEqual([]);
     expect(guard.frozenScopes().map(({ scope }) => scope)).toEqual(["default/svc-0"]);
   });
 
-  test("keeps a service's last endpoint for a day", () => {
+  test("a service's last endpoint is kept for a day after it goes silent", () => {
     fleet(10, 1);
     run(0, 40_000, 1);
     expect(removed).toEqual([]);
@@ -181,7 +181,7 @@ describe("expiry", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("after ten minutes removes one silent instance every ten seconds", () => {
+  test("after ten minutes of frozen expiry, one silent instance is removed every ten seconds", () => {
     fleet(100, 50);
     const thawMs = 15_000 + DEFAULT_PRESERVATION.thawAfterMs;
     run(0, thawMs - 2_000, 30);
@@ -197,11 +197,11 @@ describe("a pause of this process", () => {
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 1_000, wallMs: 1_000 }, paused: false },
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 3_001, wallMs: 3_001 }, paused: true },
     { last: { nowMs: 0, wallMs: 0 }, now: { nowMs: 1_000, wallMs: 600_000 }, paused: true },
-  ])("$now.nowMs ms and $now.wallMs ms of wall time: $paused", ({ last, now, paused }) => {
+  ])("a gap of $now.nowMs ms monotonic and $now.wallMs ms wall time is a pause: $paused", ({ last, now, paused }) => {
     expect(wasPaused(last, now)).toBe(paused);
   });
 
-  test("restarts every lease", () => {
+  test("rearmAll restarts every lease after a pause", () => {
     run(0, 5_000, 100);
     rearmAll(registry, 500_000);
     expireDue(registry, guard, { nowMs: 514_000, wallMs: 0 });
@@ -211,7 +211,7 @@ describe("a pause of this process", () => {
 });
 
 describe("a silent instance", () => {
-  test("whose address another process has registered since ends at once, as the last of its service, too", () => {
+  test("a silent instance expires when another process registers its address, even as its service's last", () => {
     fleet(2, 1);
     run(1_000, 20_000, 1);
     expect(stateOf(0)).toBe("suspect");
@@ -226,9 +226,9 @@ describe("a silent instance", () => {
     expect(removed).toEqual(["i0"]);
   });
 
-  test("of a service that is frozen keeps none of another service", () => {
+  test("frozen expiry in one service does not keep a silent instance of another service", () => {
     fleet(40, 20);
-    // Twelve of the first service, and one of the second.
+    // Twelve instances of the first service and one of the second are silent.
     for (let nowMs = 1_000; nowMs <= 20_000; nowMs += 1_000) {
       for (const group of [...sessions.slice(12, 20), ...sessions.slice(21)])
         registry.heard(group, nowMs);

@@ -8,10 +8,10 @@ import type { ScopeCount, SelfPreservation } from "./self-preservation.ts";
 /** How often leases are checked. */
 export const EXPIRY_INTERVAL_MS = 1_000;
 
-/** After a longer gap between two rounds, this process was paused, and its clients are not to blame. */
+/** A longer gap between expiry rounds means that this process was paused, rather than that clients went silent. */
 const MAX_GAP_MS = 3 * EXPIRY_INTERVAL_MS;
 
-/** Long enough to repair a controller; after it, pods' addresses have too often gone to other pods. */
+/** How long imported pods outlive their controller: enough to repair it, before too many addresses are reused. */
 const IMPORTED_KEPT_MS = 86_400_000;
 
 /** Suspends expiry by silence while a replica is unreachable: a silent client may be connected there. */
@@ -38,9 +38,9 @@ export interface RoundTime {
 }
 
 /**
- * Whether this process was paused (GC, SIGSTOP, suspend) between two rounds. Renewals may have arrived
- * meanwhile and not been read yet. Monotonic time stops while a machine sleeps and wall time does not, so
- * both are checked. A step of the wall clock looks the same, and delays expiry by one lease.
+ * Whether this process was paused (GC, SIGSTOP, suspend) between two rounds, so renewals may be unread. Checks both
+ * clocks, because monotonic time stops while a machine sleeps. A wall clock jump also counts, and delays expiry by one
+ * lease.
  */
 export function wasPaused(last: RoundTime, now: RoundTime): boolean {
   return now.nowMs - last.nowMs > MAX_GAP_MS || now.wallMs - last.wallMs > MAX_GAP_MS;
@@ -53,9 +53,9 @@ export function rearmAll(registry: Registry, nowMs: number): void {
 }
 
 /**
- * One round: removes registrations whose lease ran out, and unowned ones whose port is closed or unreachable, as far as
- * self-preservation allows; and silent ones whose address belongs to another process by now.
- * @param hold while given, silent registrations are kept and only evidence removes one
+ * Runs one expiry round. Within the limits of self-preservation, removes registrations whose lease ran out, and unowned
+ * registrations whose port is closed or unreachable. Also removes those whose address was taken over.
+ * @param hold if given, silent registrations are kept unless there is evidence that they are dead
  */
 export function expireDue(
   registry: Registry,
@@ -92,7 +92,7 @@ export function expireDue(
     const members = group.members();
     if (hold === undefined) expired.silent += members.filter(expireSilent).length;
     else for (const record of members) suspend(registry, record, hold, time.nowMs);
-    // Kept members are checked again in the next round; a renewal makes them healthy at once.
+    // Kept members are checked again in the next round. A renewal makes them healthy immediately.
     if (group.size > 0) registry.leases.add(group);
   }
   return expired;
@@ -116,7 +116,7 @@ function suspend(
   registry.suspect(record, nowMs);
 }
 
-/** The lease of an imported pod is renewed by the controller, so its silence says nothing about the pod. */
+/** Whether to keep a silent imported pod. The controller renews its lease, so silence does not mean that the pod died. */
 function outlivesController(record: InstanceRecord, nowMs: number): boolean {
   if (!record.instance.metadata.has(CLUSTER_KEY)) return false;
   return !record.isSuspect || nowMs - record.suspectSinceMs < IMPORTED_KEPT_MS;
@@ -149,7 +149,7 @@ function end(
   guard.expired(record.service.key, nowMs);
 }
 
-/** Counts overdue instances before any expires, so that the first of a mass failure are not removed. */
+/** Counts overdue instances before any expires, so that a mass failure freezes expiry before the first removal. */
 function review(
   registry: Registry,
   guard: SelfPreservation,
@@ -158,7 +158,7 @@ function review(
 ): void {
   const services = new Map<ServiceKey, { total: number; overdue: number }>();
   let overdue = 0;
-  // Counts only registrations owned here: the leases of others are known to their owners only.
+  // Count only registrations owned here, because other leases are known only to their owners.
   let total = registry.unowned.group.size;
   const isSilent = ({ service }: InstanceRecord): void => {
     overdue++;

@@ -9,16 +9,17 @@ import {
 import type { InstanceRecord } from "./record.ts";
 
 /**
- * A replica that does not hear an owner adopts its instances, and may let them expire. These are guesses, and their numbers
- * are higher than the owner's. So an owner that still hears the client writes higher ones again, before it applies anything.
+ * A replica that loses contact with an owner adopts its instances and may expire them. These writes are guesses, but
+ * have higher version numbers than the owner's. An owner that still has contact with the client therefore writes an
+ * even higher version before it applies the merged state.
  */
 
-/** The replica that wrote it did not hear the client. */
+/** Whether the attachment was written by a replica that had no contact with the client. */
 export function isGuess({ isSuspect, isProvisional }: Attachment): boolean {
   return isSuspect || isProvisional === true;
 }
 
-/** The record's process in a merged state, if a guess has replaced or ended its attachment there. */
+/** Returns the record's process from a merged state, if a guess has replaced or ended its attachment. */
 export function guessAbout(
   { process }: InstanceRecord,
   [newest]: InstanceState,
@@ -26,7 +27,7 @@ export function guessAbout(
   if (newest?.registrationId !== process.registrationId) return undefined;
   const { attachment, end } = newest;
   const { instance, owner } = process.attachment;
-  // A higher generation means that the client itself has moved.
+  // Compare generations, because a higher generation means that the client itself has moved.
   if (attachment === undefined) return end?.generation === instance.generation ? newest : undefined;
   const isTaken =
     attachment.instance.generation === instance.generation &&
@@ -34,7 +35,7 @@ export function guessAbout(
   return isTaken && isGuess(attachment) ? newest : undefined;
 }
 
-/** The owner's attachment above a guess; `undefined` when the owner does not hear the client either. */
+/** Returns a state in which the owner overrides a guess; `undefined` if the owner has also lost the client. */
 export function reclaimed(
   { process, group }: InstanceRecord,
   guess: ProcessState,
@@ -46,7 +47,7 @@ export function reclaimed(
   return { ...guess, attachment: { ...process.attachment, adoption, owner: self, revision: 0 } };
 }
 
-/** What a third replica says, without its guess about an instance whose owner can still answer for it. */
+/** Returns a third replica's state without its guess about an instance whose owner is still reachable. */
 export function withoutGuess(record: InstanceRecord, theirs: InstanceState): InstanceState {
   const { registrationId, attachment, end } = record.process;
   if (isGuess(attachment)) return theirs;
@@ -59,8 +60,8 @@ export function withoutGuess(record: InstanceRecord, theirs: InstanceState): Ins
 }
 
 /**
- * Whether a manual registration was repeated after it was ended or superseded elsewhere. This replica took it for
- * the old one then; a replica that knew would have taken it for a new one.
+ * Whether a manual registration was repeated here after it had ended or been superseded at another replica. If so, this
+ * replica mistook a new registration for a repeat of the old one.
  */
 export function isRepeatedSince(
   { process }: InstanceRecord,

@@ -5,13 +5,13 @@
  */
 const TICKS_PER_MS = 1024;
 
-/** The beginning of 2023, long before the first release. */
+/** The start of 2023, long before the first release. Earlier timestamps are invalid. */
 const EARLIEST_HLC = 1_672_531_200_000 * TICKS_PER_MS;
 
-/** A peer's timestamp that lies further ahead than this comes from a wrong clock, which must not spread. */
+/** A peer's timestamp that is further ahead than this comes from a wrong clock, and is not adopted. */
 const MAX_AHEAD_MS = 5_000;
 
-/** The next timestamp: after `last`, and not before the wall clock. */
+/** Returns the next timestamp, which is after `last` and not before the wall clock. */
 export function nextHlc(last: number, wallMs: number): number {
   return Math.max(last + 1, Math.floor(wallMs) * TICKS_PER_MS);
 }
@@ -25,12 +25,12 @@ export class HybridClock {
     return this.#last;
   }
 
-  /** Later timestamps will be higher than this one. */
+  /** Advances the clock, so that later timestamps are higher than `hlc`. */
   advance(hlc: number): void {
     this.#last = Math.max(this.#last, hlc);
   }
 
-  /** Forgets timestamps of a clock that was wrong. A successor is still dated after the process whose id it takes. */
+  /** Resets the clock if it is far ahead of wall time. A successor is still dated after the process that it replaces. */
   rewind(wallMs: number): void {
     if (hlcWallMs(this.#last) > wallMs + MAX_AHEAD_MS) this.#last = hlcAt(wallMs);
   }
@@ -49,7 +49,7 @@ export class HybridClock {
     return Number.isSafeInteger(hlc) && hlc > 0 && hlcWallMs(hlc) <= ownMs + MAX_AHEAD_MS;
   }
 
-  /** A timestamp that a client brought back; `undefined` when no replica can have issued it. */
+  /** Validates and adopts a timestamp from a client. Returns `undefined` if no replica can have issued it. */
   accepted(claimed: number | undefined, wallMs: number): number | undefined {
     if (claimed === undefined || !this.isPlausible(claimed, wallMs)) return undefined;
     if (claimed < EARLIEST_HLC) return undefined;
@@ -58,12 +58,12 @@ export class HybridClock {
   }
 }
 
-/** The first timestamp of a wall time. */
+/** Returns the first timestamp of a wall-clock millisecond. */
 export function hlcAt(wallMs: number): number {
   return Math.floor(wallMs) * TICKS_PER_MS;
 }
 
-/** Whole milliseconds since 1970. */
+/** Returns a timestamp's wall time, in whole milliseconds since 1970. */
 export function hlcWallMs(hlc: number): number {
   return Math.floor(hlc / TICKS_PER_MS);
 }

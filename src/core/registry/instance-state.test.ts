@@ -15,7 +15,7 @@ import {
 
 const few = fc.nat(2);
 
-/** Few values, so that states often meet; equal versions have equal content, as one owner writes them. */
+/** Generates states from few values, so that they often collide. Equal versions have equal content. */
 const aState = fc
   .uniqueArray(
     fc.record({
@@ -48,7 +48,7 @@ const aState = fc
   });
 
 describe("merging states", () => {
-  test("is associative, commutative and idempotent, and nothing adds nothing", () => {
+  test("merging instance states is associative, commutative and idempotent, with the empty state as identity", () => {
     fc.assert(
       fc.property(aState, aState, aState, (a, b, c) => {
         expect(join(a, join(b, c))).toEqual(join(join(a, b), c));
@@ -61,7 +61,7 @@ describe("merging states", () => {
     );
   });
 
-  test("gives the same object exactly when nothing is new", () => {
+  test("merging returns the same object if and only if the other state adds nothing", () => {
     fc.assert(
       fc.property(aState, aState, (a, b) => {
         const joined = join(a, b);
@@ -72,11 +72,11 @@ describe("merging states", () => {
   });
 });
 
-describe("of two processes of one id", () => {
+describe("two processes with the same instance id", () => {
   const old = aProcess({ registrationId: "old" as RegistrationId }, { firstHlc: 1 });
   const next = aProcess({ registrationId: "next" as RegistrationId }, { firstHlc: 2 });
 
-  test("the newer one is served, and the older one is over, in whichever order they arrive", () => {
+  test("the newer process is served and the older is superseded, regardless of merge order", () => {
     for (const state of [join([old], [next]), join([next], [old])]) {
       expect(served(state)).toBe(next);
       const [, former] = superseding(state);
@@ -85,27 +85,27 @@ describe("of two processes of one id", () => {
     }
   });
 
-  test("with equal times, the registration id decides on all replicas", () => {
+  test("with equal registration times, the registration id decides which process is served", () => {
     const twin = { ...old, firstHlc: 2 };
     expect(served(join([twin], [next]))).toBe(twin);
     expect(served(join([next], [twin]))).toBe(twin);
   });
 
-  test("the older one does not come back when the newer one ends", () => {
+  test("the older process does not return when the newer process ends", () => {
     const end = { generation: FOR_GOOD, adoption: 0, reason: "deregistered", hlc: 9 } as const;
     const over = join([next], [{ ...next, attachment: undefined, end }]);
     expect(served(superseding(join([old], over)))).toBeUndefined();
   });
 
-  test("a process whose first answer was lost counts from its first registration", () => {
+  test("a process that registered twice after a lost response is ordered by its first registration", () => {
     const again = { ...old, firstHlc: 3 };
     expect(served(join([again], [next]))).toBe(again);
     expect(served(join(join([again], [next]), [old]))).toBe(next);
   });
 });
 
-describe("of one process", () => {
-  test("the latest attachment counts, and a later one outlives an end", () => {
+describe("merging the states of one process", () => {
+  test("the latest attachment wins, and an attachment newer than the end revives the process", () => {
     const end = { generation: 2, adoption: 0, reason: "expired", hlc: 5 } as const;
     const over = { ...aProcess({ generation: 2 }), attachment: undefined, end };
     expect(served(join([aProcess({ generation: 1 })], [over]))).toBeUndefined();
@@ -115,7 +115,7 @@ describe("of one process", () => {
     expect(served(join([over], [aProcess({ generation: 3 })]))).toBeDefined();
   });
 
-  test("the latest decision counts, and of two at once the drain", () => {
+  test("the latest operator decision wins, and a drain wins a tie", () => {
     const decided = (revision: number, isDraining: boolean) =>
       aProcess({}, { decision: { revision, isDraining } });
     expect(join([decided(1, true)], [decided(1, false)])[0]?.decision.isDraining).toBe(true);

@@ -5,66 +5,66 @@ import type { Origin } from "../model/origin.ts";
 
 /** A client's lease at one replica. Only that replica writes it; each write increments `revision`. */
 export interface Attachment {
-  /** With the generation, which the client increments at each attach. */
+  /** The registered instance, including the generation, which the client increments at each attach. */
   readonly instance: Instance;
   readonly defaults: ServiceDefaults | undefined;
-  /** Incremented each time that a replica takes the lease over from another one. */
+  /** Incremented each time a replica takes over the lease from another replica. */
   readonly adoption: number;
   readonly owner: Origin;
   readonly revision: number;
-  /** Its lease ran out, and self-preservation keeps it. */
+  /** Whether the lease has run out and the instance is kept only by self-preservation. */
   readonly isSuspect: boolean;
-  /** Its owner renews it in place of a client that may be speaking to another replica, as for Consul's services. */
+  /** Whether the owner renews the lease on behalf of a client that may use another replica, as with Consul services. */
   readonly isProvisional?: boolean | undefined;
 }
 
-/** The operators' decision, which any replica writes. */
+/** The latest operator decision to drain or undrain a process. Any replica may write it. */
 export interface Decision {
   readonly revision: number;
   readonly isDraining: boolean;
 }
 
-/** The attachments up to this one are over. */
+/** Marks all attachments up to this generation and adoption as ended. */
 export interface End {
-  /** `FOR_GOOD`: the process may not attach again. */
+  /** The last ended generation. `FINAL_GENERATION` means that the process may not attach again. */
   readonly generation: number;
   readonly adoption: number;
   readonly reason: RemovalReason;
-  /** When, in hybrid logical time. */
+  /** The time of the end, on the hybrid logical clock. */
   readonly hlc: number;
 }
 
 export const FOR_GOOD = Number.MAX_SAFE_INTEGER;
 
-/** One process of an instance. Each field only grows, in its own order, whichever replica writes it. */
+/** The replicated state of one process of an instance. Each field grows monotonically, whichever replica writes it. */
 export interface ProcessState {
   readonly registrationId: RegistrationId;
-  /** Of its first registration at any replica, the earliest; 0 when only its end is known. */
+  /** The time of the process's first registration at any replica; 0 if only its end is known. */
   readonly firstHlc: number;
-  /** The latest one; `undefined` when it is over, or unknown. */
+  /** The latest attachment; `undefined` if it has ended or is unknown. */
   readonly attachment: Attachment | undefined;
   readonly decision: Decision;
   readonly end: End | undefined;
 }
 
-/** A process that agents use. */
+/** A process with a live attachment, which agents can route to. */
 export type ServedProcess = ProcessState & { readonly attachment: Attachment };
 
-/** All that replicas know of one instance id: its processes, the newest first. */
+/** The replicated state of one instance id: its processes, newest first. */
 export type InstanceState = readonly ProcessState[];
 
 export const UNDECIDED: Decision = { revision: 0, isDraining: false };
 
-/** The process that agents use: the newest one, unless it is over. Older ones are superseded. */
+/** Returns the process that agents use: the newest process, unless it has ended. Older processes are superseded. */
 export function served(state: InstanceState): ServedProcess | undefined {
   const newest = state[0];
   return newest?.attachment === undefined ? undefined : (newest as ServedProcess);
 }
 
 /**
- * Merges what two replicas know: associative, commutative and idempotent, so that lost, repeated and reordered
- * messages do not matter.
- * @returns `ours` itself when `theirs` adds nothing
+ * Merges two replicas' states. Associative, commutative and idempotent, so lost, repeated and reordered messages do not
+ * matter.
+ * @returns `ours` itself if `theirs` adds nothing
  */
 export function join(ours: InstanceState, theirs: InstanceState): InstanceState {
   let joined: ProcessState[] | undefined;
@@ -80,7 +80,7 @@ export function join(ours: InstanceState, theirs: InstanceState): InstanceState 
   return joined?.sort((a, b) => compareProcesses(b, a)) ?? ours;
 }
 
-/** Ends every process that a newer one has replaced: `served` no longer gives it, and it may not attach again. */
+/** Marks every process except the newest as superseded, so that it cannot attach again. */
 export function superseding(state: InstanceState): InstanceState {
   if (state.length < 2) return state;
   const [newest] = state;
@@ -98,7 +98,7 @@ export function superseding(state: InstanceState): InstanceState {
   );
 }
 
-/** Which of two processes is newer: above 0 for `a`. Equal times are decided by the registration id. */
+/** Compares processes by first registration, then by registration id. Positive if `a` is newer. */
 export function compareProcesses(
   a: Pick<ProcessState, "firstHlc" | "registrationId">,
   b: Pick<ProcessState, "firstHlc" | "registrationId">,
@@ -106,7 +106,7 @@ export function compareProcesses(
   return a.firstHlc - b.firstHlc || compareTexts(a.registrationId, b.registrationId);
 }
 
-/** Whether an attachment of this generation and adoption is over. */
+/** Whether an attachment of this generation and adoption has ended. */
 export function isOver(generation: number, adoption: number, end: End | undefined): boolean {
   return end !== undefined && (generation - end.generation || adoption - end.adoption) <= 0;
 }
@@ -128,14 +128,14 @@ function compareAttachments(a: Attachment | undefined, b: Attachment | undefined
   return (
     a.instance.generation - b.instance.generation ||
     a.adoption - b.adoption ||
-    // One attachment at two replicas, for example after a lost answer: any choice that all share will do.
+    // Two replicas can own the same attachment, for example after a lost response. Any consistent tie-break works.
     compareTexts(a.owner.replicaId, b.owner.replicaId) ||
     a.owner.epoch - b.owner.epoch ||
     a.revision - b.revision
   );
 }
 
-/** Of two decisions at once the drain wins: that is safe. */
+/** Compares decisions by revision. On a tie the drain wins, which is the safe choice. */
 function compareDecisions(a: Decision, b: Decision): number {
   return a.revision - b.revision || Number(a.isDraining) - Number(b.isDraining);
 }

@@ -14,23 +14,23 @@ import { Tombstones } from "./tombstones.ts";
 
 const NOTHING: InstanceState = [];
 
-/** Chooses the lease group of a process; `undefined` for the one that its record has. */
+/** Chooses the lease group for a process. Returns `undefined` to keep the record's current group. */
 export type GroupFor = (
   process: ServedProcess,
   record: InstanceRecord | undefined,
 ) => RecordLeases | undefined;
 
-/** The states of all instances: a record for each that is served, a tombstone for each that is over. */
+/** The states of all instances: a record for each served instance, and a tombstone for each ended instance. */
 export class InstanceTable {
   readonly directory = new ServiceDirectory();
   readonly services: ReadonlySortedMap<ServiceKey, RegisteredService> = this.directory.byKey;
-  /** Of all states, so that two replicas can compare theirs. */
+  /** A digest of all instance states, so that two replicas can compare their tables. */
   readonly digest = new TableDigest();
   readonly tombstones: Tombstones;
   instanceCount = 0;
-  /** Services with an instance. */
+  /** The number of services with at least one instance. */
   usedServiceCount = 0;
-  /** Grows with every change that a snapshot must contain. */
+  /** Incremented by every change that a snapshot must contain. */
   changeCount = 0;
   readonly #listener: RegistryListener;
 
@@ -39,13 +39,13 @@ export class InstanceTable {
     this.#listener = listener;
   }
 
-  /** All that is known of an instance, over or not. */
+  /** Returns the known state of an instance, whether it is live or has ended. */
   stateOf(service: ServiceKey, id: InstanceId): InstanceState {
     const record = this.services.get(service)?.records.get(id);
     return record?.state ?? this.tombstones.get(service, id) ?? NOTHING;
   }
 
-  /** Replaces the state of an instance, and tells the listener what that means for agents. */
+  /** Replaces the state of an instance, and notifies the listener of changes that affect agents. */
   put(key: ServiceKey, id: InstanceId, joined: InstanceState, groupFor: GroupFor): void {
     const state = superseding(joined);
     const record = this.services.get(key)?.records.get(id);

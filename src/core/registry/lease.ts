@@ -1,42 +1,42 @@
 /** Three renewal intervals of 5 s: one lost packet or one long GC pause does not end a lease. */
 export const DEFAULT_LEASE_MS = 15_000;
 
-/** How often a client renews a lease of `leaseMs`: a third of it. */
+/** Returns how often a client renews a lease: every third of `leaseMs`, but at most once a second. */
 export function renewIntervalMs(leaseMs: number): number {
   return Math.max(1_000, Math.floor(leaseMs / 3));
 }
 
-/** A member of the group that it names, until it is gone. */
+/** A member of the lease group in `group`, until `isGone` is set. */
 interface Leaseholder {
   readonly group: unknown;
   readonly isGone: boolean;
 }
 
-/** The member list is cleaned when it exceeds this multiple of the group's size plus `MIN_CLEANED`. */
+/** The member list is compacted when it exceeds this multiple of the group's size plus `MIN_CLEANED`. */
 const MAX_LISTED_PER_MEMBER = 4;
 const MIN_CLEANED = 32;
 
 /**
- * Leases of one length that one client renews together: a session renews thousands of instances by setting
+ * Leases of equal length that one client renews together, so that a session renews thousands of instances by setting
  * one number. Leases run from the client's last message, not from the end of its connection.
  */
 export class LeaseGroup<Member extends Leaseholder> {
   readonly leaseMs: number;
-  /** The Attach session that renews it; empty for unary registrations. */
+  /** The Attach session that renews the group; empty for unary registrations. */
   readonly sessionId: string;
   /**
-   * The replica that owns these registrations; empty for this one. Foreign groups are never in the lease
-   * wheel, because only their owner receives the renewals.
+   * The replica that owns these registrations; empty for the local replica. Other replicas' groups are never in the
+   * lease wheel, because only their owner receives the renewals.
    */
   readonly ownerId: string;
   heardAtMs: number;
-  /** Unlike `heardAtMs`, only its client sets this: a restart or a pause does not. */
+  /** The time of the client's last renewal. Unlike `heardAtMs`, it is not reset by a restart or a pause. */
   renewedAtMs = Number.NEGATIVE_INFINITY;
   /** True while a member may be suspect; otherwise a renewal need not visit the members. */
   hasSuspects = false;
   /**
-   * Members and former members: leaving does not search the list, and `members` filters it. A member that
-   * left and returned is listed twice.
+   * Current and former members. Leaving does not update this list, so `members` filters it. A member that left and
+   * returned is listed twice.
    */
   #listed: Member[] = [];
   #size = 0;
@@ -52,12 +52,12 @@ export class LeaseGroup<Member extends Leaseholder> {
     return this.#size;
   }
 
-  /** A copy, so that members may leave while it is read. */
+  /** Returns a copy of the member list, so that members may leave during iteration. */
   members(): Member[] {
     return [...new Set(this.#listed)].filter((member) => member.group === this && !member.isGone);
   }
 
-  /** Adds a member that now names this group. */
+  /** Adds a member. The member's `group` must refer to this group. */
   add(member: Member): void {
     this.#size++;
     if (this.#size === 1) this.#listed = [member];
@@ -66,7 +66,7 @@ export class LeaseGroup<Member extends Leaseholder> {
     if (this.#listed.length > limit) this.#listed = this.members();
   }
 
-  /** To be called when a member is gone, or now names another group. */
+  /** Call when a member is removed or moves to another group. */
   left(): void {
     this.#size--;
     if (this.#size === 0) this.#listed = [];
@@ -76,7 +76,7 @@ export class LeaseGroup<Member extends Leaseholder> {
     return this.heardAtMs + this.leaseMs;
   }
 
-  /** Silent for two thirds of the lease: two renewals were missed. */
+  /** Whether the client has been silent for two thirds of the lease, and so has missed two renewals. */
   isOverdue(nowMs: number): boolean {
     return nowMs - this.heardAtMs > (this.leaseMs * 2) / 3;
   }
@@ -86,20 +86,20 @@ export class LeaseGroup<Member extends Leaseholder> {
 const SLOT_MS = 1_000;
 
 /**
- * Finds expired groups without visiting the others: a hashed timing wheel. Groups are moved to a later slot
- * only when their old one is due, so that renewals cost nothing here.
+ * A hashed timing wheel that finds expired lease groups without visiting the others. A group moves to a later slot only
+ * when its old slot is due, so renewals cost nothing here.
  * Source: Varghese and Lauck, "Hashed and Hierarchical Timing Wheels", 1987.
  */
 export class LeaseWheel<Member extends Leaseholder> {
   readonly #slots = new Map<number, LeaseGroup<Member>[]>();
-  /** `undefined` before the first round, when groups of any length come in any order. */
+  /** The next slot to process; `undefined` before the first round, when groups may be added to any slot. */
   #nextSlot: number | undefined;
 
   add(group: LeaseGroup<Member>): void {
     this.#insert(group, Math.ceil(group.dueAtMs / SLOT_MS));
   }
 
-  /** Removes and returns the groups whose lease ran out. The caller must add those again that still have members. */
+  /** Removes and returns the groups whose lease ran out. The caller must re-add groups that still have members. */
   takeDue(nowMs: number): LeaseGroup<Member>[] {
     const due: LeaseGroup<Member>[] = [];
     const lastSlot = Math.floor(nowMs / SLOT_MS);

@@ -5,18 +5,18 @@ import type { RegisterInput } from "./admission.ts";
 import { type Attachment, FOR_GOOD, type ProcessState } from "./instance-state.ts";
 import type { InstanceRecord } from "./record.ts";
 
-/** The attachment that a replica writes for a registration, numbered above the former one. */
+/** Builds this replica's attachment for a registration, with a higher version than the previous attachment. */
 export function attachmentOf(
   instance: Instance,
   { defaults, isProvisional }: RegisterInput,
   self: Origin,
   former: Attachment | undefined,
 ): Attachment {
-  // Its client moved here from another replica without a new generation: this replica takes the lease over.
+  // If the client moved here from another replica without a new generation, this replica takes over the lease.
   const isTakeover =
     former?.instance.generation === instance.generation &&
     (former.owner.replicaId !== self.replicaId || hasHigherEpoch(former, self));
-  // Without a spread, which would cost each of them some 40 bytes more.
+  // Avoid a spread here, which would cost about 40 more bytes per attachment.
   const attachment = {
     instance,
     defaults,
@@ -36,7 +36,7 @@ export function hasHigherEpoch({ owner }: Attachment, self: Origin): boolean {
   return owner.replicaId === self.replicaId && owner.epoch > self.epoch;
 }
 
-/** Of the next state of an attachment that this run of this replica owns. */
+/** Returns the next revision of an attachment; 0 if this run of this replica did not own it before. */
 export function revisionAfter(former: Attachment | undefined, self: Origin): number {
   const isOwn = former?.owner.replicaId === self.replicaId && former.owner.epoch === self.epoch;
   return isOwn ? former.revision + 1 : 0;

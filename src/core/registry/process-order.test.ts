@@ -14,7 +14,7 @@ const ID = "a" as InstanceId;
 
 const QUIET = { upserted() {}, removed() {}, serviceChanged() {}, written() {}, handedOver() {} };
 
-/** A replica that hears no other one. */
+/** A replica without contact with other replicas. */
 class Replica {
   readonly registry: Registry;
 
@@ -32,7 +32,7 @@ class Replica {
     return this.registry.services.get(KEY)?.records.get(ID);
   }
 
-  /** The version that it serves. */
+  /** The served application version, which these tests encode as the port number. */
   get version(): number | undefined {
     return this.record?.instance.ports[0]?.port;
   }
@@ -60,7 +60,7 @@ function at(second: number) {
 test.each([
   ["a lease token", { firstRegisteredHlc: 1_024 * at(1).wallMs }],
   ["the age of its first attempt", { unansweredMs: 2_000 }],
-])("a process that moves with %s stays older than its successor", (_, claim) => {
+])("a process that moves to another replica with %s stays older than its successor", (_, claim) => {
   const [one, two] = [new Replica("one"), new Replica("two")];
   two.register(2, 2);
   one.register(1, 3, claim);
@@ -68,7 +68,7 @@ test.each([
   expect(two.version).toBe(2);
 });
 
-test("a superseded process that returns stays older than one that started since", () => {
+test("a superseded process that returns stays older than a process that started later", () => {
   const [one, two] = [new Replica("one"), new Replica("two")];
   one.register(1, 1);
   one.register(2, 2);
@@ -82,7 +82,7 @@ test("a superseded process that returns stays older than one that started since"
 test.each([
   [1, 2],
   [2, 1],
-])("of two superseded processes the later one gets the id, when %d asks before %d", (...order) => {
+])("the later of two superseded processes gets the id, when version %d registers before %d", (...order) => {
   const one = new Replica("one");
   for (const version of [1, 2, 3]) one.register(version, version);
   one.deregister(4);
@@ -90,7 +90,7 @@ test.each([
   expect(one.version).toBe(2);
 });
 
-test("a process that this replica never knew returns when its successor has ended", () => {
+test("a superseded process that this replica never knew can register once its successor has ended", () => {
   const one = new Replica("one");
   one.register(2, 2);
   const claim = { firstRegisteredHlc: 1_024 * at(1).wallMs };
@@ -99,7 +99,7 @@ test("a process that this replica never knew returns when its successor has ende
   expect(one.register(1, 5, claim)).toBe("registered");
 });
 
-test("a token from the future is refused by a replica that cannot check its clock", () => {
+test("a lease token from the future is rejected by a replica that cannot verify its clock", () => {
   const claim = { firstRegisteredHlc: 1_024 * at(3_600).wallMs };
   expect(new Replica("one").register(1, 1, claim)).toBe("undated");
 });
@@ -116,7 +116,7 @@ test.each([
   ["after", 3, 1],
   ["before", 1.5, undefined],
 ])(
-  "a manual registration that is repeated %s its deregistration elsewhere",
+  "replicas converge when a manual registration is repeated %s its deregistration elsewhere",
   (_, second, version) => {
     const [one, two] = [new Replica("one"), new Replica("two")];
     one.register(1, 1, {}, "");
@@ -130,7 +130,7 @@ test.each([
 );
 
 test.each([true, false])(
-  "a process returns past one that is known by a drain alone only if all are heard: %s",
+  "a process displaces a successor known only from a drain only if all replicas are reachable: %s",
   (hearsAll) => {
     const drained = aProcess(
       { registrationId: "later" as RegistrationId },

@@ -12,37 +12,38 @@ import {
 import { MAX_FORMER } from "./record.ts";
 
 /**
- * Under which id a process registers, and where it stands among the processes of its instance id. They are ordered by their
- * first registration at any replica, also after one of them was superseded and has returned.
+ * Determines a process's registration id, and its order among the processes of its instance id. Processes are ordered
+ * by their first registration at any replica, even after one was superseded and has returned.
  */
 
 const DERIVED = "derived-";
 
 /**
- * The id of a process that has returned holds its first registration, because replicas and files of every release keep
- * the id unchanged. The width is fixed, so that such ids sort as their times do.
+ * Matches the id of a returned process, which encodes its first registration time, because every release preserves ids.
+ * The fixed width makes these ids sort by time.
  */
 const RETURNED = /^derived-r([0-9a-z]{11})/;
 
 export interface Identity {
   readonly registrationId: RegistrationId;
   /**
-   * The date of a process that returns: just after the one that superseded it, and so before every process that
-   * started later, even at a replica that has not been heard since.
+   * The timestamp for a superseded process that returns: just after its successor, and thus before every process that
+   * started later, even at an unreachable replica.
    */
   readonly returnsAtHlc?: number;
 }
 
 export interface Claim {
-  /** The first registration, as its client says. */
+  /** The time of the process's first registration, as claimed by the client. */
   readonly firstHlc: number | undefined;
-  /** Whether all replicas are heard; if not, a silent process may be attached to one of the others. */
+  /** Whether all replicas are reachable. If not, a silent process may be attached to another replica. */
   readonly hearsAll: () => boolean;
 }
 
 /**
- * A process registers under its own id. A manual registration has none: its id is derived from its content, so that repeating
- * it changes nothing. After such a registration has ended, and for a process that returns, a new id lets it register at once.
+ * Chooses the registration id, normally the client's own. A manual registration gets an id derived from its content, so
+ * repeating it is idempotent. An ended manual registration or a returning process gets a new id, so that it can
+ * register immediately.
  */
 export function identityOf(
   key: ServiceKey,
@@ -68,10 +69,10 @@ export function identityOf(
     return { registrationId };
   if (holder !== undefined) {
     const holderStartHlc = startInId(holder.registrationId) ?? holder.firstHlc;
-    // The response to its last attempt was lost.
+    // The process has already returned, but the response to its last attempt was lost.
     if (holderStartHlc === startHlc && isSamePlace(holder.attachment.instance, instance))
       return { registrationId: holder.registrationId };
-    // A service's last instance is kept for a day after its death, and must not displace a live process for so long.
+    // A service's last instance is kept for a day after it dies, and must not block a live process for that long.
     const isSilent = holder.attachment.isSuspect && claim.hearsAll();
     if (holderStartHlc >= startHlc && !isSilent) return { registrationId };
   }
@@ -79,14 +80,14 @@ export function identityOf(
   return { registrationId: derive(key, instance, state, mark), returnsAtHlc: newest.firstHlc + 1 };
 }
 
-/** After a restart, a replica may know of a later process only by an operator's decision in its journal. */
+/** Whether a later process, known only from an operator decision in the journal, may be live at an unreachable replica. */
 function mayBeAttachedElsewhere(newest: ProcessState, startHlc: number, claim: Claim): boolean {
   const { attachment, end, registrationId, firstHlc } = newest;
   if (attachment !== undefined || end !== undefined) return false;
   return (startInId(registrationId) ?? firstHlc) >= startHlc && !claim.hearsAll();
 }
 
-/** The first registration of a process that a newer one has superseded; `undefined` for any other process. */
+/** Returns the first registration time of a superseded process; `undefined` if the process is not superseded. */
 function startOfSuperseded(
   registrationId: RegistrationId,
   state: InstanceState,
@@ -116,14 +117,14 @@ function derive(
 ): RegistrationId {
   const ports = instance.ports.map(({ name, port }) => `${name}:${port}`).join(",");
   let attempt = `${key}/${instance.id}/${formatAddress(instance.address, 0)}/${ports}/${instance.registrationId}`;
-  // The first ids are forgotten here by now, but another replica or the journal may know that they ended.
+  // Vary the id, because this replica has forgotten the first ids, which a peer or the journal may know as ended.
   if (state.length > MAX_FORMER) attempt = `${attempt}/${state[0]?.registrationId}`;
   for (;;) {
     const derived = `${DERIVED}${mark}${hash64(attempt).toString(16)}`;
     const id = withMachineTag(derived, machineOf(instance.registrationId)) as RegistrationId;
     const known = state.find(({ registrationId }) => registrationId === id);
     if (known?.end === undefined || known.attachment !== undefined) return id;
-    // Longer each time: several processes may have ended at one time, by one successor.
+    // Append rather than replace, because one successor may have ended several processes at the same time.
     attempt = `${attempt}/${known.end.hlc}`;
   }
 }

@@ -10,7 +10,7 @@ function ended(firstHlc: number, hlc: number): ProcessState {
   return aProcess({ registrationId }, { firstHlc, attachment: undefined, end });
 }
 
-test("of too many former processes, the one that ended last is kept", () => {
+test("trimming an instance's former processes keeps the process that ended last", () => {
   const record = merged(aRegistry(), aProcess());
   const former = Array.from({ length: MAX_FORMER + 2 }, (_, i) => ended(900 - i, 901 - i));
   const misdated = ended(1, 2_000);

@@ -19,17 +19,17 @@ export type RecordLeases = LeaseGroup<InstanceRecord>;
 
 const NONE: InstanceState = [];
 
-/** An instance that crashes and starts anew for hours must not grow. */
+/** The limit on former processes per instance, so that a crash loop does not grow the record. */
 export const MAX_FORMER = 8;
 
-/** A registered instance: the state of the process that agents use, and this replica's lease of it. */
+/** A registered instance: the state of its served process, and its lease group at this replica. */
 export class InstanceRecord {
   readonly service: RegisteredService;
   #former: InstanceState = NONE;
-  /** When its lease ran out while self-preservation kept it, or 0. */
+  /** When the instance became suspect because its lease ran out; 0 if it is not suspect. */
   suspectSinceMs = 0;
   group: RecordLeases;
-  /** True after its removal. */
+  /** True once the record has been removed. */
   isGone = false;
   #endpoint: ServedEndpoint;
 
@@ -43,17 +43,17 @@ export class InstanceRecord {
     return this.#endpoint.process;
   }
 
-  /** Older processes of the same id, all of them over, the newest first. */
+  /** The earlier, ended processes with the same instance id, newest first. */
   get former(): InstanceState {
     return this.#former;
   }
 
-  /** All that is known of the instance's processes. */
+  /** The current and former processes of the instance. */
   get state(): InstanceState {
     return this.#former === NONE ? [this.process] : [this.process, ...this.#former];
   }
 
-  /** Whether this replica owns it and keeps its lease. */
+  /** Whether this replica owns the instance and tracks its lease. */
   get isOwn(): boolean {
     return this.group.ownerId === "";
   }
@@ -70,17 +70,17 @@ export class InstanceRecord {
     return this.process.attachment.defaults;
   }
 
-  /** How often a replica took it over from another one, in the present generation. */
+  /** The number of times that the lease was taken over by another replica in the current generation. */
   get adoption(): number {
     return this.process.attachment.adoption;
   }
 
-  /** Its lease ran out while self-preservation kept it. */
+  /** Whether the lease has run out and the instance is kept only by self-preservation. */
   get isSuspect(): boolean {
     return this.process.attachment.isSuspect;
   }
 
-  /** When this process first registered at any replica; orders it against other processes. */
+  /** When the process first registered at any replica. Determines its order among processes. */
   get firstRegisteredHlc(): number {
     return this.process.firstHlc;
   }
@@ -106,12 +106,12 @@ export class InstanceRecord {
     group.add(this);
   }
 
-  /** Keeps the older ones of all known processes. */
+  /** Stores all but the newest process of `state` as the former processes, up to `MAX_FORMER`. */
   setFormer(state: InstanceState): void {
     this.#former = state.length === 1 ? NONE : trimmed(state.slice(1));
   }
 
-  /** Whether it is attached with the same content. */
+  /** Whether the record is already attached with the given content. */
   holds(instance: Instance, defaults: ServiceDefaults | undefined, isProvisional = false): boolean {
     const { process, isSuspect } = this;
     const { generation, leaseMs, health } = this.instance;
@@ -126,7 +126,7 @@ export class InstanceRecord {
     );
   }
 
-  /** Takes a later state of the same process. @returns true when agents must receive it */
+  /** Applies a later state of the same process. @returns true if agents must be notified */
   update(process: ServedProcess): boolean {
     const { attachment } = process;
     if (!attachment.isSuspect) this.suspectSinceMs = 0;
@@ -145,7 +145,7 @@ export class InstanceRecord {
   }
 }
 
-/** The service defaults of a registration, and its age. */
+/** A registration's service defaults, and the fields that determine its age. */
 interface Registered {
   readonly id: InstanceId;
   readonly defaults: ServiceDefaults | undefined;
@@ -158,14 +158,14 @@ export class ServiceEntry<Member extends Registered> {
   readonly namespace: string;
   readonly name: string;
   readonly records = new IdMap<Member>();
-  /** How many of them are in each state. */
+  /** The number of instances in each state. */
   readonly states: Record<EndpointState, number> = {
     healthy: 0,
     unhealthy: 0,
     suspect: 0,
     draining: 0,
   };
-  /** How many of them have each protocol at their first port. */
+  /** The number of instances by the protocol of their first port. */
   readonly protocols: Record<Protocol, number> = { http1: 0, http2: 0, grpc: 0, tcp: 0 };
   /** The defaults of the oldest registration that has any. */
   defaults: ServiceDefaults | undefined;
@@ -230,7 +230,7 @@ function isOlder(a: Registered, b: Registered): boolean {
   return compareProcesses(a.process, b.process) < 0;
 }
 
-/** True when both are equal, or both are `undefined`. */
+/** Whether both defaults are equal, or both are `undefined`. */
 export function sameDefaults(
   a: ServiceDefaults | undefined,
   b: ServiceDefaults | undefined,
@@ -239,8 +239,8 @@ export function sameDefaults(
 }
 
 /**
- * Other replicas may still hold as live the one that ended last, and the last that ended by itself, which no successor
- * explains. Both stay, however early a wrong clock has dated them.
+ * Trims the list to `MAX_FORMER`. Keeps the process that ended last, and the last that ended without being superseded,
+ * even if a wrong clock dated them early, because other replicas may still consider them live.
  */
 function trimmed(former: InstanceState): InstanceState {
   if (former.length <= MAX_FORMER) return former;

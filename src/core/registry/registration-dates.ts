@@ -11,7 +11,7 @@ const UNDATED: RegisterRefusal = {
     "the lease token is dated after this replica's clock, and it hears no other replica to tell which is right; try again, or at another replica",
 };
 
-/** Dates registrations, so that every replica orders them alike, whichever it hears of first. */
+/** Assigns registration timestamps, so that all replicas order processes identically, in any order of arrival. */
 export class RegistrationDates {
   readonly #hlc: HybridClock;
   readonly #others: OtherReplicas | undefined;
@@ -34,17 +34,17 @@ export class RegistrationDates {
     const claimed =
       firstRegisteredHlc ??
       (unansweredMs === undefined ? undefined : hlcAt(time.wallMs - unansweredMs));
-    // A date from a clock that was ahead still shows that the process is older than its successor.
+    // A timestamp from a clock that was ahead still shows that the process is older than its successor.
     if (claimed !== undefined && claimed > hlcAt(time.wallMs) && claimed < (newest?.firstHlc ?? 0))
       return { firstHlc: claimed, hearsAll: this.#hearsAll };
-    // A plain registration does not read the clock.
+    // A registration without a claim does not read the clock.
     const firstHlc = claimed === undefined ? undefined : this.#hlc.accepted(claimed, time.wallMs);
     return { firstHlc, hearsAll: this.#hearsAll };
   }
 
   /**
-   * A token from the future is replaced, and the earlier date then counts at every replica. One that hears no other clock
-   * must not do that: its own may be the one that is wrong.
+   * Rejects a lease token dated in the future if this replica cannot verify its clock against a peer. Accepting it
+   * would re-date the process at every replica, although the local clock may be the wrong one.
    */
   refusalOf(
     { firstRegisteredHlc: claimed }: RegisterInput,
@@ -59,10 +59,10 @@ export class RegistrationDates {
   }
 
   /**
-   * The first registration of a process that is new here. A client can make up its claim, and would then pass for the
-   * oldest of its service: the claim counts only as far back as this replica may have missed a registration.
-   * @param given by the registry itself
-   * @param newest of its id, which a wrong clock may have dated in the future
+   * Returns the first registration time for a process that is new to this replica. A client could forge its claim to
+   * seem the oldest, so claims reach back only as far as this replica may have missed registrations.
+   * @param given a timestamp that the registry itself assigned
+   * @param newest the newest process with the same id, which a wrong clock may have dated in the future
    */
   firstOf(
     given: number | undefined,
@@ -80,7 +80,7 @@ export class RegistrationDates {
     return Math.max(this.#hlc.tick(time.wallMs), (newest?.firstHlc ?? 0) + 1);
   }
 
-  /** A manual registration was made, or made again. */
+  /** Records the time at which a manual registration was made or repeated. */
   repeated(
     record: InstanceRecord,
     given: number | undefined,
@@ -91,8 +91,8 @@ export class RegistrationDates {
   }
 
   /**
-   * Of an operator's decision. A replica that is not heard may have counted other ones, so the time in seconds
-   * takes the place of the count: the later decision then wins, at replicas of every release.
+   * Returns the minimum revision for an operator decision. An unreachable replica may have made other decisions, so the
+   * time in seconds is used, and the later decision wins at replicas of every release.
    */
   leastRevision(wallMs: number): number {
     return this.#others?.hearsEveryone() === false ? Math.floor(wallMs / 1_000) : 0;

@@ -5,21 +5,21 @@ import type { InstanceRecord, RecordLeases, RegisteredService } from "./record.t
 
 /** Receives the changes of a registry, synchronously and in order. */
 export interface RegistryListener {
-  /** @param former its state before; `undefined` when it is new */
+  /** @param former the endpoint's previous state; `undefined` if it is new */
   upserted(record: InstanceRecord, former: EndpointState | undefined): void;
-  /** @param process the state of the record's process, with its end */
+  /** @param process the final state of the record's process, including its `end` */
   removed(record: InstanceRecord, reason: RemovalReason, process: ProcessState): void;
   serviceChanged(service: RegisteredService): void;
-  /** A service was without instances for so long that it is unknown again. */
+  /** Called when a service is dropped after a long time without instances. */
   forgotten?(service: ServiceKey): void;
-  /** This replica changed the state of an instance: other replicas must be informed. */
+  /** Called when this replica has changed an instance's state, which must be sent to other replicas. */
   written(service: ServiceKey, id: InstanceId): void;
-  /** A record of this replica now belongs to another one, which its client attached to, or which took it over. */
+  /** Called when another replica becomes a record's owner, because the client moved or the lease was taken over. */
   handedOver(record: InstanceRecord, formerGeneration: number, former: RecordLeases): void;
 }
 
 /** Receives the registry's changes synchronously and in order. Every callback is optional. */
 export interface RegistryObserver extends Partial<RegistryListener> {
-  /** A batch of changes ended: observers may pass them on now. */
+  /** Called at the end of a batch of changes, when observers may publish them. */
   publish?(): void;
 }

@@ -1,29 +1,29 @@
 import type { Origin } from "../model/origin.ts";
 import type { RegistryLimits } from "./admission.ts";
 
-/** How much a replica of a cluster knows of the others. */
+/** A replica's view of its connectivity to the other replicas. */
 export interface OtherReplicas {
   hearsAll(): boolean;
-  /** Also those that have long been silent. */
+  /** Like `hearsAll`, but also requires contact with replicas that have long been silent. */
   hearsEveryone(): boolean;
-  /** False while it has just started or is cut off: no other replica's clock corrects its own. */
+  /** Whether another replica's clock can confirm the local clock. False just after startup or while isolated. */
   hasClockWitness(): boolean;
-  /** The age up to which a registration may be unknown here. */
+  /** Returns the maximum age of a registration that this replica may not have received yet. */
   mayLackMs(): number;
 }
 
 export interface RegistryOptions {
-  /** This run of this replica, the owner of what clients register here. */
+  /** The current run of this replica, which owns the registrations made here. */
   readonly self: Origin;
   readonly limits?: RegistryLimits;
   /**
-   * Until then (monotonic) clients are believed when they say that they registered earlier: they bring back what a
-   * restart lost. Their leases do not run out before.
+   * The end of the recovery period after a restart, in monotonic time. Until then, clients' claims of earlier
+   * registration are trusted, and their leases do not expire.
    */
   readonly recoversUntilMs?: number;
-  /** Whether instances without a client are probed; if not, their leases run as well. */
+  /** Whether unowned instances are probed. If not, their leases expire normally. */
   readonly asksUnowned?: boolean;
-  /** Left out by a replica that runs alone. */
+  /** Omitted for a standalone replica. */
   readonly others?: OtherReplicas | undefined;
   readonly retentionMs?: number | undefined;
 }

@@ -55,14 +55,14 @@ beforeEach(() => {
 });
 
 describe("registering", () => {
-  test("notifies the listener once, and not again for the same content", () => {
+  test("registering notifies the listener once, and not again for the same content", () => {
     registered(anInstance());
     registered(anInstance({ generation: 2 }));
     expect(changes).toEqual(["+a r1 healthy"]);
     expect(registry.find(aLease("a"))?.instance.generation).toBe(2);
   });
 
-  test("manually is idempotent, and creates a new registration after a deregistration", () => {
+  test("a manual registration is idempotent, and gets a new id after a deregistration", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const first = registered(byHand);
     expect(registered(byHand).instance.registrationId).toBe(first.instance.registrationId);
@@ -72,7 +72,7 @@ describe("registering", () => {
     expect(registered(byHand).instance.registrationId).toBe(second);
   });
 
-  test("a second process takes the id over, and the first cannot come back", () => {
+  test("a second process takes over the instance id, and the first process cannot register again", () => {
     registered(anInstance({ registrationId: named("old") }));
     registered(anInstance({ registrationId: named("new") }));
     const back = register(anInstance({ registrationId: named("old"), generation: 2 }));
