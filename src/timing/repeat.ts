@@ -1,6 +1,9 @@
 import type { Clock } from "../ports/clock.ts";
 
-/** Runs `task` every so often, the first time after that time. @returns how to stop */
+/**
+ * Runs `task` every `everyMs`, starting after the first interval.
+ * @returns a function that stops the timer
+ */
 export function repeat(clock: Clock, everyMs: number, task: () => void): () => void {
   let cancel: () => void;
   const next = (): void => {

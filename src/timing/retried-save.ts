@@ -1,7 +1,10 @@
 import type { Clock } from "../ports/clock.ts";
 import { SerialQueue } from "./serial-queue.ts";
 
-/** Short enough to precede an operator's restart after freeing space, and long enough not to load a full disk. */
+/**
+ * The delay before a failed save is retried. It is short enough to precede an operator's restart after freeing space,
+ * and long enough not to load a full disk.
+ */
 export const SAVE_RETRY_MS = 2_000;
 
 /** Saves a state, one write at a time. A failed write is retried, because the next change may be months away. */
@@ -60,7 +63,7 @@ export class RetriedSave {
     return this.#queue.finished();
   }
 
-  /** Ends the retries, with a last attempt if the state is unsaved. */
+  /** Stops retrying, and makes a last attempt if the state is unsaved. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer?.();

@@ -17,14 +17,14 @@ import { resourceAccess } from "./resource-access.ts";
 import { TrafficAccess } from "./traffic-access.ts";
 import { WatchAccess } from "./watch-access.ts";
 
-/** What protocols may use of a control plane, beside its features. Each call first checks its caller's rights. */
+/** The core services that protocol handlers may call. Each call first checks its caller's rights. */
 export interface GuardedPorts {
   readonly registry: RegistryService;
   readonly watches: WatchService;
   readonly resources: ResourceService;
   readonly admin: AdminService;
   readonly traffic: TrafficService;
-  /** For features that check their callers themselves. */
+  /** The access checker, for features that authorize their callers themselves. */
   readonly guard: Guard;
 }
 

@@ -12,7 +12,7 @@ import type {
 import type { AdminViews } from "../admin/admin-views.ts";
 import type { Guard } from "../rights/guard.ts";
 
-/** What operators see of a replica, for callers with the right `inspect`. */
+/** Serves a replica's admin views to callers that have the `inspect` right. */
 export class AdminAccess implements AdminService {
   readonly replicaId: string;
   readonly #guard: Guard;

@@ -13,7 +13,7 @@ import type {
 import type { OpenSession } from "../registry/attach-sessions.ts";
 import type { Guard } from "../rights/guard.ts";
 
-/** An Attach session that checks its caller's rights: a stream may do no more than single calls. */
+/** An Attach session that applies the same access checks as the equivalent unary calls. */
 export class AttachAccess implements AttachSession {
   readonly id: string;
   readonly #guard: Guard;
@@ -80,7 +80,7 @@ export class AttachAccess implements AttachSession {
     this.#session.closed();
   }
 
-  /** @throws MeshError for the first instance that its caller could not register now */
+  /** @throws MeshError if the caller is not currently allowed to register one of the session's instances */
   #mayKeepAll(): boolean {
     for (const { service, instance } of this.#session.records()) {
       this.#guard.allow(this.#caller, "register", service.key);

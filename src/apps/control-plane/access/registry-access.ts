@@ -31,7 +31,7 @@ import type { Weights } from "../weights/weights.ts";
 import { AttachAccess } from "./attach-access.ts";
 import { registrationWarnings } from "./registration-warnings.ts";
 
-/** Default and longest deadline of a drain. */
+/** The default and the maximum deadline of a drain. */
 const DEFAULT_DRAIN_MS = 30_000;
 const MAX_DRAIN_MS = 600_000;
 
@@ -131,7 +131,7 @@ export class RegistryAccess implements RegistryService {
       this.#guard.allowInstance(caller, "deregister", lease);
       await this.#replica.deregister(lease, atHlc);
     };
-    // The guard logs a refusal, and the journal a failed write.
+    // Errors are ignored here, because the guard logs denials and the journal logs failed writes.
     const end = (record: InstanceRecord, atHlc: number): void =>
       void deregister(leaseOf(record), atHlc).catch(() => undefined);
     this.#replica.lateDeregistrations.add(`${caller.name} ${key}`, { find, end });
@@ -241,7 +241,7 @@ export class RegistryAccess implements RegistryService {
     return this.#weights.describe(service);
   }
 
-  /** A right may end while a query waits. */
+  /** Repeats an access check, because a right may be revoked while a blocking query waits. */
   #stillAllowed(check: () => void): void {
     if (this.#guard.rights.rules !== undefined) check();
   }
@@ -258,7 +258,7 @@ export class RegistryAccess implements RegistryService {
     };
   }
 
-  /** Only servers that keep an index pay for it. */
+  /** Creates the change log on first use, so that only servers that keep an index pay for the log. */
   #changeLog(): ChangeLog {
     if (this.#log === undefined) {
       this.#log = new ChangeLog(this.#discovery.version);

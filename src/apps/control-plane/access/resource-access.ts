@@ -16,10 +16,10 @@ import { jsonSchemaOf } from "../resources/specs.ts";
 import type { Guard } from "../rights/guard.ts";
 import { RIGHTS } from "../rights/rights-kind.ts";
 
-/** Of specs in one page, in characters: with it, a response stays below the 4 MiB that gRPC clients accept. */
+/** The maximum total length of the specs in one page. Keeps responses below gRPC clients' 4 MiB limit. */
 const MAX_PAGE_CHARACTERS = 1024 * 1024;
 
-/** Resources with access checks; each change records its caller's name. */
+/** Wraps `resources` with access checks, and records the caller's name in each change. */
 export function resourceAccess(
   guard: Guard,
   resources: Resources,
@@ -32,7 +32,7 @@ export function resourceAccess(
     else if (known?.scope === "mesh") guard.allowAll(caller, verb, "", action);
     else guard.allow(caller, verb, serviceKey(name.namespace, name.name), action, known?.name);
   };
-  /** @param change for the audit log; left out for a read */
+  /** @param change the action's name for the audit log; omitted for a read */
   const allowed = (caller: Principal, name: ResourceName, change = ""): ResourceKey => {
     allow(caller, change ? "policy" : "list", name, change);
     return keyOfName({ ...name, kind: resources.kindOf(name.kind).name });
@@ -81,7 +81,7 @@ export function resourceAccess(
       return waits.until({ service, resource: { key, revision } }, deadlineMs, signal);
     },
     kinds(caller) {
-      // `weir apply` needs the schemas, also with rights for one namespace only.
+      // `weir apply` needs the schemas even if the caller has rights for only one namespace.
       if (guard.rights.rules === undefined) guard.allowAll(caller, "list");
       else guard.rights.checkKnown(caller);
       return resources.kinds.map((kind) => {
@@ -92,7 +92,7 @@ export function resourceAccess(
   };
 }
 
-/** Mesh-wide resources are stored in a namespace, but are not part of it. */
+/** Returns the mesh-wide kinds that the caller may not list. Rights for a namespace do not cover them. */
 function hiddenKinds(guard: Guard, caller: Principal, { kinds }: Resources): string[] {
   return kinds
     .filter(

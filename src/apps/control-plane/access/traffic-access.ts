@@ -13,7 +13,7 @@ import type { Traffic } from "../traffic/traffic.ts";
 
 const NO_FIGURES = { traffic: undefined, requests: undefined, connections: undefined } as const;
 
-/** The traffic of the mesh, for callers that may list its services. */
+/** Serves traffic statistics to callers that have the `list` right for the services. */
 export class TrafficAccess implements TrafficService {
   readonly #guard: Guard;
   readonly #replica: RegistryReplica;
@@ -72,7 +72,7 @@ export class TrafficAccess implements TrafficService {
       service === ""
         ? this.#registered(caller, namespace, page)
         : { items: [{ namespace, service }], nextPageToken: "" };
-    // Checks the right, and that the service exists.
+    // Throws if the caller lacks the right or the service does not exist.
     if (service !== "") this.detail(caller, serviceKey(namespace, service));
     const mode = this.#guard.rights.rules?.mode;
     const keys = items.map((one) => serviceKey(one.namespace, one.service));

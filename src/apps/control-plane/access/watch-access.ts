@@ -20,10 +20,9 @@ import { Decisions } from "../rights/decisions.ts";
 import type { Guard } from "../rights/guard.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 
-/** Enough for a UUID. Drains name up to 1,000 agents in one message. */
+/** Fits a UUID. The length is limited because a drain message lists up to 1,000 agents. */
 const MAX_RUN_ID_LENGTH = 64;
 
-/** Watches with access checks. */
 export class WatchAccess implements WatchService {
   readonly replicaId: string;
   readonly epoch: number;
@@ -53,7 +52,8 @@ export class WatchAccess implements WatchService {
     }
     this.#guard.checkResources();
     const profile = this.#guard.rights.rules?.profileOf(caller);
-    // Drains know an agent by its run. With the identity in it, no other identity can stand in for a lost agent, at any replica.
+    // Drains identify an agent by its run id. Adding the caller's identity to the id prevents another identity from
+    // impersonating a disconnected agent at any replica.
     const bound = profile?.role && {
       runId: `${runId}@${hash64(profile.id).toString(36)}`,
       identity: profile.id,
@@ -81,7 +81,10 @@ class GuardedWatch implements WatchSession {
     [this.#session, this.#release] = guard.hold(this.#decisions, open);
   }
 
-  /** An agent subscribes to whatever its clients ask for, so a refusal of one service must not end its stream. */
+  /**
+   * Denies services individually and keeps the stream open, because agents subscribe to any service that their clients
+   * request.
+   */
   subscribe(requests: readonly SubscriptionRequest[]): readonly SubscriptionRequest[] {
     limitBatch(requests.length, "subscribe.subscriptions");
     const allowed = requests.filter((request) => {
@@ -118,7 +121,10 @@ class GuardedWatch implements WatchSession {
     this.#session.applied(applied);
   }
 
-  /** What agents may not watch they cannot send requests to; what they may not register they cannot serve. */
+  /**
+   * Accepts reports of outbound traffic only for services that the agent may watch, and of inbound traffic only for
+   * services that the agent may register.
+   */
   reportTraffic(traffic: readonly ServiceTraffic[]): void {
     limitBatch(traffic.length, "traffic.services");
     const allowed = traffic.filter(({ namespace, service, isServed }) => {
@@ -130,7 +136,7 @@ class GuardedWatch implements WatchSession {
     this.#session.reportTraffic(allowed.map((one) => this.#withOwnSource(one)));
   }
 
-  /** An agent speaks only for services that it may register. */
+  /** Replaces the report's source with the caller's own service, unless the caller may register that source. */
   #withOwnSource(traffic: ServiceTraffic): ServiceTraffic {
     const { rules } = this.#guard.rights;
     if (rules === undefined || traffic.isServed) return traffic;
@@ -139,7 +145,7 @@ class GuardedWatch implements WatchSession {
     return { ...traffic, source: rules.profileOf(this.#caller).services[0] ?? "" };
   }
 
-  /** Only the demand for services that it watches counts. */
+  /** Needs no access check, because the session ignores demand for services that the agent does not watch. */
   reportDemand(demands: readonly LimitDemand[]): void {
     this.#session.reportDemand(demands);
   }

@@ -18,13 +18,13 @@ import type { WeightService } from "../../../ports/weight-service.ts";
 
 type Fields = AdminChange["fields"];
 
-/** Whatever is there now is changed: the caller has just seen it. */
+/** Options for a change without an etag check, because the caller has just seen the current value. */
 const ANYHOW = { etag: "", isValidateOnly: false, requestId: "" };
 
 /**
- * What can be changed by `POST`, with the rights that the same call needs over gRPC. All take `service` and `namespace`;
- * `/drain`, `/undrain` and `/evict` also `instance`, and `registration` to change it only while that process holds the id.
- * `/weight` takes `instance` and `weight`, which is `null` to reset it.
+ * The admin port's `POST` routes, which require the same rights as over gRPC. All accept `service` and `namespace`.
+ * `/drain`, `/undrain` and `/evict` also need `instance`; an optional `registration` restricts the change to that
+ * registration. `/weight` needs `instance` and `weight` (`null` resets the weight).
  */
 export function adminChanges({
   registry,
@@ -54,7 +54,7 @@ export function adminChanges({
   };
 }
 
-/** `balancing` as in a policy file, or `""` to leave it to the instances again. */
+/** Sets a service's policy from the `balancing` field (policy file syntax). `""` deletes the policy. */
 async function changePolicy(
   policies: PolicyService,
   { caller, fields }: AdminChange,

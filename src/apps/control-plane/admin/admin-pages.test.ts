@@ -11,14 +11,14 @@ import type { ControlPlane } from "../start.ts";
 import { serverProbes } from "./admin-pages.ts";
 import { serverMetrics } from "./metrics.ts";
 
-/** Asks a replica's pages, always the same ones: readiness remembers. */
+/** Returns a function that requests probe pages. The pages are created once, because readiness is stateful. */
 function pagesOf(plane: ControlPlane, isDraining = () => false) {
   const pages = serverProbes(plane, isDraining).pages;
   return (path: string, query = ""): HttpAnswer =>
     pages[path]?.({ path, query: new Map([[query, ""]]) }) ?? { status: 404, body: "" };
 }
 
-test("a server alone is ready at once, settled or not", () => {
+test("a standalone server is ready immediately, even before it is settled", () => {
   const ask = pagesOf(aControlPlane(new FakeClock(), { settleAfterMs: 30_000 }));
   expect(ask("/readyz")).toEqual({ status: 200, body: "ready\n" });
   expect(ask("/readyz", "verbose").body).toMatch(
@@ -26,7 +26,7 @@ test("a server alone is ready at once, settled or not", () => {
   );
 });
 
-test("a server that shuts down is not ready", () => {
+test("a server is not ready while it shuts down", () => {
   const ask = pagesOf(aControlPlane(new FakeClock()), () => true);
   expect(ask("/readyz")).toEqual({ status: 503, body: "it is shutting down\n" });
   expect(ask("/readyz", "verbose").body).toContain("[-]serving failing: it is shutting down\n");
@@ -45,7 +45,7 @@ test("a replica is ready once it has caught up, and stays so when it falls behin
   expect(ask("/readyz", "verbose").body).toMatch(/\[!\]bus degraded: not connected for 1 s: /);
 });
 
-test("a replica that never finds its bus is ready after ten seconds", async () => {
+test("a replica that cannot connect to the bus becomes ready after ten seconds", async () => {
   const pair = new ReplicaPair();
   pair.network.outage();
   const ask = pagesOf(pair.start("one"));
@@ -56,7 +56,7 @@ test("a replica that never finds its bus is ready after ten seconds", async () =
   expect(ask("/readyz", "verbose").body).toContain("[!]bus degraded");
 });
 
-test("metrics of agents and of the cluster", async () => {
+test("server metrics include agent states, acknowledgement times and the cluster's state", async () => {
   const pair = new ReplicaPair();
   const one = pair.start("one");
   const two = pair.start("two");
@@ -89,7 +89,7 @@ test("metrics of agents and of the cluster", async () => {
   expect(metrics()).toMatch(/weir_bus_resync_total\{peer="one",reason="differences"\} \d\n/);
 });
 
-test("a server alone has no cluster metrics", () => {
+test("a standalone server has no cluster metrics", () => {
   const plane = aControlPlane(new FakeClock());
   const text = serverMetrics(plane, plane.admin.status());
   expect(text).toContain("weir_registry_services 0\n");

@@ -25,13 +25,13 @@ const NOT_YET = {
   body: "this replica has not heard from all instances yet; ask again in half a minute\n",
 };
 
-/** Half of the connections of the admin port. */
+/** The maximum number of concurrent blocking queries: half of the admin port's connection limit. */
 const MAX_WAITING = 1_024;
 
-/** A screen or two. */
+/** The default number of events that `/events` returns. */
 const EVENTS = 200;
 
-/** Pages for probes of orchestrators, which need no rights. */
+/** The routes for orchestrator probes (`/healthz`, `/readyz`, `/version`). They require no rights. */
 export function serverProbes(
   { admin }: { readonly admin: AdminViews },
   isDraining: () => boolean,
@@ -71,7 +71,7 @@ interface PageParts extends JudgedPlane {
   readonly features: { readonly pages: AdminRoutes };
 }
 
-/** Pages of the admin port for callers with the right to read them. */
+/** The admin port's read-only routes. Each route checks the caller's rights. */
 export function adminPages(
   plane: PageParts & MeasuredReplica,
   alarms: { metrics(): string; page(): AdminPages["alarms"]; report(): AlarmReport },
@@ -133,7 +133,7 @@ export function adminPages(
       body: membersPage(admin.cluster(caller)),
     }),
     "/alarms": ({ caller }) => {
-      // Refuses callers without the right to see the server.
+      // Throws if the caller lacks the `inspect` right.
       admin.status(caller);
       return { status: 200, body: alarms.page() };
     },
@@ -148,7 +148,7 @@ function targetsPage(plane: PageParts): AdminRoutes[string] {
   const { registry, admin } = plane.access;
   const scraped = scrapedIndex();
   return async ({ caller, query }) => {
-    // An empty list would take all targets away, and an error leaves them.
+    // Prometheus drops all targets on an empty list, but keeps its targets on an error.
     if (!admin.status(caller).isSettled) return NOT_YET;
     const instances = await scraped.find(registry.catalog(caller, ""), SCRAPED);
     const agents = admin.agents(caller, EVERYTHING).items;
@@ -160,7 +160,7 @@ function targetsPage(plane: PageParts): AdminRoutes[string] {
   };
 }
 
-/** It may hold the credentials of a check. */
+/** Removes the `native` field, which may contain the credentials of a health check. */
 function withoutNative({ native: _, ...instance }: Instance): Omit<Instance, "native"> {
   return instance;
 }

@@ -41,7 +41,7 @@ interface AdminParts {
   /** Refused registrations by error code. */
   readonly refusals: Pick<Tally<MeshErrorCode>, "counts">;
   readonly startedAtMs: number;
-  /** Descriptions of what does not work. */
+  /** Returns descriptions of the server's current problems. */
   readonly degraded: () => readonly string[];
   readonly host: ServerHost;
   readonly isDraining: () => boolean;
@@ -50,7 +50,7 @@ interface AdminParts {
     readonly state: PolicyStoreState;
     readonly whyLacking: string | undefined;
   };
-  /** Default: the replica runs alone. */
+  /** `undefined` for a standalone replica. */
   readonly cluster?: ClusterView | undefined;
 }
 
@@ -61,14 +61,14 @@ export interface ServerCounts {
   readonly refused: ReadonlyMap<string, number>;
   readonly slowWatchers: number;
   readonly finishedCalls: readonly FinishedCallCount[];
-  /** By code. */
+  /** The number of DNS responses by response code. */
   readonly dnsAnswers: ReadonlyMap<string, number>;
   /** In milliseconds since 1970; `undefined` without TLS. */
   readonly certificateExpiresAtMs: number | undefined;
   readonly ca: CaFacts | undefined;
 }
 
-/** What operators see of the running server. */
+/** Read-only views of the running server's state, for operators. */
 export class AdminViews {
   readonly #parts: AdminParts;
 
@@ -108,7 +108,7 @@ export class AdminViews {
     return this.#parts.host.ca;
   }
 
-  /** The newest first. */
+  /** Returns the latest `count` events, newest first. */
   events(count: number): readonly MeshEvent[] {
     return this.#parts.events.latest(count);
   }
@@ -146,7 +146,7 @@ export class AdminViews {
     return this.#parts.resourceStore.state;
   }
 
-  /** The operating system is asked when a getter is read. */
+  /** Returns the resource usage. `stateDirectory` and `process` are getters that query the operating system. */
   resources(): ServerResources {
     const { clock, host, isDraining } = this.#parts;
     return {

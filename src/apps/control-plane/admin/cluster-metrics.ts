@@ -4,7 +4,7 @@ import { isLive } from "../../../core/model/replica-state.ts";
 import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
 import type { ClusterStatus } from "../../../ports/registry-service.ts";
 
-/** The cluster's metrics for Prometheus, as this replica sees it. */
+/** Writes the cluster's Prometheus metrics, as seen by this replica. */
 export function clusterMetrics(text: MetricsText, cluster: ClusterStatus): void {
   const others = cluster.members.filter(({ isSelf }) => !isSelf);
   const live = others.filter(({ state }) => isLive(state));
@@ -59,7 +59,7 @@ function states({ members }: ClusterStatus): Sample[] {
   return all.map((state) => ({ labels: { state }, value: counts.get(state) ?? 0 }));
 }
 
-/** The state of live peers. */
+/** Writes the gauges for each live peer. */
 function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   const gauge = (name: string, help: string, value: (member: ClusterMember) => number): void =>
     text.gauge(name, help, byPeer(live, value));
@@ -85,7 +85,7 @@ function peers(text: MetricsText, live: readonly ClusterMember[]): void {
   );
 }
 
-/** This replica's copies of its peers' records, and the work of keeping them correct. */
+/** Writes the metrics for records replicated from peers, including gaps and resynchronisations. */
 function copies(text: MetricsText, others: readonly ReplicatedMember[]): void {
   const known = others.filter(({ pulls }) => pulls !== undefined);
   const counter = (name: string, help: string, value: (of: ClusterMember) => number): void =>

@@ -25,14 +25,14 @@ function samples(name: string): string[] {
     .map((line) => line.slice(name.length).trim());
 }
 
-test("expired leases are counted by reason, and both reasons are listed before any expires", () => {
+test("expired leases are counted by reason, and all reasons are listed before any lease expires", () => {
   const expired = () => samples("weir_leases_expired_total");
   expect(expired()).toEqual([
     '{reason="silent"} 0',
     '{reason="refused"} 0',
     '{reason="replaced"} 0',
   ]);
-  // So many that two may go.
+  // Enough instances that two can expire without triggering self-preservation.
   const ids = Array.from({ length: 10 }, (_, i) => `i${i}`);
   for (const id of ids) {
     const address = { kind: "ip", value: `10.0.0.${id.slice(1)}` } as const;

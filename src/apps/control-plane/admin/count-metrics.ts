@@ -1,7 +1,7 @@
 import type { MetricsText, Sample } from "../../../core/model/metrics-text.ts";
 import type { ServerCounts } from "./admin-views.ts";
 
-/** Counters of this replica, and the expiry of its certificate, for Prometheus. */
+/** Writes this replica's counters and its certificate's expiry time as Prometheus metrics. */
 export function countMetrics(text: MetricsText, counts: ServerCounts): void {
   text.counter(
     "weir_leases_expired_total",

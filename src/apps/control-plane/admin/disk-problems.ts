@@ -1,6 +1,6 @@
 import type { ServerResources, ServerStatus } from "../../../ports/registry-service.ts";
 
-/** Problems of the journal, of the snapshot, or found at the start. Those of the policy store are told separately. */
+/** Returns the journal, snapshot and startup problems. Policy store problems are reported separately. */
 export function diskProblems(
   { degraded }: Pick<ServerStatus, "degraded">,
   { policyStore }: Pick<ServerResources, "policyStore">,

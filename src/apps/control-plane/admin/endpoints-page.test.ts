@@ -38,7 +38,7 @@ async function ask(query: Record<string, string> = {}): Promise<Page> {
   return body as Page;
 }
 
-test("a caller that knows the present version is answered with the next one", async () => {
+test("an /endpoints request with the current version blocks until the next version", async () => {
   const first = await ask();
   expect(first.endpoints).toMatchObject([
     { id: "a", address: "127.0.0.1:8080", state: "healthy", weight: 100, priority: 0 },
@@ -55,7 +55,7 @@ test("a caller that knows the present version is answered with the next one", as
   expect(next?.version).not.toBe(first.version);
 });
 
-test("a caller that knows another version, or waits no longer, is answered at once", async () => {
+test("an /endpoints request returns immediately on a different version, wait=0 or an abort", async () => {
   const { version } = await ask();
   expect((await ask({ after: "1.1" })).version).toBe(version);
   expect((await ask({ after: version, wait: "0" })).version).toBe(version);

@@ -7,13 +7,13 @@ import type { RegistryService, ServiceState } from "../../../ports/registry-serv
 import { newestVersion } from "../discovery/change-waits.ts";
 import type { WaitingQueries } from "../waiting-queries.ts";
 
-/** Seconds that a request waits for a change: by default, and at most. */
+/** The default and the maximum time that a request waits for a change. */
 const DEFAULT_WAIT_S = 30;
 const MAX_WAIT_S = 300;
 
 /**
- * `/endpoints?service=NAME`: a service as agents see it, for programs that speak plain HTTP.
- * With `after=VERSION`, the `version` of the last answer, it answers once that has changed, or after `wait` seconds.
+ * Serves `/endpoints?service=NAME`: a service's endpoints as agents see them, for plain HTTP clients. With
+ * `after=VERSION` (from the last response), blocks until the version changes or `wait` seconds pass.
  */
 export async function endpointsPage(
   registry: RegistryService,
@@ -42,7 +42,7 @@ function versionOf({ epoch, view }: ServiceState): string {
 
 function asJson(state: ServiceState): object {
   const { view, isComplete } = state;
-  // No rest pattern: it would leave out the fields that are getters.
+  // Fields are copied explicitly, because a rest pattern would omit getters.
   const endpoints = view.endpoints().map((endpoint) => ({
     id: endpoint.id,
     address: formatAddress(endpoint.address, endpoint.ports[0]?.port ?? 0),

@@ -6,13 +6,13 @@ import type { Finding } from "../../../ports/finding.ts";
 import { Pace } from "../reads/pace.ts";
 import { type JudgedPlane, meshFacts } from "./mesh-facts.ts";
 
-/** A check reads every instance, so all requests within this time get the same response. */
+/** How long findings are cached, because computing them reads every instance. */
 const SHARED_MS = 5_000;
 
-/** Listing an instance costs about this share of a usual item. */
+/** The cost of reading one instance, relative to a typical item of `Pace.each`. */
 const INSTANCE_COST = 0.1;
 
-/** The body of `/findings`: what `weir check` finds in the mesh. */
+/** Returns a function that computes the body of `/findings`: the problems that `weir check` reports. */
 export function findingsPage(
   plane: JudgedPlane,
   alarms: () => AlarmReport,
@@ -22,7 +22,7 @@ export function findingsPage(
     const facts = meshFacts(plane, alarms());
     const pace = new Pace();
     for (const service of facts.services) {
-      // Reads the costly facts in turns, so that judging is short.
+      // Evaluates the expensive getters in advance, yielding to the event loop, so that the rules run quickly.
       await pace.each(
         [service],
         () => [service.instances, service.callers],

@@ -4,7 +4,7 @@ import { FakeClock } from "../../../../test/support/determinism/fake-clock.ts";
 import { aLease } from "../../../../test/support/registry/builders.ts";
 import { serverMetrics } from "./metrics.ts";
 
-test("instances are counted by service and state, and a service that lost all of them has none healthy", async () => {
+test("instances are counted by service and state, and an emptied service reports 0 healthy instances", async () => {
   const plane = aControlPlane(new FakeClock());
   const samples = (name: string) =>
     serverMetrics(plane, plane.admin.status())

@@ -5,7 +5,7 @@ import type { RegisteredService } from "../../../core/registry/record.ts";
 
 type Counts = Map<EndpointState, number>;
 
-/** The registered instances for Prometheus. Every replica knows all of them: take the maximum over the replicas, not the sum. */
+/** Writes the instance gauges. Every replica counts all instances, so aggregate with max, not sum. */
 export function instanceMetrics(
   text: MetricsText,
   services: ReadonlyMap<ServiceKey, RegisteredService>,
@@ -14,7 +14,7 @@ export function instanceMetrics(
   const byService: Sample[] = [];
   for (const { key, states } of services.values()) {
     for (const [state, value] of Object.entries(states) as [EndpointState, number][]) {
-      // A service without instances stays visible, for an alert.
+      // The healthy count is reported even at 0, so that an alert can detect a service without instances.
       if (value === 0 && state !== "healthy") continue;
       byService.push({ labels: { service: key, state }, value });
       if (value > 0) add(total, state, value);

@@ -2,7 +2,10 @@ import type { AdminPages } from "../../../ports/admin-pages.ts";
 import type { ReplicatedMember } from "../../../ports/cluster-view.ts";
 import type { ClusterStatus } from "../../../ports/registry-service.ts";
 
-/** `/members`: the API's shape, and the names that this page published before. @param cluster `undefined` for a server that runs alone */
+/**
+ * Builds the body of `/members`: the API's fields plus their legacy aliases.
+ * @param cluster `undefined` for a standalone server
+ */
 export function membersPage(cluster: ClusterStatus | undefined): AdminPages["members"] {
   if (cluster === undefined) return { members: [] };
   const { bus, orphanCount: orphans, unownedCount: unowned } = cluster;
@@ -29,7 +32,7 @@ function withFormerNames({ pulls, ...member }: ReplicatedMember) {
     flags: { isSettled, isIsolated, isLeaving },
   };
   if (pulls === undefined) return named;
-  // Version 1 of the replication protocol had four kinds of pulls.
+  // The legacy fields are the four pull kinds of replication protocol version 1.
   const { changes, differences, loadCount, repairCount } = pulls;
   const pullCounts = {
     ...{ changes, differences, "from-seq": changes },

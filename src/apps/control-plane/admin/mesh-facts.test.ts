@@ -17,7 +17,7 @@ function aPlane() {
   return { clock, plane };
 }
 
-test("the alarms read no instance of a healthy service", () => {
+test("alarm rules do not read the instances of a healthy service", () => {
   const { plane } = aPlane();
   const read = vi.spyOn(plane.replica, "leaseRemainingMs");
   const facts = new AlarmCollector(plane).facts([], []);
@@ -38,7 +38,7 @@ test("requests for the findings within five seconds share one check", async () =
   expect(await ids()).not.toContain("single-instance");
 });
 
-test("a service that fails stays so while it is not called, and recovers by successes", () => {
+test("a service's failure count persists while it is idle, and is reset by successful requests", () => {
   const { clock, plane } = aPlane();
   const collector = new AlarmCollector(plane);
   const failedAfter = (succeeded: number, failed: number): number | undefined => {
@@ -72,7 +72,7 @@ test("a service that fails stays so while it is not called, and recovers by succ
   expect([failedAfter(0, 6), failedAfter(6, 0)]).toEqual([6, 0]);
 });
 
-test("other work runs between the rules of a check of a large fleet", async () => {
+test("the findings check yields to the event loop between rules for a large fleet", async () => {
   const { plane } = aPlane();
   for (let i = 0; i < 5_000; i++) plane.replica.register(anInput({ id: `i-${i}` }));
   const check = findingsPage(plane, () => ({ alarms: [], channels: [], isSending: true }))();

@@ -15,10 +15,10 @@ import type { Traffic } from "../traffic/traffic.ts";
 import type { Weights } from "../weights/weights.ts";
 import type { AdminViews } from "./admin-views.ts";
 
-/** Commands need no `--server` for it. */
+/** The address that CLI commands use when `--server` is omitted. */
 const DEFAULT_ADDRESS = "127.0.0.1:7400";
 
-/** The parts of a replica that the rules look at. */
+/** The parts of a replica that the finding and alarm rules read. */
 export interface JudgedPlane {
   readonly admin: AdminViews;
   readonly replica: RegistryReplica;
@@ -30,7 +30,7 @@ export interface JudgedPlane {
 
 type OwnServiceFacts = ServiceFacts & { readonly callers: ServiceCallers };
 
-/** The mesh as this replica knows it. Costly facts are getters, so the alarms pay only for what their rules read. */
+/** Collects the input of the finding and alarm rules. Expensive facts are getters, computed only when read. */
 export function meshFacts(
   plane: JudgedPlane,
   alarms: AlarmReport | undefined,

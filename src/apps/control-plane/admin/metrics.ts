@@ -15,7 +15,7 @@ import { instanceMetrics } from "./instance-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { trafficMetrics } from "./traffic-metrics.ts";
 
-/** The parts of a replica that have metrics. */
+/** The parts of a replica from which metrics are read. */
 export interface MeasuredReplica {
   readonly replica: RegistryReplica;
   readonly admin: AdminViews;
@@ -25,7 +25,7 @@ export interface MeasuredReplica {
   readonly traffic: Pick<Traffic, "store" | "clock">;
 }
 
-/** The server's metrics for Prometheus. */
+/** Renders all of the server's metrics in the Prometheus text format. */
 export function serverMetrics(
   { replica, admin, watches, xds, traffic, rights }: MeasuredReplica,
   status: ServerStatus,

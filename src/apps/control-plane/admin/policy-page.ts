@@ -5,7 +5,7 @@ import type { Principal } from "../../../ports/authorizer.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { PolicyService } from "../../../ports/policy-service.ts";
 
-/** `/policy?service=NAME`: how operators want a service to be balanced; an empty object without a policy. */
+/** Serves `/policy?service=NAME`: the service's balancing policy, or an empty object if there is none. */
 export function policyPage(
   policies: PolicyService,
   caller: Principal,
@@ -16,7 +16,7 @@ export function policyPage(
     const body = { balancing: policy?.balancing, revision, changedAtMs, changedBy };
     return { status: 200, body };
   } catch (error) {
-    // The page shows what is in force at this replica.
+    // An unsynced replica also returns an empty object, because the page shows the policy in force here.
     if (error instanceof MeshError && ["POLICY_NOT_FOUND", "NOT_SYNCED"].includes(error.code)) {
       return { status: 200, body: {} };
     }

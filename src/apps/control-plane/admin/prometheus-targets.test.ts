@@ -96,7 +96,7 @@ test.each([
   { says: "/metrics", meshMode: "strict", mode: "permissive", scheme: undefined },
   { says: "/metrics", meshMode: "strict", mark: "", hasIdentity: true, scheme: undefined },
   { says: ":9100", meshMode: "strict", hasIdentity: true, scheme: undefined },
-])("an instance has mutual TLS where the scraper can or must use it: %j", async (row) => {
+])("an instance is listed with mutual TLS if the scraper can or must use it: %j", async (row) => {
   const { says, meshMode, mode, mark = "mesh", hasIdentity = false, scheme } = row;
   const listed = {
     view: { resources: [{ kind: "Access", spec: JSON.stringify({ mode }) }] },
@@ -111,7 +111,7 @@ test.each([
   expect(groups.map(({ labels }) => labels["__scheme__"])).toEqual([scheme]);
 });
 
-test("a replica that has not heard from all instances takes no target away", async () => {
+test("/prometheus/targets returns 503 until the replica is settled", async () => {
   expect((await targetsOf(aControlPlane(new FakeClock(), { settleAfterMs: 1_000 }))).status).toBe(
     503,
   );

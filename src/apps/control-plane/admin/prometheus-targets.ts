@@ -13,27 +13,27 @@ interface TargetGroup {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** What decides whether a target is listed with mutual TLS. */
+/** The inputs that determine whether a Prometheus target is listed with mutual TLS. */
 export interface Scraping {
-  /** The scraper says that it has a certificate of the mesh. Others get plaintext wherever that is accepted. */
+  /** Whether the scraper claims to have a mesh certificate. If not, targets use plaintext where allowed. */
   readonly hasIdentity: boolean;
   /** `undefined` in a cluster without a CA. */
   readonly meshMode: string | undefined;
 }
 
-/** `/metrics`, `:9100`, `:9100/metrics` or `:PORT_NAME/metrics`: what an instance says in its metadata under `metrics`. */
+/** Matches an instance's `metrics` metadata: `/metrics`, `:9100`, `:9100/metrics` or `:PORT_NAME/metrics`. */
 const METRICS = /^(?::(?:(\d{1,5})|([a-z][a-z0-9-]*)))?(\/[!-~]*)?$/;
 
 const HTTPS = { __scheme__: "https" } as const;
 
-/** The key in the metadata, and the one term of the index. */
+/** The metadata key that marks an instance as a scrape target. Also the only term of the scrape index. */
 export const SCRAPED = "metrics";
 
 export function scrapedIndex(): EndpointIndex {
   return new EndpointIndex((_view, { metadata }) => (metadata.has(SCRAPED) ? [SCRAPED] : []));
 }
 
-/** What Prometheus can scrape: agents that it can reach, and instances whose metadata say where their metrics are. */
+/** Returns the scrape targets: reachable agents, and instances that have `metrics` metadata. */
 export async function prometheusTargets(
   agents: readonly AgentView[],
   instances: readonly Listed[],
@@ -58,7 +58,7 @@ function instanceTarget({ view, endpoint }: Listed, scraping: Scraping): TargetG
     METRICS.exec(endpoint.metadata.get(SCRAPED) ?? "") ?? [];
   const port = number === undefined ? portNamed(endpoint, name) : Number(number);
   if (!match || port === undefined || address.kind === "unix") return [];
-  // The mark is about the registered ports: any other one is the program's own.
+  // The mesh TLS marker covers only registered ports. The application serves any other port itself.
   const takesTls = speaksMeshTls(endpoint) && ports.some((one) => one.port === port);
   const isTls = takesTls && (scraping.hasIdentity || isStrict(view, scraping));
   const labels = {

@@ -13,18 +13,18 @@ import { WAIT_FOR_BUS_MS } from "../replication/cluster.ts";
 import { diskProblems } from "./disk-problems.ts";
 
 /**
- * A replica that cannot catch up with its peers serves what it has after this time: agents keep what an
- * unsettled replica does not list, and no ready replica is worse than one that is behind.
+ * After this time, a replica reports ready even if it has not caught up with its peers. A stale replica is better than
+ * none, and agents keep the endpoints that an unsettled replica does not list.
  */
 export const READY_AT_LATEST_MS = 30_000;
 
 export interface ReadinessFacts {
   readonly isDraining: boolean;
-  /** Why it refuses its callers for now. */
+  /** The reason why the replica temporarily rejects all callers, if any. */
   readonly whyUnsure?: string | undefined;
-  /** Why it refuses agents for now. */
+  /** The reason why the replica temporarily rejects agents, if any. */
   readonly whyLacking?: string | undefined;
-  /** It gives no lists to clients of other registries yet. */
+  /** Whether the replica still waits for its peers before it serves lists to clients of other registries. */
   readonly awaitsPeers?: boolean;
   readonly status: ServerStatus;
   /** `undefined` for a replica that runs alone. */
@@ -32,14 +32,14 @@ export interface ReadinessFacts {
 }
 
 /**
- * Whether clients should be sent to this replica. A replica of a cluster becomes ready once it has caught up
- * with the peers that it hears, and stays ready in an outage of NATS; at a start, an outage costs ten
- * seconds. Problems that do not harm clients make the replica degraded.
+ * Decides whether clients should be sent to this replica. A clustered replica becomes ready once it has caught up with
+ * its reachable peers, and stays ready during a NATS outage. An outage at startup delays readiness by ten seconds.
+ * Problems that do not affect clients only mark the replica as degraded.
  */
 export class Readiness {
   #wasSynced = false;
 
-  /** The checks that decide. They are cheap, because probes come every second. */
+  /** Returns the checks that determine readiness. They are cheap, because probes arrive every second. */
   gates(facts: ReadinessFacts): ReadinessCheck[] {
     const { isDraining, whyUnsure, whyLacking, awaitsPeers, status, cluster } = facts;
     const isSynced = (cluster?.isSynced ?? true) && !awaitsPeers;
@@ -61,7 +61,7 @@ export class Readiness {
     ];
   }
 
-  /** The checks that decide, and those that only inform. */
+  /** Returns the checks that determine readiness, followed by the informational checks. */
   checks(
     facts: ReadinessFacts,
     resources: Pick<ServerResources, "stateDirectory" | "policyStore">,
