@@ -26,11 +26,11 @@ const COMMON = message<Omit<wire.Agent, "xds">>()({
   versionsBehind: count,
 });
 
-/** A watcher, or a client that speaks xDS. The id of the latter may be that of many processes. */
+/** A watcher or an xDS client. Many processes may share the id of one xDS client. */
 export interface Agent extends ValueOf<typeof COMMON> {
-  /** Of an xDS client: some clusters that it asked for. */
+  /** Some of the clusters that an xDS client requested. Absent for a watcher. */
   readonly xdsClusters?: readonly string[] | undefined;
-  /** Of such a client: it asked for the filters by which Envoy keeps sessions. */
+  /** Whether an xDS client requested Envoy's session affinity filters. */
   readonly hasSessionFilters?: boolean | undefined;
 }
 

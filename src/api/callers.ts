@@ -13,5 +13,5 @@ export const SERVICE_CALLERS = message<wire.ServiceCallers>()({
   ),
 });
 
-/** The callers of one service, and those of its instances that callers reach without mutual TLS. */
+/** The callers of a service, and the service's instances that are reachable without mutual TLS. */
 export type ServiceCallers = ValueOf<typeof SERVICE_CALLERS>;

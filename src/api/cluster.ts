@@ -57,7 +57,7 @@ export const CLUSTER = message<wire.ListMembersResponse>()({
   redundancy: optional(REDUNDANCY),
 });
 
-/** One replica, as the replica that responds sees it. */
+/** The state of one replica, as seen by the responding replica. */
 export type ClusterMember = ValueOf<typeof MEMBER>;
 
 /** A replica's connection to NATS. */
@@ -66,7 +66,7 @@ export type BusSummary = ValueOf<typeof BUS>;
 /** Whether a cluster would survive the loss of any one machine. */
 export type Redundancy = ValueOf<typeof REDUNDANCY>;
 
-/** The replica that responds comes first in `members`. */
+/** The cluster's state. The responding replica is first in `members`. */
 export type ClusterSummary = ValueOf<typeof CLUSTER>;
 
 /** The response of a server without a cluster. */

@@ -59,7 +59,7 @@ export const DRAIN = message<wire.DrainRequest>()({
 });
 
 export const DRAIN_REPORT = message<wire.DrainResponse>()({
-  // An unknown outcome must not be taken for a safe one.
+  // An unknown outcome is an error, so that it is never mistaken for a safe outcome.
   outcome: required("a known outcome", choice(wire.DrainOutcome, "DRAIN_OUTCOME", undefined)),
   pending: list(
     message<wire.PendingAgent>()({
@@ -83,18 +83,21 @@ export const INSTANCE_VIEW = message<wire.InstanceView>()({
 export interface ServiceSummary {
   readonly namespace: string;
   readonly name: string;
-  /** From the defaults that its instances registered. */
+  /** The protocol in the service defaults that the instances registered. */
   readonly protocol: string;
-  /** Of the default ports of its instances, the most frequent first. Empty without instances, and from an older server. */
+  /**
+   * The protocols of the instances' default ports, most frequent first. Empty without instances or if the server is
+   * older.
+   */
   readonly portProtocols?: readonly string[];
-  /** Empty when no instance sets one. */
+  /** The load balancing policy; empty if no instance sets one. */
   readonly policy: string;
   readonly instanceCount: number;
   readonly healthyCount: number;
   readonly hasConflictingDefaults: boolean;
 }
 
-/** `Service` is also a message of Watch; a listing sets only these fields. */
+/** Reads the fields of `Service` that a listing sets. The Watch RPC uses the same message with more fields. */
 export function serviceSummary(service: Service): ServiceSummary {
   return {
     namespace: service.namespace,

@@ -37,7 +37,7 @@ export const STATUS = message<wire.GetStatusResponse>()({
   policyStore: optional(POLICY_STORE),
 });
 
-/** Without the resource store. What an older server does not report is `undefined` or 0. */
+/** The server status without the resource store. Fields that an older server omits are `undefined` or 0. */
 export type StatusSummary = Omit<ValueOf<typeof STATUS>, "policyStore">;
 
 export type ListenerState = ValueOf<typeof LISTENER>;

@@ -30,10 +30,10 @@ import { STATUS } from "./server.ts";
 import { convert, list, message, optional, required, type ValueOf } from "./shape.ts";
 import { SERVICE_TRAFFIC, TRAFFIC_DETAIL } from "./traffic.ts";
 
-/** Added to a drain's own deadline, so that the response DEADLINE still arrives. */
+/** Added to a drain's deadline to get the RPC timeout, so that a DEADLINE response arrives in time. */
 const DRAIN_GRACE_MS = 5_000;
 
-/** A service may have 2,000 callers, and a response 4 MiB. */
+/** Small, because a service may have 2,000 callers and a response is limited to 4 MiB. */
 const CALLERS_PAGE_SIZE = 25;
 
 const EXPLANATION = message<discovery.ExplainResponse>()({
@@ -44,7 +44,7 @@ const EXPLANATION = message<discovery.ExplainResponse>()({
   ),
 });
 
-/** The services of the control plane. `methods` has the `MethodOptions` of those that need any. */
+/** The control plane's gRPC services. `methods` lists only the methods that need `MethodOptions`. */
 export const SERVICES = {
   registry: {
     definition: registry.RegistryServiceService,

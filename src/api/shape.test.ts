@@ -23,7 +23,7 @@ const cluster: ClusterSummary = {
   ],
 };
 
-test("a value crosses the wire unchanged, under the names of its message", () => {
+test("a cluster summary is encoded with the proto field names, and decodes to the same value", () => {
   const sent = ListMembersResponse.decode(
     ListMembersResponse.encode(CLUSTER.write(cluster)).finish(),
   );
@@ -41,7 +41,7 @@ test("a value crosses the wire unchanged, under the names of its message", () =>
   expect(CLUSTER.read(sent)).toEqual(cluster);
 });
 
-test("what only a newer server knows is unknown, and what an older one omits is 0", () => {
+test("an unrecognized enum value decodes as unknown, and an omitted duration as 0", () => {
   const member = { ...Member.decode(new Uint8Array()), state: 99 as never };
   const [read] = CLUSTER.read({ ...CLUSTER.write(ALONE), members: [member] }).members;
   expect(read).toMatchObject({ state: "unknown", digest: "unknown", silentMs: 0 });

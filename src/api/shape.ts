@@ -4,7 +4,7 @@ import { durationToMs, msToDuration } from "../io/wire/duration.ts";
 
 /** Converts a generated message, or one of its fields, to the value that programs use, and back. */
 export interface Shape<Wire, Value, Name extends string = "*"> {
-  /** The value's name in its parent; `*` stands for the name of the field. */
+  /** The property name of the converted value; `*` stands for the proto field name. */
   readonly name: Name;
   readonly read: (wire: Wire) => Value;
   readonly write: (value: Value) => Wire;
@@ -43,7 +43,7 @@ type Values<M, F> = {
     : Readonly<M[K]>;
 };
 
-/** The shape of message `M`. Fields that are not listed keep their name and value; the compiler demands all others. */
+/** Builds the `Shape` of message `M`. Unlisted fields are copied; the compiler requires a shape for non-plain fields. */
 export function message<M extends object>() {
   return <F extends Fields<M>>(
     fields: F & Record<Exclude<keyof F, keyof M>, never>,
@@ -60,7 +60,7 @@ export function message<M extends object>() {
       name: "*",
       read: (wire) => Object.fromEntries(Object.entries(wire).map(read)) as Values<M, F>,
       write(value) {
-        // Encoders ignore the values that remain under other names.
+        // The copy keeps the properties of renamed fields, which the encoders ignore.
         const wire: Record<string, unknown> = { ...value };
         for (const [key, { name, write }] of table) wire[key] = write(Reflect.get(value, name));
         return wire as M;
@@ -107,7 +107,7 @@ export function list<Wire, Value>({
   );
 }
 
-/** A message that may be absent. */
+/** Extends a shape to a message field that may be absent. */
 export function optional<Wire, Value>({
   read,
   write,
@@ -118,7 +118,7 @@ export function optional<Wire, Value>({
   );
 }
 
-/** A value without which the response is useless. @param what completes "the response lacks ..." */
+/** Wraps a shape so that reading an absent value throws. @param what completes "the response lacks ..." */
 export function required<Wire, Value>(
   what: string,
   { read, write }: Shape<Wire, Value | undefined>,
@@ -130,14 +130,14 @@ export function required<Wire, Value>(
   }, write);
 }
 
-/** `settled` becomes `isSettled`. */
+/** A boolean field, renamed with the prefix `is`: `settled` becomes `isSettled`. */
 export const flag = named("is*", same<boolean>());
 
 export const count: Shape<bigint, number> = convert<bigint, number>(Number, (value) =>
   BigInt(Math.max(0, value)),
 );
 
-/** `lag` becomes `lagMs`; 0 when it is absent. */
+/** A duration field in milliseconds, 0 if absent. The name gets a suffix: `lag` becomes `lagMs`. */
 export const millis = named(
   "*Ms",
   convert((wire: Duration | undefined) => durationToMs(wire) ?? 0, msToDuration),
@@ -148,7 +148,7 @@ export const optionalMillis = named(
   convert(durationToMs, (ms) => (ms === undefined ? undefined : msToDuration(ms))),
 );
 
-/** Milliseconds since 1970; 0 when it is absent. */
+/** A timestamp field in milliseconds since 1970, 0 if absent. */
 export const wallMillis = named(
   "*Ms",
   convert(
@@ -166,8 +166,8 @@ type Word<Key, Prefix extends string> = Key extends `${Prefix}_${infer Rest}`
   : never;
 
 /**
- * An enum as words: `LEASE_RESULT_NOT_FOUND` becomes `not-found`.
- * @param fallback for `UNSPECIFIED`, and for values that only a newer server knows
+ * Converts a proto enum to strings: `LEASE_RESULT_NOT_FOUND` becomes `not-found`.
+ * @param fallback the string for `UNSPECIFIED` and for unrecognized values from a newer server
  */
 export function choice<
   Codes extends Record<string, number>,

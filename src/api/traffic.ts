@@ -14,7 +14,7 @@ import {
   type ValueOf,
 } from "./shape.ts";
 
-/** A duration cannot be infinite: what is slower than the last bound is sent as that. */
+/** A proto duration cannot be infinite, so latencies are capped at the last histogram bound. */
 const latency = {
   ...optionalMillis,
   write: (ms: number | undefined) =>
@@ -64,8 +64,8 @@ export const TRAFFIC_DETAIL = message<wire.GetTrafficResponse>()({
   ),
 });
 
-/** A service, and what its clients see of it now. */
+/** A service's current traffic figures, as measured by its clients. */
 export type MeasuredService = ValueOf<typeof SERVICE_TRAFFIC>;
 
-/** One service by instance, ordered by id, by caller and by operation. */
+/** A service's traffic figures per instance (ordered by id), per caller and per operation. */
 export type TrafficDetail = ValueOf<typeof TRAFFIC_DETAIL>;

@@ -8,7 +8,7 @@ import { trafficPage } from "./traffic-page.ts";
 
 const NAME = "default/orders";
 
-test("shows an agent's own measurements, and their age", () => {
+test("the explain page shows the agent's own measurements and their age", () => {
   const { table, clock, watch } = watching();
   table.apply(snapshot([A, B]), EPOCH);
   const upstream = upstreamOf(table);
@@ -34,7 +34,7 @@ test("shows an agent's own measurements, and their age", () => {
   ]);
 });
 
-test("names the unix socket that the settings do not allow", () => {
+test("the explain page names a unix socket that the settings forbid", () => {
   const { table, clock, watch } = watching();
   const address = { kind: "unix", value: "/run/engine.sock" } as const;
   table.apply(snapshot([A, { ...B, address }]), EPOCH);
@@ -47,7 +47,7 @@ test("names the unix socket that the settings do not allow", () => {
   expect(endpoints[1]?.reason?.why).toContain("/run/engine.sock, which this agent may not use");
 });
 
-test("counts what was sent to each endpoint, and to all", () => {
+test("the traffic page counts attempts per endpoint and per service", () => {
   const { table, clock } = watching();
   table.apply(snapshot([A, B]), EPOCH);
   const upstream = upstreamOf(table);
@@ -71,7 +71,7 @@ test("counts what was sent to each endpoint, and to all", () => {
   ]);
 });
 
-test("a service that cannot be shown has an error that says why", () => {
+test("the explain page fails with a specific error for an invalid query or unknown service", () => {
   const { table, clock, watch } = watching();
   const ask = (name: string | undefined, key?: string) => () =>
     explainPage(knownService(table.entries(), name), key, watch.state, clock.nowMs());
@@ -86,7 +86,7 @@ test("a service that cannot be shown has an error that says why", () => {
   expect(ask(NAME, "10.0.0.1")).toThrow("balanced by round_robin");
 });
 
-test("an ejected only endpoint gets no requests while a Route has a fallback", () => {
+test("a service's sole endpoint gets no requests while it is ejected and a Route has a fallback", () => {
   const { table, clock, watch } = watching();
   table.apply(snapshot([A]), EPOCH);
   const upstream = upstreamOf(table);

@@ -16,9 +16,8 @@ import type {
 } from "../../../ports/service-explanation.ts";
 
 /**
- * `/explain?service=NAMESPACE/NAME&key=CLIENT`: where the next request to a service goes, and why.
- *
- * @throws MeshError INVALID_ARGUMENT for a key that is empty, or that the service's policy does not look at.
+ * Serves `/explain?service=NAMESPACE/NAME&key=CLIENT`: where the next request to a service goes, and why.
+ * @throws MeshError INVALID_ARGUMENT if the key is empty, or the service's policy does not use a key.
  */
 export function explainPage(
   entry: ServiceEntry,
@@ -52,7 +51,7 @@ export function ejectionView({ why, sinceMs, untilMs }: Ejection, nowMs: number)
   return { why, forMs: Math.round(nowMs - sinceMs), endsInMs };
 }
 
-/** A last resort gets no requests while a Route has another service for them. */
+/** Sets the probability to 0, because a Route's fallback service takes precedence over ejected endpoints. */
 function bypassed(endpoint: ExplainedEndpoint): ExplainedEndpoint {
   const { load, reason } = endpoint;
   if (load.ejection === undefined || reason === undefined) return { ...endpoint, probability: 0 };
@@ -120,7 +119,7 @@ function reportView(
   return { ...report, ageMs: Math.round(nowMs - reportedAtMs), isUsed: isReportUsed };
 }
 
-/** To thousandths. */
+/** Rounds to three decimal places. */
 function rounded(value: number): number {
   return Math.round(value * 1_000) / 1_000;
 }

@@ -3,10 +3,9 @@ import { invalidArgument } from "../../../core/model/violations.ts";
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
 
 /**
- * The service that an admin page is asked for.
- *
+ * Finds the service that an admin request names.
  * @param name `NAMESPACE/NAME`
- * @throws MeshError INVALID_ARGUMENT without a name, SERVICE_NOT_FOUND for one that this agent does not know.
+ * @throws MeshError INVALID_ARGUMENT without a name, SERVICE_NOT_FOUND if this agent does not know the service.
  */
 export function knownService(
   services: Iterable<ServiceEntry>,

@@ -14,12 +14,12 @@ test.each([
   ["weir_agent_in_flight", "gauge", 5],
   ["weir_agent_ejected_endpoints", "gauge", 3],
   ["weir_agent_endpoints", "gauge", 2],
-] as const)("2 and 3 of %s, a %s, make %i", (name, type, merged) => {
+] as const)("merging the values 2 and 3 of %s (a %s) gives %i", (name, type, merged) => {
   const of = (value: number) => [family(name, type, { "a b": value })];
   expect(mergedMetrics([of(2), of(3)])).toEqual(of(merged));
 });
 
-test("an ended worker leaves its counts, but neither its gauges nor series that are gone", () => {
+test("merged metrics keep an exited worker's counters, but drop its gauges and obsolete series", () => {
   const counts = (values: Record<string, number>) => family("n_total", "counter", values);
   const inFlight = (a: number) => family("weir_agent_in_flight", "gauge", { a });
   const ended = [counts({ a: 7, gone: 1 }), inFlight(9)];

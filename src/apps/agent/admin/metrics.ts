@@ -10,12 +10,11 @@ import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.t
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
 import type { Svid } from "../../../ports/mesh-identity.ts";
 
-/** Figures of the process, from the operating system. */
 export interface ProcessStats {
   readonly residentBytes: number;
   readonly cpuSeconds: number;
   readonly uptimeSeconds: number;
-  /** Both are 0 when unknown. */
+  /** `openFiles` and `openFilesLimit` are 0 when unknown. */
   readonly openFiles: number;
   readonly openFilesLimit: number;
   /** The admission queues, by kind of work. */
@@ -27,10 +26,10 @@ export interface MetricsInput {
   readonly version: string;
   readonly nowMs: number;
   readonly watch: ConnectionState;
-  /** Monotonic; `undefined` before the first message. */
+  /** The monotonic time of the last control plane message; `undefined` before the first message. */
   readonly lastHeardAtMs: number | undefined;
   readonly services: Iterable<ServiceEntry>;
-  /** What each inbound port has counted. */
+  /** The request outcome counts of each inbound port. */
   readonly served?: Iterable<readonly [ServiceKey, OutcomeCounts]>;
   readonly inFlight: number;
   /** Whether a local port of each TCP service refuses connections. */
@@ -38,7 +37,7 @@ export interface MetricsInput {
   readonly rejectedCount?: number;
   readonly unroutedCount?: number;
   readonly process: ProcessStats;
-  /** The certificates in use: those of its identity, and those of its ports as `file:PATH` or `acme:HOST`. */
+  /** The certificates in use: the agent's identity certificates, and port certificates (`file:PATH` or `acme:HOST`). */
   readonly svids?: readonly Pick<Svid, "id" | "expiresAtMs">[] | undefined;
 }
 
@@ -54,7 +53,7 @@ const CODE_CLASSES = [
 export function agentMetrics(input: MetricsInput): MetricFamily[] {
   const text = new MetricsText();
   const services = [...input.services];
-  // Without traffic, nothing else ends an ejection whose time is over.
+  // Clears expired ejections, which would otherwise remain while there is no traffic.
   for (const { upstream } of services) upstream.reviewEjections(input.nowMs);
   text.gauge("weir_agent_build_info", "Always 1; the version is a label.", [
     { labels: { version: input.version }, value: 1 },
@@ -256,7 +255,6 @@ function endpoints(text: MetricsText, services: readonly ServiceEntry[]): void {
   );
 }
 
-/** How many endpoints this agent cannot connect to. */
 function ejectedCount({ upstream }: ServiceEntry): number {
   return Array.from(upstream.loads).filter(({ ejection }) => ejection !== undefined).length;
 }

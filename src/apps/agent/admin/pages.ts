@@ -27,7 +27,7 @@ export interface AdminInput {
   readonly agentId: () => string;
   readonly version: string;
   readonly config: () => unknown;
-  /** What the agent still waits for; empty when it is ready. */
+  /** Returns the reasons why the agent is not ready; empty when it is ready. */
   readonly whyNotReady: () => readonly string[];
   readonly metrics: () => readonly MetricFamily[];
   readonly services: () => Iterable<ServiceEntry>;
@@ -35,11 +35,10 @@ export interface AdminInput {
   readonly watch: () => ConnectionState;
   readonly nowMs: () => number;
   readonly tap: RequestTap;
-  /** Services whose requests this agent takes for its own instances. */
+  /** Returns the services for whose local instances this agent accepts requests. */
   readonly inboundServices: () => readonly string[];
 }
 
-/** The agent's admin pages. */
 export function adminPages(input: AdminInput): PlainRoutes {
   const ready = ({ query }: Pick<AdminRequest, "query">) => readiness(input, query.has("verbose"));
   return {
@@ -70,7 +69,6 @@ export function adminPages(input: AdminInput): PlainRoutes {
   };
 }
 
-/** The response to `/metrics`. */
 export function metricsPage(families: readonly MetricFamily[]): HttpAnswer {
   return { status: 200, contentType: METRICS_CONTENT_TYPE, body: formatMetrics(families) };
 }
@@ -82,7 +80,10 @@ function readiness(input: AdminInput, isVerbose: boolean): HttpAnswer {
   return text(status, missing.length === 0 ? "ready" : missing.join("\n"));
 }
 
-/** All known endpoints, and whether the agent would pick each. @param only `namespace/service`; all services when left out. */
+/**
+ * Lists all known endpoints and whether the agent would pick each. @param only `namespace/service`; default: all
+ * services
+ */
 function endpointsPage(input: AdminInput, only: string | undefined) {
   const nowMs = input.nowMs();
   const services = [...input.services()].filter(({ key }) => only === undefined || key === only);
@@ -150,7 +151,6 @@ function endpointView(
   };
 }
 
-/** Why an endpoint is not picked. */
 function whyNot(load: EndpointLoad, upstream: UpstreamService, nowMs: number): string {
   if (!upstream.allows(load.endpoint)) return whyForbidden(load.endpoint, upstream);
   return whyNoCandidate(load, upstream.candidates[0], nowMs).why;

@@ -12,6 +12,6 @@ test.each<[Partial<RegistrationView>, string[]]>([
   [{ status: "refused" }, ["default/orders/o-1 is refused"]],
   [{ health: "unhealthy" }, ["default/orders/o-1 is unhealthy"]],
   [{ isAnnounced: false }, ["default/orders/o-1 has not reached the other replicas yet"]],
-])("an instance with %j holds back a deploy because of %j", (change, reasons) => {
+])("for an instance with %j, the reasons that block a deploy are %j", (change, reasons) => {
   expect(whyNotServing([{ ...SERVING, ...change }])).toEqual(reasons);
 });

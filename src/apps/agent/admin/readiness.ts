@@ -13,7 +13,7 @@ interface ReadinessInput {
   readonly watch: () => ConnectionState;
 }
 
-/** The checks behind `/ready?verbose`: what the agent still waits for, and what is degraded in one that is ready. */
+/** Returns the checks for `/ready?verbose`: why the agent is not ready, and which parts are degraded. */
 export function readinessChecks(
   input: ReadinessInput,
   missing: readonly string[],
@@ -30,7 +30,7 @@ export function readinessChecks(
   ];
 }
 
-/** Why a deploy must keep the instances that these replace; empty when it need not. */
+/** Returns the reasons why these instances cannot serve yet, so a deploy must keep their predecessors running. */
 export function whyNotServing(instances: readonly RegistrationView[]): string[] {
   return instances.flatMap(({ key, status, health, isAnnounced }) => {
     if (status !== "registered") return `${key} is ${status}`;

@@ -18,14 +18,14 @@ import type { Clock } from "../../../ports/clock.ts";
 import { pause } from "../../../timing/pause.ts";
 import { trafficPage } from "./traffic-page.ts";
 
-/** Each replica limits its own taps; this bounds those of all together. */
+/** The limit on taps across all replicas. Each replica also limits its own taps. */
 const MAX_TAPS = 20;
 
-/** The other processes of an agent with workers. */
+/** The tap interface to an agent's worker processes. */
 export interface TappedWorkers {
-  /** Has them forward the requests to a service, for some seconds. */
+  /** Makes the workers forward their records of a service's requests for a few seconds. */
   openTap(service: string): void;
-  /** Adds their counters to the primary's. */
+  /** Adds the workers' counters to those of the primary process. */
   counters(own: () => TrafficCounters): Promise<TrafficCounters>;
 }
 
@@ -38,11 +38,11 @@ export interface TapAnswersOptions {
 
 interface OpenTap {
   lookedAtMs: number;
-  /** Of the last poll of the requests. */
+  /** The sequence number that the last poll returned. */
   sequence?: number;
 }
 
-/** Answers the control plane's questions. The agent keeps each tap's position, so a tap outlasts a move to another replica. */
+/** Answers the control plane's tap queries. The agent stores each tap's position, so a tap survives a replica switch. */
 export class TapAnswers {
   readonly #options: TapAnswersOptions;
   readonly #open = new Map<string, OpenTap>();
@@ -51,7 +51,7 @@ export class TapAnswers {
     this.#options = options;
   }
 
-  /** Never rejects. */
+  /** Never rejects: an error is returned in the answer's `problem` field. */
   async answer({ number, query, limit }: TapQuestion): Promise<TapAnswer> {
     try {
       const open = this.#renew(query);

@@ -12,10 +12,9 @@ interface Tapped {
 }
 
 /**
- * `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that ended since the answer with this sequence; the first poll has
- * none. With `&failed`, only those that failed.
- *
- * @throws MeshError as `knownService`, and INVALID_ARGUMENT for an `after` that is no sequence.
+ * Serves `/tap?service=NAMESPACE/NAME&after=SEQUENCE`: the requests that completed after the poll that returned
+ * SEQUENCE. The first poll returns no requests. `&failed` selects failed requests only.
+ * @throws MeshError the errors of `knownService`, and INVALID_ARGUMENT if `after` is not a sequence number.
  */
 export function tapPage(
   { tap, services, inboundServices }: Tapped,

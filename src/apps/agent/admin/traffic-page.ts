@@ -9,7 +9,7 @@ import type { AttemptStats } from "../../../data-plane/telemetry/service-stats.t
 import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts";
 import type { UpstreamService } from "../../../data-plane/upstream/upstream-service.ts";
 
-/** `/traffic`, or `/traffic?service=NAMESPACE/NAME`: what was sent to each endpoint, and how long it took. */
+/** Serves `/traffic[?service=NAMESPACE/NAME]`: the request counts and latencies of each endpoint. */
 export function trafficPage(services: readonly ServiceEntry[], nowMs: number): TrafficCounters {
   return {
     atMs: nowMs,

@@ -40,7 +40,7 @@ export interface ApplicationConfig
   readonly upstream: readonly Upstream[];
 }
 
-/** Where settings come from. */
+/** The source of each setting, for error messages and the effective configuration. */
 export interface Origin
   extends Pick<ParsedSettings<unknown>, "placeOf" | "sources">,
     Pick<AgentConfigInput, "env"> {
@@ -50,7 +50,7 @@ export interface Origin
 
 /**
  * Validates the settings, and resolves their names and defaults.
- * @param joined the instance of `--service`
+ * @param joined the instance declared with the `--service` flag
  * @throws MeshError INVALID_ARGUMENT
  */
 export function applicationConfig(
@@ -81,7 +81,7 @@ export function applicationConfig(
   return {
     ...settings,
     traces: spans?.url,
-    // Subscribed at the start, because database clients do not wait long for their first connection.
+    // Called services are subscribed at startup, because database clients have short connect timeouts.
     ...watchPlan({
       ...settings,
       subscribe: [...settings.subscribe, ...calledServices(settings, upstreams)],
@@ -105,7 +105,7 @@ export function applicationConfig(
   };
 }
 
-/** At the start, the second one would fail as if another process held the port. */
+/** Reports duplicate listen addresses, which would otherwise fail at startup as if another process held the port. */
 function repeatedPorts({ listen, admin, tcp }: ApplicationSettings): SettingViolation[] {
   const ports = [
     { path: ["listen"], address: listen },
@@ -127,7 +127,7 @@ function calledServices({ tcp }: ApplicationSettings, upstreams: readonly Upstre
   return [...tcp.map(({ service }) => service), ...declared];
 }
 
-/** Shows what the `address` of an instance is when it is left out. */
+/** Fills in the default `address` of each instance, for display in the effective settings. */
 function withAddresses(of: SettingSource, { controlPlane }: ApplicationSettings): SettingSource {
   if (of.name !== "instances" || !Array.isArray(of.value)) return of;
   const isLocal = controlPlane.every(isLoopback);
@@ -155,7 +155,7 @@ function withJoined(
   return { ...of, value: withoutSecrets(entries), source };
 }
 
-/** The settings that were given, but have an effect only with a command. */
+/** Returns the names of the explicit settings that have an effect only if the agent runs a command. */
 export function settingsForCommand({ sources }: ApplicationConfig): string[] {
   return sources.flatMap(({ name, source }) =>
     source !== "default" && name in commandShape ? [name] : [],

@@ -21,32 +21,32 @@ export interface PortChoice {
   readonly mayMoveAdmin: boolean;
 }
 
-/** What a role decides about a proxy for applications. */
+/** The options that the agent's role (standalone, sidecar or machine) sets for an application proxy. */
 export interface ApplicationOptions extends ProxyOptions {
-  /** Whether the agent starts the application, and so can give it a hosts file. */
+  /** Whether the agent starts the application itself, and can therefore give it a hosts file. */
   readonly hasCommand?: boolean;
   /** Reloadable settings that this role cannot change. */
   readonly fixed?: readonly string[];
-  /** Default: the configured ports, and no others. */
+  /** Selects the listen address and which ports may move. Default: exactly the configured ports. */
   readonly choosePorts?: (config: ApplicationConfig) => PortChoice;
 }
 
-/** A proxy for applications that is ready for its first change. */
+/** A proxy for local applications. It has no configuration applied until `start` is called. */
 export interface Application {
   readonly proxy: MeshProxy;
   /** The configuration in effect. */
   readonly config: ApplicationConfig;
-  /** `host:port` as bound; `""` without that port. */
+  /** The bound `host:port` of the `listen` port; `""` if there is none. */
   readonly listenAddress: string;
-  /** In the order of the `tcp` setting. */
+  /** The bound addresses of the TCP ports, in the order of the `tcp` setting. */
   readonly tcpAddresses: readonly string[];
   /** The configured addresses that were in use, and were replaced with free ports. */
   readonly movedPorts: { readonly listen: string | undefined; readonly admin: string | undefined };
   /** `undefined` if the proxy has never had upstreams or capture rules. */
   readonly upstreams: Upstreams | undefined;
-  /** Prepares the first configuration. */
+  /** Adds the initial configuration to `change`. */
   start(change: Change): Promise<void>;
-  /** Prepares the settings that can change without a restart. */
+  /** Adds to `change` the new settings that can be applied without a restart. */
   reload(wanted: ApplicationConfig, change: Change): Promise<Reloaded>;
 }
 
@@ -138,7 +138,7 @@ function configuredPorts({ listen }: ApplicationConfig): PortChoice {
   return { listen, mayMoveListen: false, mayMoveAdmin: false };
 }
 
-/** With TLS any host name is safe, because a browser rejects a certificate for a name other than the page's. */
+/** Returns the allowed Host values. With TLS any host is safe, because browsers check the certificate's name. */
 function routeHostsOf({ tls, routeHosts, listen }: ApplicationConfig): readonly string[] {
   return tls.cert === undefined ? [...routeHosts, withoutPort(listen)] : [ANY_HOST];
 }

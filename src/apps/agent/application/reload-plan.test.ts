@@ -43,7 +43,7 @@ test.each([
   },
 );
 
-test("the effective settings show what is in use", () => {
+test("after a reload, the effective settings omit changes that need a restart", () => {
   const { sources } = planApplicationReload(
     config(""),
     config("accessLog: all\nnamespace: shop"),
@@ -57,7 +57,7 @@ test.each([
   [", probe: { http: /up }", "updated"],
   [", probe: { none: true }", "started"],
   [", inbound: auto", "started"],
-])("an instance that gains %s is %s", (more, kind) => {
+])("adding %s to an instance's settings classifies the instance as %s", (more, kind) => {
   const changes = instanceChanges(config(instance()).instances, config(instance(more)).instances);
   expect(Object.entries(changes).flatMap(([name, list]) => list.map(() => name))).toEqual([kind]);
 });

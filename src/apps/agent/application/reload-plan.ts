@@ -13,7 +13,7 @@ const DEPENDENTS: Dependents = {
 };
 
 /**
- * Decides which of the wanted settings a running proxy for applications takes.
+ * Decides which of the new settings a running application proxy can apply without a restart.
  * @param fixed reloadable settings that this role cannot change
  */
 export function planApplicationReload(

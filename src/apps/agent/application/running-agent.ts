@@ -9,22 +9,20 @@ import type { Application } from "./main.ts";
 
 /** A standalone agent or a sidecar that has started. */
 export interface RunningAgent {
-  /** `host:port` as bound. */
+  /** The bound `host:port`. */
   readonly listenAddress: string;
   readonly adminAddress: string;
   /** The addresses of the TCP ports, in the order of the settings. */
   readonly tcpAddresses: readonly string[];
   /** The configured addresses that were in use at the start, and were replaced with free ports. */
   readonly movedPorts: Application["movedPorts"];
-  /** Whether its ports use TLS. */
   readonly isTls: boolean;
-  /** Whether clients need a token. */
   readonly needsToken: boolean;
   readonly log: Log;
   readonly upstreams: Upstreams | undefined;
-  /** What the agent still needs before it can handle requests; empty when it is ready. */
+  /** Returns the reasons why the agent cannot handle requests yet; empty when it is ready. */
   whyNotReady(): string[];
-  /** Why the local instances do not serve callers yet. During a control plane outage, only their health counts. */
+  /** Returns why the local instances do not serve yet. During a control plane outage, only their health is checked. */
   whyNotStarted(): string[];
   /**
    * Rereads certificates and tokens, and applies new settings. Resolves when removed instances have drained.
@@ -32,15 +30,15 @@ export interface RunningAgent {
    */
   reload(wanted: ApplicationConfig & { readonly role: string }): Promise<Reloaded>;
   /**
-   * Drains and deregisters the local instances, while requests are still served. Only the first call has an effect.
-   * @param drainMs `drainDeadline` when left out; 0 for instances that have already exited
+   * Drains and deregisters the local instances, but keeps serving requests. Only the first call has an effect.
+   * @param drainMs defaults to `drainDeadline`; 0 for instances that have already exited
    */
   leave(drainMs?: number): Promise<void>;
   /** Drains the local instances, completes requests in flight, and saves the known endpoints. */
   stop(): Promise<void>;
 }
 
-/** Starts the only proxy of a process. @throws MeshError */
+/** Starts the proxy of a process that runs only one proxy. @throws MeshError */
 export async function startApplication(
   role: string,
   application: Application,
@@ -87,7 +85,10 @@ export async function startApplication(
   };
 }
 
-/** Applying the other settings would remove all instances and start none. @throws MeshError INVALID_ARGUMENT */
+/**
+ * Rejects a reload that changes the role, which would remove all instances and start none. @throws MeshError
+ * INVALID_ARGUMENT
+ */
 export function refuseOtherRole(running: string, wanted: string): void {
   if (running === wanted) return;
   const message = [running, wanted].includes("machine")

@@ -40,7 +40,7 @@ function aPortWithoutInstances(keepsOpen: boolean) {
   return { setAccepting, stop, reportAfter };
 }
 
-test("a closed port reports failed calls, which raise the alarms, until it is removed", () => {
+test("a closed service port reports failed calls, which raise alarms, until the port is removed", () => {
   const { setAccepting, stop, reportAfter } = aPortWithoutInstances(false);
   expect(setAccepting.mock.calls).toEqual([[false]]);
   const report = reportAfter(60_000);
@@ -50,7 +50,7 @@ test("a closed port reports failed calls, which raise the alarms, until it is re
   expect(reportAfter(60_000)).toEqual([]);
 });
 
-test("keepTcpPortsOpen never releases the port", () => {
+test("with keepTcpPortsOpen, the port of a service without instances stays open", () => {
   const { setAccepting, reportAfter } = aPortWithoutInstances(true);
   expect([setAccepting.mock.calls, reportAfter(60_000)]).toEqual([[], []]);
 });

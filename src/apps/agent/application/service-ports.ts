@@ -19,15 +19,15 @@ import type { ServicePort } from "./ports/service-port.ts";
 /** How often the agent tries to reopen a port that another process has taken. */
 const RETRY_MS = 1_000;
 
-/** The agent never sees a refused connection. A closed port counts as one failed call in this time, so that alarms notice it. */
+/** The agent cannot see refused connections, so a closed port counts one failure per interval to trigger alarms. */
 const FAILURE_EVERY_MS = 10_000;
 
 interface PortState {
-  /** Outlasts the instances, because a database that has deregistered is still a database. */
+  /** Whether the service uses TCP. The value is kept after the last instance deregisters. */
   isTcp: boolean;
   isAccepting: boolean;
   isRefusalLogged: boolean;
-  /** The name of the instances' port that it leads to. */
+  /** The name of the instance port to which this local port forwards. */
   reached?: string | undefined;
   /** Why the port could not be reopened. */
   problem?: string | undefined;
@@ -54,7 +54,7 @@ export class ServicePorts {
     this.#log = log;
   }
 
-  /** @returns a function that stops following the service */
+  /** Opens and closes the port according to its service's availability. @returns a function that stops this */
   follow(port: ServicePort): () => void {
     const state: PortState = { isTcp: port.isTcp, isAccepting: true, isRefusalLogged: false };
     this.#ports.set(port, state);
@@ -68,7 +68,7 @@ export class ServicePorts {
     };
   }
 
-  /** The ports that should accept connections, and cannot. */
+  /** Returns the error of each port that should accept connections but could not be reopened. */
   whyNotReady(): string[] {
     return [...this.#ports.values()].flatMap(({ problem }) => problem ?? []);
   }
@@ -87,7 +87,7 @@ export class ServicePorts {
     if (upstream === undefined && port.waitsForEndpoints) return;
     const reached = upstream && portReached(upstream, port.destination);
     if (reached !== undefined) this.#notePort(port, state, reached);
-    // The system may give a port number that it chose to another socket as soon as the port is closed.
+    // A port that the OS assigned (port 0) stays open, because the OS could reassign a closed port.
     const isAccepting =
       this.#keepsOpen || !state.isTcp || portOf(port.address) === 0 || this.#hasInstance(port);
     if (isAccepting !== state.isAccepting) {
@@ -136,7 +136,7 @@ export class ServicePorts {
     stats.requests.add("", "", NO_INSTANCE, 0);
   }
 
-  /** Includes the services to which routes lead. */
+  /** Whether the service, or any service to which its routes lead, has a usable instance. */
   #hasInstance({ service, destination }: ServicePort): boolean {
     const keys = new Set([service]);
     for (const key of keys) {
@@ -157,7 +157,7 @@ export class ServicePorts {
       state.cancelRetry = this.#clock.after(RETRY_MS, () => void this.#apply(port, state));
   }
 
-  /** An application that calls two port numbers of a service almost always means two different ports. */
+  /** Warns if two port numbers of a service lead to the same instance port, which is almost always a mistake. */
   #warnIfShared({ address, service, destination }: ServicePort, name: string): void {
     const isImplicit = ({ calledPort, targetPort }: Destination): boolean =>
       calledPort !== undefined && targetPort === undefined;

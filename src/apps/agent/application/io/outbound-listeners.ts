@@ -19,7 +19,7 @@ export const LISTEN_KEY = "listen";
 
 /** The addresses at which applications call other services. */
 export interface OutboundPorts {
-  /** `""` for none. */
+  /** The address of the general proxy port; `""` if there is none. */
   readonly listen: string;
   readonly mayMove: boolean;
   readonly tcp: readonly (TcpListenerSpec & Pick<ServicePort, "service">)[];
@@ -32,7 +32,10 @@ interface OutboundDependencies extends TcpListenerOptions {
   readonly servicePorts: { follow(port: ServicePort): () => void };
 }
 
-/** `security` applies only to `listen`, because the clients of the other ports speak the protocol of their service. */
+/**
+ * Builds the outbound listener specs. `security` applies only to `listen`, because clients of the other ports speak
+ * their service's protocol.
+ */
 export function outboundListeners(
   { listen, mayMove, tcp, upstreams }: OutboundPorts,
   { admission, security, servicePorts, ...options }: OutboundDependencies,
@@ -98,7 +101,7 @@ export function outboundListeners(
   return [...(listen === "" ? [] : [main]), ...ofUpstreams, ...ofTcp];
 }
 
-/** The listener keys of the `tcp` setting, in its order. */
+/** Returns the listener key of each entry of the `tcp` setting, in order. */
 export function tcpKeys(tcp: readonly TcpListenerSpec[]): string[] {
   return uniqueKeys(
     tcp.map((one) => [one.listen, one.host, one.acceptProxyProtocol, one.sendProxyProtocol]),

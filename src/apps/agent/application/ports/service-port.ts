@@ -3,11 +3,11 @@ import type { Destination } from "../../../../core/routing/port-choice.ts";
 
 /** A local port whose connections all go to one service. */
 export interface ServicePort {
-  /** `host:port` as the application calls it. */
+  /** The `host:port` to which the application connects. */
   readonly address: string;
   readonly service: ServiceKey;
   readonly destination: Destination;
-  /** Whether the settings say that the service uses TCP. Otherwise its instances tell. */
+  /** Whether the settings declare the service as TCP. If false, the instances' protocol decides. */
   readonly isTcp: boolean;
   /** Whether connections wait for the first endpoint list, instead of being refused. */
   readonly waitsForEndpoints: boolean;
