@@ -21,12 +21,12 @@ import {
 } from "./tcp/tunnel-status.ts";
 
 /**
- * How long a client of a TCP port may be silent before it counts as one that waits for the server's greeting in plaintext.
- * A handshake that comes later fails, and is retried. In strict mode such a client is refused, so nothing is lost by waiting.
+ * How long a TCP client may send nothing before it is treated as a plaintext client that awaits the server's greeting.
+ * A later TLS handshake fails and is retried. Strict mode rejects plaintext clients, so a longer wait costs nothing.
  */
 const SILENCE_MS = { permissive: 500, strict: 5_000 };
 
-/** How long a refused caller may take to read why. */
+/** How long a rejected caller has to read the reason before its socket is destroyed. */
 const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
@@ -38,7 +38,7 @@ export interface InboundListenerOptions extends BindOptions {
   readonly identity?: MeshIdentity | undefined;
 }
 
-/** Opens the port by which callers reach one port of a local program. @throws MeshError */
+/** Opens the inbound listener for one port of a local application. @throws MeshError */
 export async function openInbound(
   spec: InboundListenerSpec,
   { pools, admission, identity, ...bind }: InboundListenerOptions,
@@ -85,7 +85,7 @@ function tunnelClient(socket: Socket, mesh: MeshPort | undefined) {
   return {
     socket,
     address: socket.remoteAddress ?? "",
-    // A tunnel cannot be replaced: its caller renews it instead.
+    // A tunnel cannot be drained and replaced, so its caller renews the certificate instead.
     caller: mesh?.accepted(socket, () => undefined),
     preamble: NOTHING,
     status: 0,

@@ -5,7 +5,7 @@ import { LazyTimer } from "./lazy-timer.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("an infinite delay never ends, and cancels the former one", () => {
+test("an infinite delay never fires the timer, and cancels the previous delay", () => {
   const task = vi.fn();
   const timer = new LazyTimer(task);
   timer.start(50);
@@ -17,7 +17,7 @@ test("an infinite delay never ends, and cancels the former one", () => {
   expect(task).toHaveBeenCalledTimes(1);
 });
 
-test("a pause of the process leaves time to read the response that arrived during it", async () => {
+test("after a process pause, the timer fires late so that pending responses can be read first", async () => {
   vi.useRealTimers();
   const task = vi.fn();
   new LazyTimer(task).start(100);
@@ -34,7 +34,7 @@ test.each([
   [20, 1_000],
   [3, 3],
 ])(
-  "after a delay of %i ms, a new delay of %i ms counts from its own start",
+  "a timer started with %i ms and restarted with %i ms fires relative to the restart",
   (formerMs, delayMs) => {
     for (let elapsedMs = 0; elapsedMs < formerMs; elapsedMs++) {
       const task = vi.fn();

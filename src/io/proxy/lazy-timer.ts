@@ -1,11 +1,11 @@
 import { timeoutStepMs } from "../../core/resilience/peer-timeout.ts";
 
-/** Node's timers take 31 bits of milliseconds, and fire at once when given more. */
+/** Node's timers accept up to 31 bits of milliseconds, and fire immediately for a longer delay. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * A timer for the whole life of a connection. Restarting it usually only reads the clock, and stopping it
- * costs nothing. A pause of this process does not use up the delay; see `timeoutStepMs`.
+ * A reusable timer for one connection. Restarting usually only reads the clock, and stopping only sets a flag. Pauses
+ * of this process do not count towards the delay; see `timeoutStepMs`.
  */
 export class LazyTimer {
   readonly #task: () => void;
@@ -16,14 +16,14 @@ export class LazyTimer {
   #isRunning = false;
   /** Whether Node's timer has yet to fire. */
   #isPending = false;
-  /** When the first step ends, if the pending timer belongs to an earlier start. Otherwise 0. */
+  /** The end time of the delay's first step, if Node's timer was set by an earlier `start`. Otherwise 0. */
   #postponedToMs = 0;
 
   constructor(task: () => void) {
     this.#task = task;
   }
 
-  /** The part of the delay that has begun. It excludes pauses of this process. */
+  /** The total length of the delay's steps that have started. Excludes pauses of this process. */
   get begunMs(): number {
     let totalMs = 0;
     for (let step = 0; step < this.#step; step++)
@@ -38,7 +38,7 @@ export class LazyTimer {
       return;
     }
     this.#isRunning = true;
-    // Remaining times have fractions; rounded, most are equal, and the timer can be reused.
+    // Rounding makes most fractional delays equal, so Node's timer can be reused.
     this.#delayMs = Math.max(1, Math.round(delayMs));
     this.#step = 1;
     const stepMs = timeoutStepMs(this.#delayMs, 0) ?? this.#delayMs;

@@ -14,10 +14,10 @@ import { AnswerReader, type AnswerUser } from "./translation/answer-reader.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-/** About the message as it was framed. */
+/** Fields that describe the response's framing, and are omitted from the result's headers. */
 const FRAMING: ReadonlySet<string> = new Set([":status", "content-length", "trailer"]);
 
-/** A request of this process itself, for the same relay as those of clients. See `FilterDependencies.exchangeFor`. */
+/** Creates an exchange for a request that the proxy itself makes. See `FilterDependencies.exchangeFor`. */
 export function ownExchange(
   pools: EndpointPools,
   call: OwnCall,
@@ -37,7 +37,7 @@ class OwnExchange extends Http1Exchange {
   timeoutMs = 0;
 }
 
-/** To the relay it is a client that collects the response. */
+/** Acts as the relay's client for a request of the proxy itself, and collects the response. */
 class OwnClient implements ExchangeClient, AnswerUser {
   readonly exchange: OwnExchange;
   readonly address = "";
@@ -119,7 +119,7 @@ class OwnClient implements ExchangeClient, AnswerUser {
 
   end(): void {}
 
-  /** Later, because the relay may be in the middle of a read. */
+  /** Fails the call. The exchange is notified in a microtask, because the relay may be in the middle of a read. */
   #leave(why: string): void {
     this.#end(why);
     queueMicrotask(() => this.exchange.clientClosed());

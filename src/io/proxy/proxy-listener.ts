@@ -18,10 +18,10 @@ import type { ClientRelay, RelayContext } from "./relay-context.ts";
 import { refusalLog } from "./tcp/tcp-listener.ts";
 import { type Tunnel, TunnelConnection } from "./tcp/tunnel-connection.ts";
 
-/** A port for the connections to one declared address. */
+/** A local port whose connections all go to one declared upstream. */
 export interface UpstreamPort {
   readonly listen: string;
-  /** As the program calls it: `orders:8080`. */
+  /** The host as the application addresses it, such as `orders:8080`. */
   readonly host: string;
 }
 
@@ -33,9 +33,9 @@ export interface ProxyListenerOptions {
   readonly headTimeoutMs?: number;
   /** TLS and tokens. Default: plaintext, and no token is required. */
   readonly security?: ListenerSecurity;
-  /** Names the callers of an inbound port with mutual TLS. */
+  /** Identifies callers by their certificates, at an inbound port with mutual TLS. */
   readonly mesh?: MeshPort | undefined;
-  /** Makes it a public port. */
+  /** Set for a public port, which serves clients outside the mesh. */
   readonly edge?: Pick<RelayContext, "trusts" | "scheme"> & { readonly idleTimeoutMs: number };
 }
 
@@ -57,9 +57,9 @@ export class ProxyListener {
   readonly #certificates: ListenerSecurity["certificates"];
   readonly #mesh: MeshPort | undefined;
   readonly #headTimeoutMs: number;
-  /** By socket. Connections get their relay after the TLS handshake. */
+  /** The relay of each client socket, added after the TLS handshake. */
   readonly #relays = new Map<Socket, ClientRelay>();
-  /** Those of them that speak HTTP in a tunnel. */
+  /** The client sockets that carry HTTP inside a tunnel. */
   readonly #tunnels = new Map<Socket, { readonly host: string; readonly context: RelayContext }>();
   #listener: Listener | undefined;
   #allowDialling: (() => void) | undefined;
@@ -151,7 +151,8 @@ export class ProxyListener {
     this.#context.isStopping = true;
     for (const relay of this.#relays.values()) relay.drain();
     const idle = setTimeout(() => {
-      // Also for connections that become idle later, because their clients may be about to send a request.
+      // The shorter timeout also covers connections that become idle later, whose clients may be about to send a
+      // request.
       this.#context.maxIdleMs = idleGraceMs;
       setImmediate(() => this.#sweep(0));
     }, idleGraceMs);
@@ -203,7 +204,10 @@ export class ProxyListener {
     this.#relays.set(socket, tunnel);
   }
 
-  /** For the requests inside a tunnel, whose token was checked at the CONNECT. It inherits, so that a stop reaches it. */
+  /**
+   * Creates the context for requests inside a tunnel, whose token was checked at the CONNECT. The result inherits from
+   * the listener's context, so it sees `isStopping` change.
+   */
   #contextVia(host: string): RelayContext {
     const { handler } = this.#context;
     const own: Pick<RelayContext, "tokens" | "handler" | "speakHttp2"> = {

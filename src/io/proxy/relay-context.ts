@@ -13,7 +13,7 @@ export interface RelayContext {
   readonly scheme: "http" | "https";
   /** Tokens that clients must present; `undefined` accepts all clients. */
   readonly tokens: ClientTokens | undefined;
-  /** At a public port: whether a peer is a proxy whose forwarding headers are believed. Elsewhere all are passed on. */
+  /** Set at public ports: whether to trust a peer's forwarding headers. Other ports pass all of them on. */
   readonly trusts?: ((address: string) => boolean) | undefined;
   /** Once true, each response asks its client to close the connection. */
   isStopping: boolean;
@@ -25,7 +25,7 @@ export interface RelayContext {
   readonly openTunnel: (socket: Socket, host: string, bytes: Buffer) => void;
 }
 
-/** A client's connection, as its listener uses it. */
+/** The interface through which a listener manages a client connection. */
 export interface ClientRelay {
   /** Called at intervals to check timeouts. @param elapsedMs since the last call. */
   waited(elapsedMs: number, headTimeoutMs: number): void;

@@ -1,7 +1,7 @@
 import { REPORT_FORMAT_HEADER } from "../../core/balancing/orca-report.ts";
 import type { AttemptListener } from "../../ports/exchange.ts";
 
-/** In which form the endpoint is asked to report its load: the client's or the agent's own; `""` for not at all. */
+/** Returns the load report format to request from the endpoint: the client's, the agent's, or `""` for no report. */
 export function reportFormat(ofClient: string, listener: AttemptListener): string {
   if (listener.ownReport !== undefined) return "";
   if (ofClient !== "") return ofClient;

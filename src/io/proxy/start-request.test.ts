@@ -25,7 +25,7 @@ test.each([
   [1_000, 200, false],
   [1_000, 300, true],
 ])(
-  "a deadline of %d ms behind a backlog of %d ms is shed on arrival: %s",
+  "with a timeout of %d ms and a backlog of %d ms, isShedOnArrival returns %s",
   (timeoutMs, backlogMs, isShed) => {
     const { streams } = new Admission();
     streams.enqueue({ start: () => true, reject() {} });

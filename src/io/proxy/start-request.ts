@@ -1,7 +1,7 @@
 import type { AdmissionQueue } from "../../core/resilience/admission-queue.ts";
 import type { Exchange, ExchangeHandler } from "../../ports/exchange.ts";
 
-/** A shorter wait is no reason to shed a request. A client that has only closed its sending side still expects a response. */
+/** Requests that waited less than this are not shed, because a half-closed client may still expect a response. */
 const BURST_MS = 100;
 
 /** Passes a request to its handler when the queue admits the request. */
@@ -14,7 +14,10 @@ export function startRequest(
   else enqueue(queue, handler, exchange);
 }
 
-/** Waiting would not slow a client that multiplexes, so a stream does not join a queue that is full or too long for its deadline. */
+/**
+ * Whether to reject a new stream because the queue is full or too long for its deadline. Queueing would not slow down a
+ * multiplexing client.
+ */
 export function isShedOnArrival(
   streams: AdmissionQueue,
   { timeoutMs }: { readonly timeoutMs: number },

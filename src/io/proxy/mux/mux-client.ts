@@ -5,7 +5,7 @@ import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
 import type { StreamPace } from "./stream-pace.ts";
 
-/** The caller's end of a shared connection. */
+/** The client side of a multiplexed connection between two agents. */
 export class MuxClient extends MuxConnection implements ConnectionUser {
   readonly connection: EndpointConnection;
   #lastId = 0;
@@ -13,7 +13,7 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
 
   readonly #pace: StreamPace | undefined;
 
-  /** @param pace learns how long each confirmation takes */
+  /** @param pace records how long the server takes to accept each stream */
   constructor(connection: EndpointConnection, pace?: StreamPace) {
     super(connection.socket);
     this.#pace = pace;
@@ -28,7 +28,10 @@ export class MuxClient extends MuxConnection implements ConnectionUser {
     );
   }
 
-  /** The stream emits `connect` when the other agent has accepted it, so that a dead machine shows as it does with TCP. */
+  /**
+   * Opens a stream, which emits `connect` once the peer accepts it. A dead peer thus causes a connect timeout, as in
+   * TCP.
+   */
   open(): MuxStream {
     const stream = new MuxStream(++this.#lastId, this);
     this.streams.set(stream.id, stream);

@@ -3,28 +3,28 @@ import { FrameOutput } from "../http2/frame-output.ts";
 import { CLOSE, CREDIT, DATA, END, HEAD_BYTES, MAX_PAYLOAD_BYTES, RESET } from "./frames.ts";
 import type { MuxStream, StreamHome } from "./mux-stream.ts";
 
-/** With more unsent bytes, streams wait. */
+/** Streams stop writing while the connection has more unsent bytes than this. */
 const MAX_QUEUED_BYTES = 6 * 1024 * 1024;
 
-/** More can only be responses to frames of a peer that does not read. */
+/** Closes the connection above this backlog, which only a peer that sends frames but never reads can cause. */
 const MAX_UNREAD_BYTES = 2 * MAX_QUEUED_BYTES;
 
-/** For the windows of all streams together, beyond their first ones. */
+/** The total number of bytes by which all stream windows may grow beyond their initial size. */
 const SPARE_WINDOW_BYTES = 32 * 1024 * 1024;
 
 const NOTHING = Buffer.alloc(0);
 
-/** Either end of a shared connection: reads its frames, and hands them to their streams. */
+/** The base class for both sides of a multiplexed connection. Parses frames and dispatches them to streams. */
 export abstract class MuxConnection implements StreamHome {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;
   spareBytes = SPARE_WINDOW_BYTES;
   protected readonly streams = new Map<number, MuxStream>();
   protected readonly socket: Socket;
-  /** The head of the current frame, followed by the payload of a CREDIT. */
+  /** The header of the current frame, followed by the payload if it is a CREDIT frame. */
   readonly #head = Buffer.alloc(HEAD_BYTES + 4);
   #headLength = 0;
-  /** Missing bytes of the current DATA frame, and its stream. */
+  /** The remaining byte count and the stream id of the current DATA frame. */
   #dataLeft = 0;
   #dataId = 0;
 
@@ -59,7 +59,7 @@ export abstract class MuxConnection implements StreamHome {
   /** @returns whether the frame is valid */
   protected abstract control(type: number, id: number): boolean;
 
-  /** @param bytes are overwritten after the call */
+  /** @param bytes a reused buffer, valid only during the call */
   protected read(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length && !this.socket.destroyed) {
@@ -71,7 +71,7 @@ export abstract class MuxConnection implements StreamHome {
   #readData(bytes: Buffer, at: number): number {
     const end = Math.min(bytes.length, at + this.#dataLeft);
     this.#dataLeft -= end - at;
-    // Frames may cross the end of their stream on the wire.
+    // The stream may have closed while this frame was in flight.
     const stream = this.streams.get(this.#dataId);
     if (stream?.received(bytes.subarray(at, end)) === false) this.#breakOff();
     return end;
@@ -92,7 +92,7 @@ export abstract class MuxConnection implements StreamHome {
     return at;
   }
 
-  /** @returns whether it is valid */
+  /** @returns whether the frame is valid */
   #frame(type: number, id: number, length: number): boolean {
     if (type === DATA) {
       this.#dataId = id;

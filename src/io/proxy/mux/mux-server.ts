@@ -7,7 +7,10 @@ import { GO_AWAY, MAX_STREAMS, OPEN, RESET } from "./frames.ts";
 import { MuxConnection } from "./mux-connection.ts";
 import { MuxStream } from "./mux-stream.ts";
 
-/** For a caller without a valid certificate: enough to learn why it is refused. Each stream can hold a window of memory. */
+/**
+ * The stream limit for a caller without a valid certificate, which only needs to receive its rejection. Each stream can
+ * buffer a full window.
+ */
 const MAX_UNVERIFIED_STREAMS = 8;
 
 export interface MuxServerOptions {
@@ -17,7 +20,7 @@ export interface MuxServerOptions {
   readonly drain: (stream: Socket) => void;
 }
 
-/** The end of a shared connection at an inbound port. */
+/** The server side of a multiplexed connection at an inbound port. */
 export class MuxServer extends MuxConnection implements ClientRelay {
   readonly #context: RelayContext;
   readonly #options: MuxServerOptions;
@@ -62,7 +65,8 @@ export class MuxServer extends MuxConnection implements ClientRelay {
     }
     const stream = new MuxStream(id, this).on("error", () => undefined);
     this.streams.set(id, stream);
-    // As the kernel does for TCP, confirm the stream before it waits, so that the caller does not take a queue for a dead machine.
+    // Confirm the stream before queueing it, as the kernel does for TCP, so that the caller does not mistake the wait
+    // for a dead machine.
     this.signal(OPEN, id);
     admitConnection(this.#context.admission.connections, asSocket(stream), () => {
       this.#options.accept(asSocket(stream));
@@ -74,7 +78,7 @@ export class MuxServer extends MuxConnection implements ClientRelay {
   #closeIfStopped(): void {
     if (!this.#context.isStopping || this.streams.size > 0) return;
     this.output.flush();
-    // Not destroyed: a frame that is still on its way here would reset the connection, with the last responses.
+    // Do not destroy the socket: a frame still in flight would trigger a reset, which discards the last responses.
     this.socket.end();
   }
 }

@@ -6,7 +6,7 @@ import { FIRST_WINDOW_BYTES, MAX_PAYLOAD_BYTES } from "./frames.ts";
 import { MuxStream } from "./mux-stream.ts";
 
 test.each(["lends", "copies"])(
-  "a stream that %s its bytes keeps them in order through pauses, and neither credits nor ends before they are read",
+  "a stream that %s its bytes keeps their order across pauses, and delays credit and `end` until they are read",
   async (way) => {
     const credits: number[] = [];
     const output = { number: (_: number, __: number, count: number) => credits.push(count) };

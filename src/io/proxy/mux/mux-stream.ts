@@ -14,42 +14,45 @@ import {
 /** Allows 200 MB/s at a round trip of 20 ms. */
 const MAX_WINDOW_BYTES = 8 * 1024 * 1024;
 
-/** A stream that has carried this many windows is limited by its window, and not by its reader. */
+/** A stream's window grows after the stream has received this many windows of data in a row. */
 const WINDOWS_TO_GROW = 2;
 
 const TEXT = Buffer.allocUnsafeSlow(MAX_PAYLOAD_BYTES);
 
-/** A stream's connection, as the stream uses it. */
+/** The interface of a multiplexed connection that its streams use. */
 export interface StreamHome {
   readonly output: FrameOutput;
   readonly remoteAddress: string | undefined;
   /** Whether data must wait, because the peer does not read. */
   readonly isBlocked: boolean;
-  /** By how much the windows of all streams may still grow. */
+  /** The number of bytes by which the windows of all streams together may still grow. */
   spareBytes: number;
   signal(type: number, id: number): void;
   forget(stream: MuxStream): void;
 }
 
-/** One connection inside a shared one. It has what the relay uses of a socket, and is read only while it flows. */
+/**
+ * One stream of a multiplexed connection. Implements the socket methods that the relay needs, and delivers data only in
+ * flowing mode.
+ */
 export class MuxStream extends Duplex {
   readonly id: number;
   readonly remoteAddress: string | undefined;
   readonly remoteFamily = "mux";
   bytesRead = 0;
   isAccepted = false;
-  /** The peer has left, so writes are dropped. */
+  /** True once either side has closed the stream. Writes are then dropped. */
   isDeaf = false;
-  /** Gets borrowed bytes without a copy while the stream flows. Returns `false` to pause. */
+  /** Receives data in flowing mode, in a buffer that is valid only during the call. Returns `false` to pause. */
   onBytes: ((bytes: Buffer) => boolean) | undefined;
   readonly #home: StreamHome;
   #sendable = FIRST_WINDOW_BYTES;
   #window = FIRST_WINDOW_BYTES;
-  /** Received since the last credit, and since the last write: a long run is one large body. */
+  /** Bytes received since the last credit, and since the last write. A long run indicates one large body. */
   #uncredited = 0;
   #runBytes = 0;
   #waiting: { readonly bytes: Buffer; readonly done: () => void } | undefined;
-  /** Received during a pause. Node's own buffer would come from malloc, which keeps the memory of a burst. */
+  /** Data received while paused. Node's own buffer would use malloc, which retains the memory after a burst. */
   readonly #held = new HeldBytes(undefined, true);
   #hasPeerEnded = false;
   #farewell = CLOSE;
@@ -61,7 +64,7 @@ export class MuxStream extends Duplex {
     this.remoteAddress = home.remoteAddress;
   }
 
-  /** @param bytes are overwritten after the call. @returns `false` when the peer has broken the protocol */
+  /** @param bytes valid only during the call. @returns `false` if the peer has violated the protocol */
   received(bytes: Buffer): boolean {
     this.bytesRead += bytes.length;
     this.#runBytes += bytes.length;
@@ -84,7 +87,7 @@ export class MuxStream extends Duplex {
     this.#hasPeerEnded = true;
   }
 
-  /** @param error without it, what has arrived is still read */
+  /** Handles a close by the peer. Without `error`, data that has already arrived can still be read. */
   peerLeft(error?: Error): void {
     this.#leave();
     if (error !== undefined || this.readableEnded) this.destroy(error);
@@ -98,7 +101,7 @@ export class MuxStream extends Duplex {
   override resume(): this {
     super.resume();
     if (this.#held.length > 0) process.nextTick(() => this.#deliverHeld());
-    // A pause by `onBytes` leaves nothing in the buffer, so no `_read` would follow.
+    // After `onBytes` has paused the stream, the buffer is empty and Node would not call `_read`.
     else if (this.readableLength === 0) this.#credit();
     return this;
   }
@@ -114,7 +117,7 @@ export class MuxStream extends Duplex {
     this.destroy();
   }
 
-  /** Nothing to do: the shared connection has it. */
+  /** A no-op, because keep-alive is set on the underlying connection. */
   setKeepAlive(): void {}
 
   override _read(): void {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { StreamPace } from "./stream-pace.ts";
 
-test.each([1, 150])("only a late confirmation slows many streams at a distance of %d ms", (ms) => {
+test.each([1, 150])("with a round trip of %d ms, stream opening is throttled only after a late confirmation and with many streams", (ms) => {
   const pace = new StreamPace();
   for (let i = 0; i < 99; i++) pace.confirmed(ms);
   expect(pace.maxOpening(1_000)).toBe(100);

@@ -1,18 +1,18 @@
 /** Up to this many streams to one agent open without pacing. */
 const UNPACED_STREAMS = 256;
 
-/** A confirmation that is this much later than the network explains has waited for a busy event loop. */
+/** A confirmation delay beyond the network latency by more than this indicates that the peer's event loop is busy. */
 const MAX_LAG_MS = 20;
 
 /**
- * Opens streams to another agent only as fast as that agent confirms them promptly. A slow application then gets as many streams
- * as it needs. The backlog of an overloaded agent stays in the caller's pool, where a request that gives up costs that agent nothing.
+ * Throttles new streams when the peer agent is slow to confirm them. A slow application still gets all the streams it
+ * needs. An overloaded agent's backlog stays in the caller's pool, where a cancelled request costs that agent nothing.
  */
 export class StreamPace {
   #window = 1;
   #fastestMs = Number.POSITIVE_INFINITY;
 
-  /** How many streams may await their confirmation. */
+  /** Returns how many unconfirmed streams are allowed at once. */
   maxOpening(streamCount: number): number {
     return streamCount < UNPACED_STREAMS ? UNPACED_STREAMS : this.#window;
   }

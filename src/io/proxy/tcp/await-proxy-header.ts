@@ -8,8 +8,7 @@ const HEADER_TIMEOUT_MS = 3_000;
 
 /**
  * Reads the PROXY header at the start of a connection. Leaves the rest unread and the socket paused.
- *
- * @param settled is called once, with the header or with the reason to refuse the connection; not if it breaks.
+ * @param settled is called once with the header or a rejection reason, unless the connection breaks first.
  */
 export function awaitProxyHeader(
   socket: Socket,

@@ -9,7 +9,7 @@ class DeafClient extends Socket {
   override _write(): void {}
 }
 
-test("a client that does not read the rest is disconnected after the idle timeout", async () => {
+test("a client that does not read its remaining data is disconnected after the idle timeout", async () => {
   const { port } = await tcpService((socket) => socket.end("the rest").resume());
   const client = new DeafClient();
   onTestFinished(() => void client.destroy());

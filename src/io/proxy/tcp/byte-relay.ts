@@ -8,16 +8,15 @@ import { isDisconnected, resetSocket } from "../endpoint/reset-socket.ts";
 import { readTunnel } from "../endpoint/socket-reader.ts";
 import { isFull, writeLent } from "../endpoint/socket-writer.ts";
 
-/** How long an endpoint may take to read the last bytes of a client that has left after an orderly end. */
+/** How long an endpoint has to read the remaining data after the client has closed gracefully. */
 const MAX_FAREWELL_MS = 30_000;
 
-/** How long a client may stop reading while it still has bytes of an endpoint that has closed the connection. */
+/** The idle timeout for a client that still has unread data after the endpoint has closed the connection. */
 const MAX_UNREAD_MS = 300_000;
 
 /** How often a half-closed connection is checked for an endpoint that has closed it completely. */
 const HALF_CLOSED_CHECK_MS = 2_000;
 
-/** How a relay can end. */
 export type RelayEnd = Extract<AttemptEnd, "responded" | "truncated" | "client-gone">;
 
 /** Copies bytes in both directions, each until its sender closes it. A failure of one side is passed to the other. */
@@ -67,7 +66,7 @@ export class ByteRelay implements ConnectionUser {
   endpointEnded(): void {
     this.meter.closing("instance");
     this.#client.end();
-    // An idle pool keeps its socket, and would hold up drains and count against the connection limit for ever.
+    // An idle client pool keeps its half-closed socket, which would block drains and use up the connection limit.
     this.#halfClosedCheck ??= setInterval(() => {
       if (!isDisconnected(this.#connection.socket)) return;
       this.#connection.destroy();
@@ -102,7 +101,7 @@ export class ByteRelay implements ConnectionUser {
       else this.#end("client-gone", "the client cut the connection");
       return;
     }
-    // Both directions have ended in order; the endpoint may still have to read the last bytes.
+    // Both directions have closed gracefully, but the endpoint may still have to read the last bytes.
     setTimeout(() => {
       if (!this.#isOver) this.#connection.reset();
       this.#end("responded", "");

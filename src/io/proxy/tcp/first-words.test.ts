@@ -19,12 +19,12 @@ test.each<[string, FirstWords]>([
   ["GET / HTTP/1.1 x", "other"],
   [" GET / HTTP/1.1\r\n", "other"],
   ["SSH-2.0-OpenSSH_9.2\r\n", "other"],
-])("%j is %s", (bytes, words) => {
+])("the first bytes %j are classified as %s", (bytes, words) => {
   expect(firstWords(Buffer.from(bytes, "latin1"))).toBe(words);
 });
 
 test.each(["GET /orders/7?x HTTP/1.1\r", "PRI * HTTP/2.0\r"])(
-  "%j is unclear until the line is complete",
+  "the protocol of %j is undecided until the line is complete",
   (line) => {
     for (let length = 1; length <= line.length; length++) {
       expect(firstWords(Buffer.from(line.slice(0, length)))).toBe("unclear");

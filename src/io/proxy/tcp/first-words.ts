@@ -8,15 +8,14 @@ const METHOD = "[!#$%&'*+\\-.^_`|~0-9A-Za-z]";
 /** Matches all versions; HTTP/2 starts with `PRI * HTTP/2.0`. Source: RFC 9112, 3, and RFC 9113, 3.4. */
 const REQUEST_LINE = new RegExp(`^${METHOD}+ [^\\0-\\x20\\x7f]+ HTTP/[0-9]\\.[0-9]\\r?$`);
 
-/** Matches a prefix of such a line. */
+/** Matches any prefix of an HTTP request line. */
 const BEGINNING = new RegExp(
   `^${METHOD}+(?: (?:[^\\0-\\x20\\x7f]+(?: [HTP]{0,4}/?[0-9]?\\.?[0-9]?\\r?)?)?)?$`,
 );
 
 /**
- * Whether a client uses HTTP. Only the complete first line tells, because other protocols have words such as
- * `PING` as well.
- *
+ * Detects whether a client uses HTTP. This needs the complete first line, because commands of other protocols, such as
+ * `PING`, look like HTTP methods.
  * @param bytes all bytes received so far.
  */
 export function firstWords(bytes: Buffer): FirstWords {

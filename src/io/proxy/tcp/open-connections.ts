@@ -5,13 +5,13 @@ import { PoolPermits } from "../endpoint/pool-permits.ts";
 
 /** A client that needs a connection to an endpoint. */
 export interface ConnectionClient {
-  /** The limit has room for its connection. */
+  /** Opens the client's connection. Called once the connection limit allows it. */
   open(): EndpointConnection;
-  /** The endpoint should no longer serve the client, which was still waiting. */
+  /** Called on a waiting client when the endpoint's connections are aborted. */
   turnedAway(why: string): void;
 }
 
-/** The connections to one process of an endpoint, and the clients that wait for room in order of arrival. */
+/** The open connections to one endpoint process, and a FIFO queue of clients that wait for the connection limit. */
 class EndpointQueue implements PermitHolder {
   readonly open = new Map<ConnectionClient, EndpointConnection>();
   readonly waiting = new Map<ConnectionClient, AttemptLimits>();
@@ -33,11 +33,11 @@ class EndpointQueue implements PermitHolder {
     }
   }
 
-  /** Each connection belongs to its client, so none can be closed. */
+  /** A no-op: each connection is in use by its client, so there is no idle connection to close. */
   reclaim(): void {}
 }
 
-/** The unshared connections to each process of an endpoint. */
+/** Tracks and limits the dedicated TCP connections to each endpoint process. */
 export class OpenConnections {
   readonly #byKey = new Map<string, EndpointQueue>();
   readonly #permits: ConnectionPermits | undefined;
@@ -46,17 +46,17 @@ export class OpenConnections {
     this.#permits = permits;
   }
 
-  /** Number of processes with such connections. */
+  /** The number of endpoint processes that have open connections or waiting clients. */
   get size(): number {
     return this.#byKey.size;
   }
 
-  /** Whether this process alone has reached the limit. */
+  /** Whether the endpoint's connection limit is reached, counting only connections from this proxy process. */
   isFull(key: string, { maxConnectionsPerEndpoint }: AttemptLimits): boolean {
     return (this.#byKey.get(key)?.open.size ?? 0) >= maxConnectionsPerEndpoint;
   }
 
-  /** Has the client open its connection now, or when the limit has room. */
+  /** Calls `client.open()` as soon as the connection limit allows it. */
   add(key: string, limits: AttemptLimits, client: ConnectionClient): void {
     const queue = this.#byKey.get(key) ?? new EndpointQueue(key, this.#permits);
     this.#byKey.set(key, queue);
@@ -64,7 +64,7 @@ export class OpenConnections {
     queue.permitted();
   }
 
-  /** The client's connection has ended, or the client no longer waits. */
+  /** Removes a client whose connection has ended or that has stopped waiting. */
   delete(key: string, client: ConnectionClient): void {
     const queue = this.#byKey.get(key);
     if (queue === undefined) return;
@@ -73,7 +73,7 @@ export class OpenConnections {
     if (queue.open.size + queue.waiting.size === 0) this.#byKey.delete(key);
   }
 
-  /** Breaks off the connections to one process. */
+  /** Aborts all connections to one endpoint process, and rejects its waiting clients. */
   cut(key: string, why: string): void {
     const queue = this.#byKey.get(key);
     for (const connection of queue?.open.values() ?? []) connection.breakOff(why);

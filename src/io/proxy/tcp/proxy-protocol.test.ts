@@ -25,7 +25,7 @@ test.each([
     source: { address: "192.0.2.7", port: 1 },
     destination: { address: "10.0.0.1", port: 2 },
   },
-])("$what is read from the header, in any pieces", (example) => {
+])("the addresses of $what are parsed once the PROXY header is complete", (example) => {
   const { hex, source, destination } = example;
   const bytes = bytesOf(hex);
   for (let length = 0; length < bytes.length; length++) {
@@ -44,7 +44,7 @@ test.each([
   { what: "a client on a unix socket", hex: `${SIGNATURE}21 31 00d8 ${"00".repeat(216)}` },
   { what: "a client without an address", hex: `${SIGNATURE}21 00 0000` },
   { what: "further fields", hex: `${SIGNATURE}21 00 0004 04 0001 00` },
-])("$what has no addresses", ({ hex }) => {
+])("the PROXY header for $what yields no addresses", ({ hex }) => {
   const bytes = bytesOf(hex);
   expect(readProxyHeader(bytes)).toEqual({ end: bytes.length, addresses: undefined });
 });
@@ -59,7 +59,7 @@ test.each([
   { what: "a datagram", bytes: bytesOf(`${SIGNATURE}21 12 000c`), because: "connection" },
   { what: "half an address", bytes: bytesOf(`${SIGNATURE}21 11 000b`), because: "too short" },
   { what: "a huge header", bytes: bytesOf(`${SIGNATURE}21 11 ffff`), because: "larger" },
-])("$what is refused as soon as it is recognised", ({ bytes, because }) => {
+])("the PROXY parser rejects $what without waiting for more bytes", ({ bytes, because }) => {
   expect(readProxyHeader(bytes)).toContain(because);
 });
 
@@ -69,7 +69,7 @@ test.each([
   ["::", "1:2:3:4:5:6:7:8"],
   ["192.0.2.7", "2001:db8::"],
   ["fe80::1:0:0:1", "10.0.0.1"],
-])("a header from %s to %s can be written and read back", (from, to) => {
+])("a PROXY header from %s to %s can be written and read back", (from, to) => {
   const addresses = {
     source: { address: from, port: 1 },
     destination: { address: to, port: 65_535 },
@@ -77,7 +77,7 @@ test.each([
   expect((readProxyHeader(proxyHeader(addresses)) as ProxyHeader).addresses).toEqual(addresses);
 });
 
-test("headers are written as by HAProxy", () => {
+test("proxyHeader produces the same bytes as HAProxy", () => {
   const source = { address: "::ffff:192.0.2.7", port: 54_321 };
   const destination = { address: "10.0.0.1", port: 5_432 };
   expect(proxyHeader({ source, destination })).toEqual(bytesOf(IPV4));
@@ -95,7 +95,7 @@ test.each([
   ["PROXY TCP6 64:ff9b::192.0.2.1 ::1 4711 443", "64:ff9b::c000:201"],
   ["PROXY UNKNOWN", undefined],
   ["PROXY UNKNOWN anything", undefined],
-])("the line %s names the client %s once it is complete", (line, address) => {
+])("the line %s yields the client address %s once it is complete", (line, address) => {
   const bytes = Buffer.from(`${line}\r\nGET /\r\n`);
   const end = line.length + 2;
   for (let length = 0; length < end; length++)

@@ -15,25 +15,24 @@ export interface SocketPlace {
   readonly port: number;
 }
 
-/** A parsed PROXY header. */
 export interface ProxyHeader {
-  /** Position of the first byte after it. */
+  /** The offset of the first byte after the header. */
   readonly end: number;
-  /** `undefined` for the proxy's own connections, such as health checks, and for those without IP addresses. */
+  /** `undefined` for the proxy's own connections, such as health checks, and for non-IP connections. */
   readonly addresses: ProxiedAddresses | undefined;
 }
 
 const SIGNATURE = Buffer.from("\r\n\r\n\0\r\nQUIT\n", "latin1");
 
-/** Version 1 is one line of text. */
+/** The prefix of a version 1 header, which is one line of text. */
 const LINE_START = Buffer.from("PROXY ");
 const LINE = /^PROXY TCP([46]) ([\da-fA-F:.]+) ([\da-fA-F:.]+) (\d{1,5}) (\d{1,5})$/;
 const MAX_LINE_BYTES = 107;
 
-/** Signature, command, family and length. */
+/** The size of a version 2 header's fixed part: signature, command, family and length. */
 const FIXED_BYTES = 16;
 
-/** Leaves room for extensions, such as names of certificates. Size: that of HAProxy's buffer. */
+/** Equals HAProxy's buffer size, which leaves room for extensions such as certificate names. */
 const MAX_HEADER_BYTES = 16 * 1024;
 
 const LOCAL = 0x20;
@@ -116,7 +115,7 @@ function addressesOf(bytes: Buffer, family: number): ProxiedAddresses | undefine
   };
 }
 
-/** @param addresses `undefined` if the client is unknown; then the endpoint uses those of the connection. */
+/** Encodes a version 2 header. Without `addresses`, the endpoint uses the connection's own addresses. */
 export function proxyHeader(addresses: ProxiedAddresses | undefined): Buffer {
   if (addresses === undefined) return headerOf(LOCAL, 0, []);
   const source = addressBytes(addresses.source.address);

@@ -21,7 +21,7 @@ import { ByteRelay } from "./byte-relay.ts";
 import type { ConnectionClient, OpenConnections } from "./open-connections.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
-/** A client that wants a connection to a service, for any protocol. */
+/** A client that requests a raw TCP connection to a service. */
 export interface TcpClient {
   /** Paused until an endpoint is connected. */
   readonly socket: Socket;
@@ -34,9 +34,9 @@ export interface TcpClient {
   readonly isPreambleFromClient?: boolean;
   /** Status in the access log after success: that of the CONNECT for tunnels, 0 for plain TCP. */
   readonly status: number;
-  /** An endpoint is connected. */
+  /** Called when the connection to an endpoint is established. */
   connected(): void;
-  /** No endpoint could be connected. Must close the client's connection. */
+  /** Called when no endpoint could be reached. Must close the client's connection. */
   refuse(refusal: Refusal): void;
 }
 
@@ -58,7 +58,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
   #listener: AttemptListener | undefined;
   #connection: EndpointConnection | undefined;
   #relay: ByteRelay | undefined;
-  /** How long the current attempt may take to connect, once it has room. */
+  /** The connect timeout of the current attempt, excluding the wait for a free connection slot. */
   #connectMs = 0;
   #stopWaiting: (() => void) | undefined;
 
@@ -100,7 +100,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
     this.#target = target;
     this.#listener = listener;
     this.#connectMs = Math.min(limits.handshakeTimeoutMs ?? limits.connectTimeoutMs, timeoutMs);
-    // Connections last long, so another endpoint is tried without waiting.
+    // TCP connections are long-lived, so try another endpoint instead of waiting for a free slot.
     if (this.#open.isFull(target.key, limits) && listener.keepsWaiting?.() === false) {
       this.#foundNoRoom(limits);
       return;
@@ -123,7 +123,7 @@ export class TcpExchange implements Exchange, ConnectionOwner, ConnectionClient 
     this.#ended("pool-full", 0, why);
   }
 
-  /** After each connect timeout, the attempt checks whether another endpoint has become available. */
+  /** Waits for a free connection slot. Checks after each connect timeout whether to try another endpoint instead. */
   #awaitRoom(limits: AttemptLimits, timeoutMs: number): void {
     const waitMs = Math.min(limits.connectTimeoutMs, timeoutMs);
     this.#stopWaiting = peerTimeout(systemClock, waitMs, () => {

@@ -10,7 +10,6 @@ import { awaitProxyHeader } from "./await-proxy-header.ts";
 import { type ProxiedAddresses, proxyHeader } from "./proxy-protocol.ts";
 import { TcpExchange } from "./tcp-exchange.ts";
 
-/** A TCP port for one service. */
 export interface TcpListenerSpec {
   /** `127.0.0.1:5432`; port 0 lets the system choose. */
   readonly listen: string;
@@ -28,7 +27,7 @@ export interface TcpListenerOptions {
   readonly log: Log;
 }
 
-/** Clients see only a closed connection, so the reason is logged, at most once in this time. */
+/** The minimum interval between warnings about rejected connections. Clients cannot see the reason, so it is logged. */
 const WARNING_INTERVAL_MS = 60_000;
 
 const NOTHING = Buffer.alloc(0);
@@ -106,7 +105,7 @@ export class TcpListener {
   }
 }
 
-/** @returns logs why a port's connection was refused */
+/** Returns a rate-limited function that logs why a connection to the port was rejected. */
 export function refusalLog(log: Log, listen: string, host: string): (why: string) => void {
   let warnedAtMs = Number.NEGATIVE_INFINITY;
   return (why) => {

@@ -8,12 +8,12 @@ import { TcpExchange } from "./tcp-exchange.ts";
 const ESTABLISHED = "HTTP/1.1 200 Connection established\r\n\r\n";
 
 /**
- * A client that sent what may be the start of HTTP and then waits probably uses another protocol. Balancing by
- * connection works for every protocol, so a slow HTTP client loses nothing.
+ * How long to wait for the rest of a possible HTTP request line before treating the connection as raw TCP.
+ * Per-connection balancing works for every protocol, so a slow HTTP client is still served.
  */
 const MAX_UNCLEAR_MS = 1_000;
 
-/** How long a silent client waits for the first instance of its service, before it is refused. */
+/** How long a client that has sent nothing waits for the service's first instance before it is rejected. */
 const MAX_UNGREETED_MS = 3_000;
 
 /** How long a refused client may take to read its response and close the connection. */
@@ -21,18 +21,18 @@ const MAX_LINGER_MS = 5_000;
 
 const NOTHING = Buffer.alloc(0);
 
-/** The host that a connection was opened for, and what it is handed to. */
+/** A tunnel's target host and its callbacks. */
 export interface Tunnel {
   readonly host: string;
   /** Hands the connection over to the HTTP relay, as if it had just been accepted. */
   readonly speakHttp: () => void;
-  /** Set at the port of an upstream, whose client sent no CONNECT and can be told nothing. */
+  /** Receives the rejection reason. Set only at an upstream port, where there is no CONNECT to send an error for. */
   readonly refused?: ((why: string) => void) | undefined;
 }
 
 /**
- * A client's connection after its CONNECT, or at the port of an upstream, until its protocol is known: HTTP is balanced by request, everything
- * else by connection.
+ * Holds a client connection, after a CONNECT or at an upstream port, until its protocol is detected. HTTP is then
+ * balanced per request, and other protocols per connection.
  */
 export class TunnelConnection implements ClientRelay {
   readonly #context: RelayContext;
@@ -52,7 +52,7 @@ export class TunnelConnection implements ClientRelay {
     if (bytes.length > 0) socket.unshift(bytes);
     context.handler.protocolOf(tunnel.host).then(
       (protocol) => {
-        // TCP servers may send first, so there is no waiting. Unknown hosts are refused by the exchange.
+        // A TCP server may send first, so connect immediately. The exchange rejects unknown hosts.
         if (protocol === undefined || protocol === "tcp") this.#connect(false);
         else this.#listen();
       },
@@ -77,7 +77,7 @@ export class TunnelConnection implements ClientRelay {
     return this.#phase === "listening" && this.#heard.length === 0;
   }
 
-  /** The protocol of a service without instances is unknown, and its client may be waiting for a greeting. */
+  /** Looks up the service's protocol again. It is unknown until an instance exists, and the client may await a greeting. */
   #askAgain(): void {
     const fallback = this.#waitedMs < MAX_UNGREETED_MS ? "http1" : "tcp";
     this.#context.handler.protocolOf(this.#tunnel.host, fallback).then(
@@ -124,7 +124,7 @@ export class TunnelConnection implements ClientRelay {
     socket.resume();
   }
 
-  /** @param wasTold the client has received its 200, and would take an error for its service's response. */
+  /** @param wasTold whether the 200 response was already sent, so that the client would read an error as service data. */
   #connect(wasTold: boolean): void {
     const { handler, pools } = this.#context;
     const { host, refused } = this.#tunnel;

@@ -4,14 +4,14 @@ import { type ConnectionOwner, EndpointConnection } from "../endpoint/endpoint-c
 import type { PoolTls } from "../endpoint/endpoint-socket.ts";
 import { TunnelDenied } from "./tunnel-status.ts";
 
-/** Waits until the agent beside an endpoint reports that the application has accepted a connection. */
+/** Creates a prober that passes when the endpoint's agent reports that the application has accepted a connection. */
 export function tunnelProber(tls: PoolTls): TunnelProber {
   return (target, timeoutMs, signal) =>
     settleProbe(timeoutMs, signal, ({ settle, fail }) => {
       const owner: ConnectionOwner = {
         connected: () => settle(true, "connection accepted"),
         closed(_connection, error) {
-          // Further probes would be denied as well, and would appear as calls that an access rule rejects.
+          // A denied probe passes: more probes would also be denied, and would show up as access rule violations.
           if (error instanceof TunnelDenied) settle(true, error.message);
           else fail(error ?? new Error("it closed the connection"));
         },

@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 
 /**
- * An ALPN protocol between agents. The agent beside the instance sends one line before the program's bytes: an empty one
- * when it has connected the program, or else why not. So the caller can try another instance, and can name the reason.
+ * An ALPN protocol between agents. The instance's agent sends a status line before the application's bytes: empty on
+ * success, otherwise the error. The caller can then try another instance and report the reason.
  */
 export const TUNNEL_STATUS_PROTOCOL = "weir-tcp-status";
 
@@ -10,7 +10,7 @@ export const CONNECTED_LINE = "\n";
 
 const MAX_LINE_LENGTH = 1_000;
 
-/** The agent beside the instance does not allow this caller. */
+/** The instance's agent has denied the caller access. */
 export class TunnelDenied extends Error {}
 
 export function hasTunnelStatus(socket: Socket): boolean {
@@ -21,7 +21,10 @@ export function refusalLine(message: string): string {
   return `${message.slice(0, MAX_LINE_LENGTH).replaceAll("\n", " ")}\n`;
 }
 
-/** @param bytes the first that arrived; a line fits into one TLS record. @returns the program's bytes, or the refusal */
+/**
+ * Parses the status line in the first received bytes. The line always fits into one TLS record.
+ * @returns the application's bytes after the line, or the rejection as an error
+ */
 export function readTunnelStatus(bytes: Buffer): Buffer | Error {
   if (bytes[0] === CONNECTED_LINE.charCodeAt(0)) return bytes.subarray(1);
   const line = bytes.toString("utf8", 0, 4 * MAX_LINE_LENGTH).split("\n")[0] ?? "";

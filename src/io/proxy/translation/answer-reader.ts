@@ -8,7 +8,7 @@ import { responseBlock } from "../http2/response-block.ts";
 /** Receives a response in the form of HTTP/2. */
 export interface AnswerUser {
   headers(block: Buffer, isEnd: boolean): void;
-  /** @param bytes are borrowed: copy what you keep. */
+  /** @param bytes valid only during the call. */
   data(bytes: Buffer, from: number, to: number, isEnd: boolean): void;
 }
 
@@ -26,7 +26,7 @@ export class AnswerReader {
     this.#user = user;
   }
 
-  /** @param bytes complete heads, and bodies in any pieces. Borrowed: copy what you keep. */
+  /** @param bytes complete response heads, or any part of a body. Valid only during the call. */
   read(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length && !this.isDone) {
@@ -39,7 +39,7 @@ export class AnswerReader {
 
   #readHead(bytes: Buffer, at: number): number {
     const end = bytes.indexOf(HEAD_END, at);
-    // The relay has checked the limit already, before it added its own lines.
+    // The relay has already checked the head's size limit, before adding its own header lines.
     invariant(end !== -1, "an answer's head is written as a whole");
     const text = bytes.toString("latin1", at, end + HEAD_END.length);
     const head = new ResponseHead(text, this.#request);
@@ -67,7 +67,7 @@ export class AnswerReader {
   }
 }
 
-/** Fields about one HTTP/1.1 connection, which HTTP/2 does not have. */
+/** Hop-by-hop headers of HTTP/1.1, which HTTP/2 does not allow. */
 const HOP: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",

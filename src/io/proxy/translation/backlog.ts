@@ -3,15 +3,15 @@ import type { WindowBudget } from "../http2/window-budget.ts";
 
 /** The HTTP/1.1 side of a translated message. */
 export interface BodySink {
-  /** @param part is borrowed: copy what you keep. @returns `false` to get no more until `resume`. */
+  /** @param part valid only during the call. @returns `false` to pause writes until `resume`. */
   write(part: Buffer): boolean;
-  /** The sink has accepted this many bytes and can take more, so their stream may send as many. */
+  /** Grants the HTTP/2 stream flow-control credit for bytes that the sink has consumed. */
   credit(byteCount: number): void;
 }
 
 /**
- * A stream's data on its way to an HTTP/1.1 peer. Data that the stream's window allows cannot be refused, so it waits
- * here, where it is counted, instead of in the buffer of a socket.
+ * Buffers an HTTP/2 stream's data for an HTTP/1.1 peer. Data within the stream's window must be accepted, so it is held
+ * here, where it counts against the budget, and not in the socket's buffer.
  */
 export class Backlog {
   readonly #held: HeldBytes;
@@ -34,7 +34,7 @@ export class Backlog {
     return this.#isPaused;
   }
 
-  /** @param bytes are borrowed. */
+  /** @param bytes valid only during the call. */
   add(bytes: Buffer, from: number, to: number): void {
     if (from === to) return;
     if (this.#isPaused) this.#held.add(bytes, from, to);

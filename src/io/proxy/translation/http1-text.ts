@@ -2,7 +2,7 @@ import { fieldsIn } from "../http2/block-fields.ts";
 
 const LINE_END = Buffer.from("\r\n");
 
-/** The fields of a self-contained block as header lines. @param without names a field to omit. */
+/** Formats a self-contained HPACK block as HTTP/1.1 header lines. @param without the name of a field to omit. */
 export function linesOf(block: Buffer, without = ""): string {
   let lines = "";
   for (const [name, value] of fieldsIn(block)) {
@@ -16,7 +16,7 @@ export function chunkOf(part: Buffer): Buffer {
   return Buffer.concat([Buffer.from(`${part.length.toString(16)}\r\n`), part, LINE_END]);
 }
 
-/** The end of a chunked body. @param trailers a self-contained block. */
+/** Encodes the end of a chunked body. @param trailers a self-contained HPACK block. */
 export function lastChunk(trailers?: Buffer): Buffer {
   return Buffer.from(`0\r\n${trailers === undefined ? "" : linesOf(trailers)}\r\n`, "latin1");
 }

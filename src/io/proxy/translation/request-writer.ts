@@ -7,7 +7,7 @@ import { fieldsOf } from "./answer-reader.ts";
 export interface TranslatedRequest {
   readonly method: string;
   readonly block: Buffer;
-  /** Finds the end of its body. */
+  /** Detects the end of the request body. */
   readonly body: BodyFraming;
   readonly isGrpc: boolean;
   /** Set if the request opens a WebSocket, which is a CONNECT in HTTP/2. Source: RFC 8441. */
@@ -16,7 +16,7 @@ export interface TranslatedRequest {
 
 const WEB_SOCKET_KEY = "sec-websocket-key";
 
-/** @param head for an HTTP/1.1 endpoint, with its empty line. */
+/** @param head the request head as written for an HTTP/1.1 endpoint, including the final empty line. */
 export function translateRequest(head: string): TranslatedRequest {
   const lineEnd = head.indexOf("\r\n");
   const [method = "", path = ""] = head.slice(0, lineEnd).split(" ");
