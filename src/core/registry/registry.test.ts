@@ -84,7 +84,7 @@ describe("registering", () => {
     expect(changes).toEqual(["+a old healthy", "-a old superseded", "+a new healthy"]);
   });
 
-  test("with a token from another replica, the older process loses", () => {
+  test("an older process with a lease token from another replica is rejected as superseded", () => {
     const old = registered(anInstance({ registrationId: named("old") }));
     const hlc = old.firstRegisteredHlc;
     registry = newRegistry();
@@ -96,7 +96,7 @@ describe("registering", () => {
     expect(registry.find(aLease("a"))?.instance.registrationId).toBe("new");
   });
 
-  test("manually finds a free id after one successor has ended several registrations", () => {
+  test("a manual registration finds a free id after one successor has ended several registrations", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const end = { generation: FOR_GOOD, adoption: 0, reason: "superseded", hlc: 5 } as const;
     const state: ProcessState[] = [];
@@ -108,7 +108,7 @@ describe("registering", () => {
     expect(new Set(state.map(({ registrationId }) => registrationId)).size).toBe(4);
   });
 
-  test("manually keeps its id and its drain, and gets a new id after each end, however many", () => {
+  test("a repeated manual registration keeps its id and drain, and gets a new id after every deregistration", () => {
     const byHand = anInstance({ registrationId: named(""), generation: 0 });
     const ids = new Set<string>();
     for (let life = 0; life < 30; life++) {
@@ -121,13 +121,13 @@ describe("registering", () => {
     expect(ids.size).toBe(30);
   });
 
-  test("with a token from the far future, the timestamp is replaced", () => {
+  test("a lease token's timestamp from the far future is replaced", () => {
     const future = (WALL_MS + 3_600_000) * 1024;
     const record = registered(anInstance(), { firstRegisteredHlc: future });
     expect(record.firstRegisteredHlc).toBeLessThan(future);
   });
 
-  test("with an old generation, the refusal names the generation to use", () => {
+  test("registering with an old generation is rejected with the generation to use", () => {
     registered(anInstance({ generation: 5 }));
     expect(register(anInstance({ generation: 4 }))).toMatchObject({
       kind: "stale-generation",
@@ -138,7 +138,7 @@ describe("registering", () => {
   test.each([
     { limits: { maxInstances: 1 }, subject: "instances" },
     { limits: { maxInstancesPerService: 1 }, subject: "default/orders" },
-  ])("says which limit was reached: $subject", ({ limits, subject }) => {
+  ])("a rejected registration names the limit that was reached: $subject", ({ limits, subject }) => {
     registry = newRegistry({ ...DEFAULT_REGISTRY_LIMITS, ...limits });
     registered(anInstance());
     expect(register(anInstance({ id: "b" }))).toMatchObject({ kind: "limit", subject });
@@ -146,7 +146,7 @@ describe("registering", () => {
   });
 });
 
-describe("endings", () => {
+describe("ended registrations", () => {
   test("an expired process may return with the next generation only", () => {
     const record = registered(anInstance({ generation: 3 }));
     registry.remove(record, "expired", WALL_MS);
@@ -160,7 +160,7 @@ describe("endings", () => {
     expect(registered(byHand).instance.generation).toBe(2);
   });
 
-  test("a superseded process gets its id back from a successor that is silent, though that one is kept", () => {
+  test("a superseded process regains its id from a suspect successor", () => {
     const old = anInstance({ registrationId: named("old") });
     registered(old);
     const successor = registered(anInstance({ registrationId: named("new") }));
@@ -180,8 +180,8 @@ describe("endings", () => {
   });
 });
 
-describe("the operator's part", () => {
-  test("survives a re-attach, and ends with the process", () => {
+describe("operator decisions", () => {
+  test("a drain survives a re-attach, and does not carry over to a new process", () => {
     const record = registered(anInstance());
     expect(registry.setDraining(record, true)).toBe(1);
     registered(anInstance({ generation: 2, weight: 5 }));
@@ -204,7 +204,7 @@ describe("the operator's part", () => {
 describe("a service's defaults", () => {
   const say = (policy: string) => ({ defaults: { protocol: "http1" as const, policy } });
 
-  test("are the oldest registration's while it lives, then the next one's", () => {
+  test("a service's defaults come from its oldest live registration", () => {
     const first = registered(anInstance({ id: "a" }), say("random"));
     registered(anInstance({ id: "b", registrationId: named("r2") }), say("peak_ewma"));
     const service = first.service;
@@ -219,7 +219,7 @@ describe("a service's defaults", () => {
     ]);
   });
 
-  test("stay when the oldest of several equal ones leaves, and the next conflict is still detected", () => {
+  test("a service's defaults stay when the oldest of equal registrations leaves, and later conflicts are detected", () => {
     const first = registered(anInstance({ id: "a" }), say("random"));
     registered(anInstance({ id: "b", registrationId: named("r2") }), say("random"));
     registry.remove(first, "deregistered", WALL_MS);
@@ -228,7 +228,7 @@ describe("a service's defaults", () => {
     expect(first.service.hasConflictingDefaults).toBe(true);
   });
 
-  test("change when the only instance that sets them changes them", () => {
+  test("a service's defaults change when the only instance that sets them changes them", () => {
     const record = registered(anInstance(), say("random"));
     registered(anInstance({ generation: 2 }), say("peak_ewma"));
     expect(record.service.defaults?.policy).toBe("peak_ewma");
@@ -245,7 +245,7 @@ test("a drained process that returns after an expiry is still drained", () => {
   expect(registry.setDraining(back, false)).toBe(2);
 });
 
-describe("what another replica knows", () => {
+describe("merging another replica's state", () => {
   const time = { nowMs: 0, wallMs: WALL_MS };
   const lease = aLease("a");
   const merge = (...state: ProcessState[]) =>
@@ -262,7 +262,7 @@ describe("what another replica knows", () => {
     };
   };
 
-  test("is served without a lease here", () => {
+  test("another replica's instance is served without a local lease", () => {
     expect(merge(aProcess())).toEqual({ isNews: true, isOutdated: false });
     expect(merge(aProcess())).toEqual({ isNews: false, isOutdated: false });
     expect(registry.find(lease)).toMatchObject({ isOwn: false, group: { ownerId: "them" } });
@@ -270,20 +270,20 @@ describe("what another replica knows", () => {
     expect(changes).toEqual(["+a r1 healthy"]);
   });
 
-  test("and is older than what is known here, changes nothing, and is behind", () => {
+  test("merging an older state changes nothing, and reports that state as outdated", () => {
     merge(aProcess({ generation: 2 }));
     expect(merge(aProcess({ generation: 1 }))).toEqual({ isNews: false, isOutdated: true });
     expect(registry.find(lease)?.instance.generation).toBe(2);
   });
 
-  test("ends a registration of this replica, whose client is told", () => {
+  test("a merged deregistration ends a local registration, and its client is then rejected", () => {
     registered(anInstance());
     merge(over("deregistered", { ...aProcess(), firstHlc: 1 }));
     expect(changes).toEqual(["+a r1 healthy", "-a r1 deregistered"]);
     expect(register(anInstance({ generation: 2 })).kind).toBe("ended");
   });
 
-  test("that a client attached there takes the lease from this replica", () => {
+  test("a client that attached to another replica moves its lease there", () => {
     const record = registered(anInstance());
     const { firstHlc } = record.process;
     merge(aProcess({ generation: 2 }, { firstHlc }));
@@ -293,18 +293,18 @@ describe("what another replica knows", () => {
     expect(record.isOwn).toBe(true);
   });
 
-  test("of an instance of this replica that was lost here: it is back, with a lease of its own", () => {
+  test("a merged instance that this replica owned but lost is restored with a local lease", () => {
     merge(aProcess({}, { owner: "us" }));
     expect(registry.find(lease)?.isOwn).toBe(true);
     expect([...registry.leases.groups()]).toHaveLength(1);
   });
 
-  test("of an operator's decision holds for a process that returns later", () => {
+  test("a merged drain applies to a process that returns later", () => {
     merge({ ...over("expired"), decision: { revision: 3, isDraining: true } });
     expect(registered(anInstance({ generation: 2 })).endpoint.state).toBe("draining");
   });
 
-  test("of ends that all replicas forget is not remembered", () => {
+  test("a merged end that is older than the retention time leaves no tombstone", () => {
     const hlc = hlcAt(WALL_MS - 2 * DEFAULT_RETENTION_MS);
     const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc } as const;
     merge({ ...aProcess(), attachment: undefined, end });
@@ -315,7 +315,7 @@ describe("what another replica knows", () => {
 describe("a process that was superseded", () => {
   const old = () => anInstance({ registrationId: named("old"), generation: 2 });
 
-  test("comes back under a new registration once the id is free", () => {
+  test("a superseded process returns under a new registration id once the instance id is free", () => {
     const first = registered(anInstance({ registrationId: named("old") }));
     const next = registered(anInstance({ registrationId: named("new") }));
     expect(register(old()).kind).toBe("superseded");
@@ -326,13 +326,13 @@ describe("a process that was superseded", () => {
     expect(changes.at(-1)).toBe(`+a ${back.instance.registrationId} healthy`);
   });
 
-  test("does not come back when an operator evicted it", () => {
+  test("an evicted process cannot register again", () => {
     registry.remove(registered(anInstance({ registrationId: named("old") })), "evicted", WALL_MS);
     expect(register(old()).kind).toBe("ended");
   });
 });
 
-test("a manual registration that expired is a new process when it is repeated: an earlier drain is over", () => {
+test("repeating an expired manual registration creates a new process without the earlier drain", () => {
   const byHand = anInstance({ registrationId: named(""), generation: 0 });
   const record = registered(byHand);
   registry.setDraining(record, true);
@@ -340,7 +340,7 @@ test("a manual registration that expired is a new process when it is repeated: a
   expect(registered(byHand).endpoint.state).toBe("healthy");
 });
 
-test("a time that no replica gave out makes no registration the oldest", () => {
+test("a forged early timestamp does not make a registration the oldest", () => {
   const say = (policy: string) => ({ defaults: { protocol: "http1" as const, policy } });
   const first = registered(anInstance({ id: "a" }), say("random"));
   const made = { ...say("source_hash"), firstRegisteredHlc: 1 };
@@ -348,7 +348,7 @@ test("a time that no replica gave out makes no registration the oldest", () => {
   expect(first.service.defaults?.policy).toBe("random");
 });
 
-test("services without instances do not count towards the limit", () => {
+test("services without instances do not count towards the service limit", () => {
   registry = newRegistry({ ...DEFAULT_REGISTRY_LIMITS, maxServices: 1 });
   const record = registered(anInstance({ service: "one" }));
   expect(register(anInstance({ service: "two" }))).toMatchObject({ kind: "limit" });

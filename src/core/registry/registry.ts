@@ -54,8 +54,8 @@ export interface LeaseKey {
 export type LeaseResult = "renewed" | "not-found" | "superseded" | "evicted";
 
 /**
- * Gives a registration its lease group: the session's, or a single one for a unary call.
- * @param present the record that holds the id until now
+ * Returns a registration's lease group: the session's group, or a single-member group for a unary call.
+ * @param present the record that currently holds the id
  */
 export type LeaseFor = (leaseMs: number, present: InstanceRecord | undefined) => RecordLeases;
 
@@ -66,17 +66,17 @@ export interface RegistryTime {
 }
 
 /**
- * The registered instances. One rule decides each of them: `instance-state.ts`. Deterministic: time is an argument,
- * and effects go to the listener.
+ * The registered instances. Conflicts are resolved by the merge rules in `instance-state.ts`. Deterministic: time is an
+ * argument, and effects go to the listener.
  */
 export class Registry {
   readonly services: InstanceTable["services"];
   readonly tombstones: Tombstones;
   readonly leases = new LeaseWheel<InstanceRecord>();
   readonly unowned = new UnownedRecords();
-  /** The records of each other replica: never in the wheel, because only their owner hears their clients. */
+  /** The records owned by each other replica. Never in the lease wheel, because only the owner receives renewals. */
   readonly foreign = new Map<string, RecordLeases>();
-  /** Orders processes that claim one id. */
+  /** Orders processes that claim the same instance id. */
   readonly hlc = new HybridClock();
   readonly dates: RegistrationDates;
   #self: Origin;
@@ -105,25 +105,25 @@ export class Registry {
     return this.#table.instanceCount;
   }
 
-  /** This run of this replica. */
+  /** The current run of this replica. */
   get self(): Origin {
     return this.#self;
   }
 
-  /** How many instances a replica owns, this one or another. */
+  /** Returns the number of instances that the given replica owns. */
   ownedCount(replicaId: string): number {
     if (replicaId !== this.#self.replicaId) return this.foreign.get(replicaId)?.size ?? 0;
     return [...this.foreign.values()].reduce((left, { size }) => left - size, this.instanceCount);
   }
 
-  /** Grows with every change that a snapshot must contain. */
+  /** Incremented by every change that a snapshot must contain. */
   get changeCount(): number {
     return this.#table.changeCount;
   }
 
   /**
-   * Registers a process, or changes its registration. An older process than the served one is refused.
-   * @param atHlc when a new process registered; by default now
+   * Registers a process, or updates its registration. Rejects a process that is older than the served process.
+   * @param atHlc the registration time of a new process; default: now
    */
   register(
     input: RegisterInput,
@@ -139,7 +139,7 @@ export class Registry {
     const claim = this.dates.claimOf(input, time, state[0]);
     const { registrationId, returnsAtHlc = atHlc } = identityOf(key, instance, state, claim);
     const known = state.find((process) => process.registrationId === registrationId);
-    // The claim is about the id that the client sent, not about a new one in its place.
+    // The claimed time applies only to the id that the client sent, not to a derived id.
     const believed = registrationId === instance.registrationId ? claim.firstHlc : undefined;
     const firstHlc = known?.firstHlc ?? believed;
     const refusal =
@@ -151,7 +151,7 @@ export class Registry {
     const to = service ?? this.#table.directory.add(key, instance.namespace, instance.service);
     const attached = completed(instance, to, registrationId, known);
     const group = groupFor(instance.leaseMs, record);
-    // Manual registrations are repeated instead of renewed.
+    // An unchanged repeat, which is how manual registrations renew, only moves the record to the new lease.
     if (record?.isOwn === true && record.holds(attached, defaults, input.isProvisional))
       this.regroup(record, group);
     else {
@@ -176,17 +176,17 @@ export class Registry {
     return record.instance.registrationId === lease.registrationId ? record : undefined;
   }
 
-  /** All that is known of an instance, over or not. */
+  /** Returns the known state of an instance, whether it is live or has ended. */
   stateOf(service: ServiceKey, id: InstanceId): InstanceState {
     return this.#table.stateOf(service, id);
   }
 
-  /** Sums of all states, for another replica to compare with its own. */
+  /** A digest of all instance states, for comparison with another replica. */
   get digest(): TableDigest {
     return this.#table.digest;
   }
 
-  /** Why `find` has no record of a lease. */
+  /** Returns why `find` has no record for a lease. */
   whyMissing({ service, instanceId, registrationId }: LeaseKey): "not-found" | "superseded" {
     if (registrationId === "") return "not-found";
     const state = this.stateOf(service, instanceId);
@@ -206,21 +206,21 @@ export class Registry {
   renew(lease: LeaseKey, nowMs: number): LeaseResult {
     const record = this.find(lease);
     if (record === undefined) return this.whyMissing(lease);
-    // Restored and unowned records share a group, but not a client.
+    // Restored and unowned records share a group but not a client, so give this record its own lease.
     if (record.isOwn && record.group.sessionId === "" && !this.hasSingleLease(record, nowMs))
       this.regroup(record, newLease(this.leases, record, nowMs));
     this.heard(record.group, nowMs);
     return "renewed";
   }
 
-  /** Whether this replica keeps a lease for this record alone, without a session, that a renewal can only make longer. */
+  /** Whether the record has its own local, sessionless lease, which a renewal can only extend. */
   hasSingleLease({ group, isOwn }: InstanceRecord, nowMs: number): boolean {
     if (!isOwn || group.sessionId !== "" || group === this.unowned.group) return false;
-    // A restored lease may start in the future, and the wheel would not notice that it is due earlier.
+    // A restored lease may start in the future. Renewing would shorten it, which the wheel would not notice.
     return group.size === 1 && group.heardAtMs <= nowMs;
   }
 
-  /** This replica's registrations whose clients are silent, or gone. */
+  /** Returns this replica's registrations whose clients are silent or disconnected. */
   silent(): InstanceRecord[] {
     const groups = [this.unowned.group, ...this.leases.groups()];
     const members = groups.flatMap((group) =>
@@ -244,7 +244,7 @@ export class Registry {
     if (instance.health !== health) this.#amend(record, { instance: { ...instance, health } });
   }
 
-  /** Marks a silent instance that may not expire now. */
+  /** Marks a silent instance as suspect, because it may not expire yet. */
   suspect(record: InstanceRecord, nowMs: number): void {
     if (record.isSuspect) return;
     record.group.hasSuspects = true;
@@ -252,7 +252,7 @@ export class Registry {
     record.suspectSinceMs = nowMs;
   }
 
-  /** An operator's decision, about the registration of any replica. @returns its revision */
+  /** Drains or undrains an instance, whichever replica owns it. @returns the operator revision */
   setDraining(record: InstanceRecord, isDraining: boolean, wallMs = 0): number {
     const dated = this.dates.leastRevision(wallMs);
     if (record.isDraining === isDraining && record.operatorRevision >= dated)
@@ -262,16 +262,16 @@ export class Registry {
     return record.operatorRevision;
   }
 
-  /** Takes over the lease of another replica's record. @param group of this replica; it need not be in the wheel */
+  /** Takes over the lease of another replica's record. @param group a local lease group; need not be in the wheel */
   adopt(record: InstanceRecord, group: RecordLeases, nowMs: number): void {
     invariant(!record.isOwn && group.ownerId === "", "a record is adopted from another replica");
     group.hasSuspects ||= record.isSuspect;
     this.#amend(record, { adoption: record.adoption + 1 }, group);
-    // The former owner knew how long it was silent; this replica starts counting now.
+    // Only the former owner knew how long the instance was silent, so this replica starts counting now.
     if (record.isSuspect) record.suspectSinceMs = nowMs;
   }
 
-  /** Ends a registration: an expired one may return with a higher generation, any other may not. */
+  /** Ends a registration. Only an expired registration may return, with a higher generation. */
   remove(record: InstanceRecord, reason: RemovalReason, wallMs: number, atHlc?: number): void {
     const over = endedAs(record, reason, atHlc ?? this.hlc.tick(wallMs));
     this.#write(record.service.key, record.id, [over, ...record.former]);
@@ -279,7 +279,7 @@ export class Registry {
 
   /**
    * Ends a registration that this replica does not hold, so that no replica accepts it later.
-   * @returns whether that was news
+   * @returns whether the state changed
    */
   endUnseen({ service, instanceId, registrationId }: LeaseKey, wallMs: number): boolean {
     if (registrationId === "") return false;
@@ -294,10 +294,9 @@ export class Registry {
   }
 
   /**
-   * Merges what another replica, or an earlier run of this one, knows of an instance.
-   * @param group for a registration of this replica; by default its lease starts anew
-   * @returns `isNews`: this replica did not know that. `isOutdated`: something of the newest process is missing
-   *   in `theirs`.
+   * Merges an instance's state from another replica, or from an earlier run of this replica.
+   * @param group the lease group for a locally owned registration; default: a new lease
+   * @returns `isNews`: the local state changed. `isOutdated`: `theirs` lacks part of the newest process's state.
    */
   merge(
     service: ServiceKey,
@@ -318,13 +317,13 @@ export class Registry {
     return { isNews: joined !== ours, isOutdated };
   }
 
-  /** Drops another replica's record, which no replica has any more. */
+  /** Drops a record owned by another replica, once no replica holds it. */
   drop(record: InstanceRecord, { wallMs }: RegistryTime): void {
     const over = [endedAs(record, "expired", this.hlc.tick(wallMs)), ...record.former];
     this.#table.put(record.service.key, record.id, over, () => undefined);
   }
 
-  /** This run continues under a higher epoch: others know a later one. */
+  /** Continues this run under a higher epoch, because peers know a later epoch of this replica. */
   raise(epoch: number): void {
     this.#self = { ...this.#self, epoch };
     this.#table.changeCount++;
@@ -336,7 +335,7 @@ export class Registry {
     this.#table.changeCount++;
   }
 
-  /** Keeps a service known, because callers find no instance of it. */
+  /** Records a call that found no instance of a service, which keeps the service from being forgotten. */
   missed(namespace: string, name: string): void {
     this.#table.directory.called(namespace, name);
   }
@@ -347,7 +346,7 @@ export class Registry {
       this.#listener.forgotten?.(key);
   }
 
-  /** Applies a merged state, but what this replica has heard from the client outranks it. */
+  /** Applies a merged state. This replica's direct contact with the client overrides other replicas' guesses. */
   #apply(
     service: ServiceKey,
     id: InstanceId,
@@ -366,7 +365,7 @@ export class Registry {
       state,
       (process, present) => group ?? this.#groupOf(process, present, time.nowMs),
     );
-    // Either way: replicas that hear this one have ignored the guess.
+    // Publish even if not reclaimed, because replicas in contact with this replica have ignored the guess.
     if (guess !== undefined) this.#listener.written(service, id);
     const repeatedHlc = own?.isGone === true ? this.dates.lastRepeated(own) : undefined;
     if (own === undefined || repeatedHlc === undefined) return;
@@ -375,7 +374,7 @@ export class Registry {
     this.register({ instance, defaults: own.defaults }, () => own.group, time, repeatedHlc);
   }
 
-  /** Changes the lease of a record, as its owner. */
+  /** Updates a record's attachment, with this replica as its owner. */
   #amend(record: InstanceRecord, change: Partial<Attachment>, group = record.group): void {
     const { process, former, service, id } = record;
     const revision = revisionAfter(process.attachment, this.#self);
@@ -384,13 +383,13 @@ export class Registry {
     this.#write(service.key, id, [{ ...process, attachment }, ...former], group);
   }
 
-  /** A change that this replica decided. @param group of the record; by default the present one */
+  /** Applies and replicates a local change. @param group the record's lease group; default: its current group */
   #write(service: ServiceKey, id: InstanceId, state: InstanceState, group?: RecordLeases): void {
     this.#table.put(service, id, state, () => group);
     this.#listener.written(service, id);
   }
 
-  /** The lease group of a process that another replica told of. */
+  /** Returns the lease group for a process that was received from another replica. */
   #groupOf(
     { attachment }: ServedProcess,
     record: InstanceRecord | undefined,
@@ -399,7 +398,7 @@ export class Registry {
     const { owner, instance } = attachment;
     if (owner.replicaId !== this.#self.replicaId) return this.#foreignGroup(owner.replicaId, nowMs);
     if (record?.isOwn === true) return record.group;
-    // An earlier run of this replica had it: its client may be attached at a replica that is out of reach.
+    // An earlier run of this replica owned the process. Its client may be attached to an unreachable replica.
     if (this.asksUnowned) return this.unowned.group;
     const { leaseMs } = instance;
     const heardAtMs = Math.max(nowMs, this.#recoversUntilMs - leaseMs);

@@ -1,20 +1,20 @@
 import type { ServiceKey } from "../model/names.ts";
 
 /**
- * Stops expiry when many instances fall silent at once: a network failure, or one of this replica, is more
- * likely than their death. Only silent expiries count; goodbyes, supersessions and reported failures always
- * take effect. Source: Netflix Eureka's self-preservation, here also per service.
+ * Self-preservation stops expiry when many instances go silent at once, because a failure of the network or this
+ * replica is more likely. Deregistrations, supersessions and reported failures always take effect.
+ * Source: Netflix Eureka's self-preservation, here also per service.
  */
 export interface PreservationLimits {
   /** Length of the window in which silent expiries are counted. */
   readonly windowMs: number;
   /** Share of all instances that may expire within a window. */
   readonly fleetShare: number;
-  /** This many may always expire: 15 % of a small fleet would be none. */
+  /** The number of instances that may always expire, because 15 % of a small fleet would be none. */
   readonly fleetMinimum: number;
   /** Share of one service's instances that may expire within a window. */
   readonly serviceShare: number;
-  /** A scope frozen for longer than this thaws slowly, so that instances that really died are removed at last. */
+  /** After a scope has been frozen for this long, expiry resumes slowly, so that dead instances are eventually removed. */
   readonly thawAfterMs: number;
   /** Time between two expiries while thawing. */
   readonly thawIntervalMs: number;
@@ -40,9 +40,9 @@ export interface FrozenScope {
 }
 
 export interface ScopeCount {
-  /** Current instances, the silent ones included. */
+  /** The number of current instances, including silent instances. */
   readonly total: number;
-  /** Silent for two thirds of their lease or more. */
+  /** The number of instances that have been silent for at least two thirds of their lease. */
   readonly overdue: number;
 }
 
@@ -52,7 +52,7 @@ export class SelfPreservation {
   readonly #expiries: { atMs: number; service: ServiceKey }[] = [];
   readonly #frozen = new Map<string, FrozenScope>();
   #lastThawMs = 0;
-  /** How many times a scope froze since the start. */
+  /** The number of times that any scope has frozen since startup. */
   freezeCount = 0;
 
   constructor(limits: PreservationLimits = DEFAULT_PRESERVATION) {
@@ -65,7 +65,7 @@ export class SelfPreservation {
     for (const scope of [...this.#frozen.keys()]) {
       if (scope !== "fleet" && !services.has(scope as ServiceKey)) this.#frozen.delete(scope);
     }
-    // Silence in a service that is frozen, and that of last endpoints, is dealt with there: it says little of others.
+    // Exclude frozen and single-instance services from the fleet count: their silence says little about other services.
     let elsewhere = 0;
     for (const [key, count] of services) {
       this.#judge(key, this.#serviceBreach(key, count), nowMs);
@@ -88,8 +88,8 @@ export class SelfPreservation {
   }
 
   /**
-   * Whether closed ports are believed, however many other instances are silent. When many are closed at once, this
-   * replica's network may be at fault.
+   * Whether closed ports are trusted as evidence of death. False if so many are closed at once that this replica's
+   * network may be at fault.
    */
   believesRefusals(fleet: ScopeCount, service: ScopeCount, key: ServiceKey): boolean {
     const isWhole = service.total > 1 && this.#serviceBreach(key, service) !== undefined;

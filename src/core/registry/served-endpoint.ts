@@ -5,12 +5,12 @@ import type { InstanceId, RegistrationId } from "../model/names.ts";
 import type { ServedProcess } from "./instance-state.ts";
 
 /**
- * An endpoint as the registry serves it: the state of its process, and a hash of what agents receive. A replica
- * holds 200,000 of them, so nothing is copied.
+ * An `Endpoint` view of a process's state, plus a hash of the content that agents receive. A replica holds 200,000 of
+ * these objects, so no fields are copied.
  */
 export class ServedEndpoint implements Endpoint {
   #process: ServedProcess;
-  /** The hash in two halves: unlike a bigint, small numbers need no object of their own. */
+  /** The hash as two 32-bit halves, which need no heap allocation, unlike a bigint. */
   readonly #hashHigh: number;
   readonly #hashLow: number;
 
@@ -37,7 +37,7 @@ export class ServedEndpoint implements Endpoint {
     return this.#process.firstHlc;
   }
 
-  /** Follows the order in which replicas merge attachments. */
+  /** A version that sorts in the same order in which replicas merge attachments. */
   get contentVersion(): ContentVersion {
     const { instance, adoption, owner, revision } = this.#process.attachment;
     return [instance.generation, adoption, owner.epoch, revision];
@@ -84,8 +84,8 @@ export class ServedEndpoint implements Endpoint {
   }
 
   /**
-   * True when agents and clients of other registries would receive the same content of a later state of the process.
-   * @param instance in place of the process's own, with the same health
+   * Whether a later state of the process has the same content for agents and for clients of other registries.
+   * @param instance compared instead of the process's own instance; must have the same health
    */
   matches(process: ServedProcess, instance = process.attachment.instance): boolean {
     hashContent(instance, stateOf(process));
@@ -98,7 +98,7 @@ export class ServedEndpoint implements Endpoint {
     );
   }
 
-  /** Takes a later state that is the same to agents, so that the former one can be freed. */
+  /** Switches to a later state that is identical for agents, so that the previous state can be freed. */
   adopt(process: ServedProcess): void {
     this.#process = process;
   }
@@ -123,7 +123,7 @@ const STATE_NUMBERS: Readonly<Record<EndpointState, number>> = {
 
 const hash = new SequenceHash();
 
-/** What `hash` is of: a registration is compared twice with the former one before it becomes an endpoint. */
+/** The inputs of the current `hash`. Cached, because a registration is compared twice before it becomes an endpoint. */
 let hashedInstance: Instance | undefined;
 let hashedState: EndpointState | undefined;
 

@@ -2,7 +2,7 @@ import { type ServiceKey, serviceKey } from "../model/names.ts";
 import { SortedMap } from "../model/sorted-keys.ts";
 import { type InstanceRecord, type RegisteredService, ServiceEntry } from "./record.ts";
 
-/** Names that are used once, such as those of previews, must not fill the memory. */
+/** Bounds the memory used by short-lived service names, such as those of preview deployments. */
 const MAX_EMPTY_SERVICES = 10_000;
 
 /** The registered services, by key, and by namespace and name for lookups that would otherwise build a key. */
@@ -27,15 +27,15 @@ export class ServiceDirectory {
     return this.find(namespace, name) ?? this.add(serviceKey(namespace, name), namespace, name);
   }
 
-  /** An empty service that is still called is an outage, and must not age. */
+  /** Resets the age of an empty service. A service that is still being called is an outage, and must not be forgotten. */
   called(namespace: string, name: string): void {
     this.findOrAdd(namespace, name).emptySinceMs = 0;
   }
 
   /**
-   * Called now and then: an empty service ages from the first call that finds it so.
-   * @param retentionMs for this long, it is reported as empty instead of unknown
-   * @returns the services that are forgotten
+   * Forgets old empty services. Call periodically: a service ages from the first call that finds it empty.
+   * @param retentionMs how long a service is reported as empty instead of unknown
+   * @returns the forgotten services
    */
   forgetOld(nowMs: number, retentionMs: number): RegisteredService[] {
     const empty = [...this.byKey.values()].filter(({ records }) => records.size === 0);

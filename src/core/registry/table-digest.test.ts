@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { aProcess, aRegistry, merged } from "../../../test/support/registry/registry.ts";
 
-test("a replica that followed a change has the digest of one that only got its result", () => {
+test("the table digest is the same whether a replica applied each change or only the final state", () => {
   const [follower, newcomer] = [aRegistry({}), aRegistry({})];
   const first = aProcess({ generation: 1 }, { owner: "other" });
   const later = aProcess({ generation: 2 }, { owner: "other" });

@@ -2,24 +2,24 @@ import { hash32, mix32, SequenceHash } from "../model/hash.ts";
 import type { InstanceId, ServiceKey } from "../model/names.ts";
 import type { ProcessState } from "./instance-state.ts";
 
-/** Few enough that all sums fit into one small message, enough that one bucket is small. */
+/** Few enough buckets that all sums fit into one small message, and enough that each bucket is small. */
 export const BUCKET_COUNT = 1_024;
 
 const hash = new SequenceHash();
 
 /**
- * Two numbers for each bucket of instances: equal ones mean equal states, at any two replicas. Kept up to date with
- * each change, so that comparing two tables reads none of their instances.
+ * A 64-bit checksum per bucket of instances. Equal checksums at two replicas mean equal states. Updated with each
+ * change, so comparing two tables reads no instances.
  */
 export class TableDigest {
   readonly sums = new Int32Array(2 * BUCKET_COUNT);
 
-  /** Adds the newest process of an instance, or takes it away again. */
+  /** Adds an instance's newest process to the digest, or removes it if it was added before (XOR). */
   toggle(service: ServiceKey, id: InstanceId, newest: ProcessState | undefined): void {
     if (newest !== undefined) this.#toggle(bucketOf(service, id), id, newest);
   }
 
-  /** The newest process of an instance has a later state. */
+  /** Updates the digest when an instance's newest process changes state. */
   replace(service: ServiceKey, id: InstanceId, former: ProcessState, later: ProcessState): void {
     const bucket = bucketOf(service, id);
     this.#toggle(bucket, id, former);
@@ -32,7 +32,7 @@ export class TableDigest {
     this.sums[2 * bucket + 1] = (this.sums[2 * bucket + 1] ?? 0) ^ hash.low;
   }
 
-  /** Whether a bucket is another one at the replica that has these sums. */
+  /** Whether a bucket's checksum differs from that in another replica's sums. */
   differs(bucket: number, theirs: Int32Array): boolean {
     const { sums } = this;
     return (
@@ -41,12 +41,12 @@ export class TableDigest {
   }
 }
 
-/** The same on every replica. */
+/** Returns an instance's bucket, which is the same on every replica. */
 export function bucketOf(service: ServiceKey, id: InstanceId): number {
   return mix32(hash32(service) ^ hash32(id)) & (BUCKET_COUNT - 1);
 }
 
-/** Hashes what tells two states apart; the content of an attachment follows from its owner's revision. */
+/** Hashes the version fields of a state. An attachment's content is determined by its owner and revision. */
 function addVersion(id: InstanceId, newest: ProcessState): void {
   const { registrationId, firstHlc, attachment, decision, end } = newest;
   hash.start();
@@ -64,7 +64,7 @@ function addVersion(id: InstanceId, newest: ProcessState): void {
   hash.finish();
 }
 
-/** Both halves: the hash takes 32 bits at a time. */
+/** Hashes a safe integer as two 32-bit halves. */
 function addWhole(value: number): void {
   hash.number(Math.floor(value / 2 ** 32));
   hash.number(value >>> 0);

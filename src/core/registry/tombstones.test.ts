@@ -10,14 +10,14 @@ const service = "default/orders" as ServiceKey;
 const WALL_MS = 1_700_000_000_000;
 const idOf = (i: number | string): InstanceId => `i${i}` as InstanceId;
 
-/** An instance that ended at a wall time. */
+/** Returns the state of an instance that ended at the given wall time. */
 function ended(atMs: number, firstHlc = 1): InstanceState {
   const end = { generation: FOR_GOOD, adoption: 0, reason: "evicted", hlc: hlcAt(atMs) } as const;
   const registrationId = "r" as RegistrationId;
   return [{ registrationId, firstHlc, attachment: undefined, decision: UNDECIDED, end }];
 }
 
-test("what ended is forgotten by the time at which it did, not by that of its arrival", () => {
+test("a tombstone expires by its end time, not by its arrival time", () => {
   const tombstones = new Tombstones(new TableDigest());
   tombstones.set(service, idOf("old"), ended(WALL_MS - DEFAULT_RETENTION_MS));
   tombstones.set(service, idOf("new"), ended(WALL_MS));
@@ -27,7 +27,7 @@ test("what ended is forgotten by the time at which it did, not by that of its ar
   expect(isForgotten(ended(WALL_MS - DEFAULT_RETENTION_MS), WALL_MS + 1_000)).toBe(true);
 });
 
-test("a wall clock that is set right makes nothing old", () => {
+test("a forward jump of the wall clock does not expire tombstones early", () => {
   const tombstones = new Tombstones(new TableDigest());
   tombstones.forgetOld({ nowMs: 0, wallMs: WALL_MS });
   tombstones.set(service, idOf("a"), ended(WALL_MS));
@@ -38,7 +38,7 @@ test("a wall clock that is set right makes nothing old", () => {
   expect(tombstones.get(service, idOf("a"))).toBeUndefined();
 });
 
-test("ends of registrations that never were displace no real ones", () => {
+test("tombstones of unknown registrations do not evict real tombstones", () => {
   const tombstones = new Tombstones(new TableDigest());
   tombstones.set(service, idOf("evicted"), ended(WALL_MS));
   for (let i = 0; i < MAX_TOMBSTONES + 10; i++) tombstones.set(service, idOf(i), ended(WALL_MS, 0));
@@ -47,7 +47,7 @@ test("ends of registrations that never were displace no real ones", () => {
   expect(tombstones.get(service, idOf(MAX_TOMBSTONES + 9))).toBeDefined();
 });
 
-test("the oldest ones make room", () => {
+test("the oldest tombstones are evicted when the limit is reached", () => {
   const tombstones = new Tombstones(new TableDigest());
   for (let i = 0; i <= MAX_TOMBSTONES; i++) tombstones.set(service, idOf(i), ended(WALL_MS));
   expect(tombstones.size).toBeLessThanOrEqual(MAX_TOMBSTONES);

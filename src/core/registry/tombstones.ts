@@ -4,23 +4,23 @@ import type { InstanceState, ProcessState } from "./instance-state.ts";
 import { DEFAULT_RETENTION_MS } from "./retention.ts";
 import type { TableDigest } from "./table-digest.ts";
 
-/** Bounds the memory to some 30 MB. */
+/** Bounds the tombstones' memory to about 30 MB. */
 export const MAX_TOMBSTONES = 100_000;
 
 /**
- * Ends of registrations that no replica is known to have had: few, because any caller can make them up, and they
- * must not displace real ones.
+ * The separate limit on tombstones for registrations that no replica has seen. Any caller can create these, so they
+ * must not evict real tombstones.
  */
 export const MAX_UNSEEN = 10_000;
 
-/** An instance that is over: its state keeps its processes from returning through a late message or an old copy. */
+/** The state of an ended instance, kept so that a late message or a stale copy cannot revive its processes. */
 export interface Tombstone {
   readonly service: ServiceKey;
   readonly id: InstanceId;
   readonly state: InstanceState;
 }
 
-/** The instances that are over, each for the retention time. The oldest make room. */
+/** Stores the tombstones of ended instances for the retention time. When full, evicts the oldest. */
 export class Tombstones {
   readonly #digest: TableDigest;
   readonly #retentionMs: number;
@@ -78,8 +78,8 @@ export class Tombstones {
   }
 
   /**
-   * By the time at which they ended, so that all replicas forget them together. A forward step of the wall clock counts
-   * only after it has lasted for the retention time. To be called from the start on.
+   * Expires tombstones by their end time, so that all replicas forget them together. A forward jump of the wall clock
+   * counts only after it has lasted for the retention time. Call periodically from startup.
    */
   forgetOld({ nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number }): void {
     if (nowMs >= this.#periodEndsAtMs) {
@@ -100,7 +100,7 @@ export class Tombstones {
     }
   }
 
-  /** Drops the oldest, some at a time: finding the first one of a Map takes long after many were deleted. */
+  /** Evicts the oldest tombstones in a batch, because finding a Map's first entry is slow after many deletions. */
   #makeRoom(kept: ReadonlyMap<string, Tombstone>, count: number): void {
     let dropped = 0;
     for (const { service, id } of kept.values()) {
@@ -115,7 +115,7 @@ export class Tombstones {
   }
 }
 
-/** Whether replicas have forgotten these processes, or are about to. */
+/** Whether all of these processes ended longer ago than the retention time. */
 export function isForgotten(
   state: InstanceState,
   wallMs: number,

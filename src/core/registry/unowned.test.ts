@@ -14,7 +14,7 @@ let registry: Registry;
 let guard: SelfPreservation;
 let removed: string[];
 
-/** Adopts `count` instances of a replica that is gone. */
+/** Adopts `count` instances of a dead replica. */
 function adopted(count: number): InstanceRecord[] {
   return Array.from({ length: count }, (_, i) => {
     const of = { id: `i${i}`, registrationId: `r${i}` as RegistrationId };
@@ -40,13 +40,13 @@ beforeEach(() => {
 });
 
 describe("an unowned registration", () => {
-  test("does not expire by silence, however long", () => {
+  test("an unowned registration never expires through silence alone", () => {
     adopted(3);
     rounds(0, 120_000);
     expect(removed).toEqual([]);
   });
 
-  test("expires when its port is closed, and its client may return", () => {
+  test("an unowned registration expires when its port is closed, and its client may return", () => {
     const [first] = adopted(3) as [InstanceRecord];
     registry.unowned.refused(first);
     rounds(0, 1_000);
@@ -55,7 +55,7 @@ describe("an unowned registration", () => {
     expect(process?.end).toMatchObject({ reason: "expired", generation: 1, adoption: 1 });
   });
 
-  test("stays when a later probe was answered, or this process was paused", () => {
+  test("an unowned registration stays if a later probe succeeds, or after a pause of this process", () => {
     const [first, second] = adopted(3) as [InstanceRecord, InstanceRecord];
     registry.unowned.refused(first);
     registry.unowned.answered(first);
@@ -65,14 +65,14 @@ describe("an unowned registration", () => {
     expect(removed).toEqual([]);
   });
 
-  test("expires only within the budget: of many at once none does", () => {
+  test("no unowned registration expires when many ports are closed at once", () => {
     for (const record of adopted(10)) registry.unowned.refused(record);
     rounds(0, 60_000);
     expect(removed).toEqual([]);
     expect(guard.frozenScopes()).not.toEqual([]);
   });
 
-  test("expires when its port is closed, also as the last one of its service", () => {
+  test("an unowned registration expires when its port is closed, even as its service's last instance", () => {
     const [only] = adopted(1) as [InstanceRecord];
     rounds(0, 60_000);
     expect(removed).toEqual([]);
@@ -81,7 +81,7 @@ describe("an unowned registration", () => {
     expect(removed).toEqual(["i0 expired"]);
   });
 
-  test("expires when another process has registered its address since", () => {
+  test("an unowned registration expires when another process registers its address", () => {
     adopted(1);
     const instance = anInstance({ service: "adverts", registrationId: "x" as RegistrationId });
     registry.register(
@@ -93,7 +93,7 @@ describe("an unowned registration", () => {
     expect(removed).toEqual(["i0 expired"]);
   });
 
-  test("is renewed by its client like any other once it returns", () => {
+  test("an unowned registration gets a normal lease once its client renews it", () => {
     const [first] = adopted(4) as [InstanceRecord];
     registry.unowned.refused(first);
     expect(registry.renew(aLease("i0"), 2_000)).toBe("renewed");
@@ -105,7 +105,7 @@ describe("an unowned registration", () => {
   });
 });
 
-test("a silent registration stays beside a service that shared its port while it still spoke", () => {
+test("a silent registration is not replaced by a service that shared its port while it was still live", () => {
   const register = (service: string, nowMs: number) => {
     const group = new LeaseGroup<InstanceRecord>(15_000, "", nowMs);
     const input = { instance: anInstance({ service }), defaults: undefined };
@@ -125,7 +125,7 @@ test.each([
   { client: "comes back", isBack: true, expected: [] },
   { client: "stays away", isBack: false, expected: ["i0 expired"] },
 ])(
-  "after a restart, a registration at the port of a younger service has one lease: its client $client",
+  "after a restart, a registration sharing a port with a newer service is kept for one lease: its client $client",
   ({ isBack, expected }) => {
     const [{ instance }] = adopted(1) as [InstanceRecord];
     const younger = anInstance({ service: "metrics", address: instance.address });
@@ -142,7 +142,7 @@ test.each([
   },
 );
 
-test("after a restart, instances of one service behind one address each have their lease", () => {
+test("after a restart, an instance sharing an address with a newer instance of its service is kept for one lease", () => {
   adopted(1);
   const group = new LeaseGroup<InstanceRecord>(15_000, "", 0);
   const input = { instance: anInstance({ id: "younger" }), defaults: undefined };
@@ -157,7 +157,7 @@ test.each([
   { first: "unknown", heardAtMs: undefined },
   { first: "known", heardAtMs: 0 },
 ])(
-  "a registration that loses its owner again has a lease again; when it fell silent first was $first",
+  "a registration that becomes unowned again is kept for a full lease (the time of its first silence is $first)",
   ({ heardAtMs }) => {
     const [record] = adopted(1) as [InstanceRecord];
     if (heardAtMs !== undefined) registry.unowned.heardAtMs.set(record, heardAtMs);

@@ -1,36 +1,35 @@
 import { DEFAULT_LEASE_MS, LeaseGroup, type LeaseWheel } from "./lease.ts";
 import type { InstanceRecord, RecordLeases } from "./record.ts";
 
-/** Four probes in a row: longer than a network takes to find another route. */
+/** Four consecutive probes, which is longer than a network needs to find another route. */
 export const UNREACHABLE_AFTER_MS = 30_000;
 
 /**
- * Registrations that this replica took over from a dead one, and whose clients have not reconnected. They
- * receive no renewals, so silence is no sign of death: only a closed port ends them, or a machine that
- * answers no probe. Also keeps that evidence for
- * registrations whose client is silent and that self-preservation keeps.
+ * Registrations that this replica took over from a dead replica, and whose clients have not reconnected. They get no
+ * renewals, so they expire only on probe evidence: a closed port or an unreachable machine. Also stores that evidence
+ * for silent registrations that self-preservation keeps.
  */
 export class UnownedRecords {
-  /** Never in the lease wheel. */
+  /** The lease group of all unowned registrations. Never in the lease wheel. */
   readonly group: RecordLeases = new LeaseGroup<InstanceRecord>(DEFAULT_LEASE_MS, "", 0);
-  /** When the client of a registration still spoke (monotonic), for those of which that is known. */
+  /** The monotonic time of the last message from each registration's client, if known. */
   readonly heardAtMs = new Map<InstanceRecord, number>();
-  /** When a round of expiry first found a registration here (monotonic). */
+  /** The monotonic time at which an expiry round first found each registration unowned. */
   readonly missedAtMs = new Map<InstanceRecord, number>();
   readonly #refused = new Set<InstanceRecord>();
-  /** The first and the last of the probes in a row that got no answer (monotonic). */
+  /** The monotonic times of the first and last of each registration's consecutive unanswered probes. */
   readonly #unanswered = new Map<InstanceRecord, { firstMs: number; lastMs: number }>();
 
   has(record: InstanceRecord): boolean {
     return record.group === this.group && !record.isGone;
   }
 
-  /** Whether a registration of this replica has a client that is silent, or none. */
+  /** Whether a locally owned registration has a silent client, or no client. */
   isSilent(record: InstanceRecord): boolean {
     return this.has(record) || (record.isOwn && record.isSuspect && !record.isGone);
   }
 
-  /** Begins a round of expiry. The times of an earlier silence say nothing about the next one. */
+  /** Begins an expiry round. Clears the timestamps of registrations that have a client again or were removed. */
   beginRound(nowMs: number): void {
     for (const times of [this.heardAtMs, this.missedAtMs, this.#unanswered])
       for (const record of times.keys()) if (!this.has(record)) times.delete(record);
@@ -38,26 +37,26 @@ export class UnownedRecords {
       if (!this.missedAtMs.has(record)) this.missedAtMs.set(record, nowMs);
   }
 
-  /** A probe found its port closed: it may expire, as far as self-preservation allows. */
+  /** Records that a probe found the port closed, so the registration may expire if self-preservation allows. */
   refused(record: InstanceRecord): void {
     this.#unanswered.delete(record);
     if (this.isSilent(record)) this.#refused.add(record);
   }
 
-  /** A probe was answered: earlier evidence is void. */
+  /** Records a successful probe, which discards earlier evidence. */
   answered(record: InstanceRecord): void {
     this.#refused.delete(record);
     this.#unanswered.delete(record);
   }
 
-  /** A probe got no answer, as from a machine without power. */
+  /** Records a probe that got no response, for example because the machine is powered off. */
   unanswered(record: InstanceRecord, nowMs: number): void {
     this.#refused.delete(record);
     const firstMs = this.#unanswered.get(record)?.firstMs ?? nowMs;
     if (this.has(record)) this.#unanswered.set(record, { firstMs, lastMs: nowMs });
   }
 
-  /** Registrations without a client whose machine has not answered for long: they count as any silent ones. */
+  /** Returns the unowned registrations whose machine has long been unreachable. They expire like silent registrations. */
   unreachable(): InstanceRecord[] {
     return [...this.#unanswered]
       .filter(
@@ -67,20 +66,20 @@ export class UnownedRecords {
       .map(([record]) => record);
   }
 
-  /** Registrations whose port is closed. */
+  /** Returns the registrations whose port is closed. */
   condemned(): InstanceRecord[] {
     for (const record of this.#refused) if (!this.isSilent(record)) this.#refused.delete(record);
     return [...this.#refused];
   }
 
-  /** After a pause or an isolation of this process, earlier evidence may be outdated. */
+  /** Discards probe evidence, which may be outdated after this process was paused or isolated. */
   forgetEvidence(): void {
     this.#refused.clear();
     this.#unanswered.clear();
   }
 }
 
-/** A new lease for a registration whose client renews it again. */
+/** Creates a new lease for a registration whose client has resumed renewing. */
 export function newLease(
   wheel: LeaseWheel<InstanceRecord>,
   record: InstanceRecord,
