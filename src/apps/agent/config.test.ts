@@ -39,7 +39,7 @@ test("without any setting, the documented defaults apply", () => {
   });
 });
 
-test("the whole documented file is understood", () => {
+test("the documented example settings file parses completely", () => {
   const config = fromFile(`
 id: web-1
 controlPlane: [127.0.0.1:7400]
@@ -167,11 +167,11 @@ test.each([
     file: "tcp:\n  - listen: 0.0.0.0:5432\n    service: db",
     says: "agent.yaml:2: tcp[0].listen: 0.0.0.0:5432 would accept connections from other machines",
   },
-])("$file is refused: $says", ({ file, says }) => {
+])("the settings file $file is rejected with: $says", ({ file, says }) => {
   expect(problemsOf(file)).toContain(says);
 });
 
-test("a port for TCP names its service, which is known before the first connection", () => {
+test("a tcp entry resolves its service name and subscribes to the service at startup", () => {
   const { tcp, subscribe } = fromFile(`
 namespace: shop
 tcp:
@@ -206,7 +206,7 @@ test("a TCP port open to other machines needs --insecure, even if the agent has 
   expect(fromFile(`${file}insecure: true\n`).tcp).toHaveLength(1);
 });
 
-test("two instances with one id name both and the line", () => {
+test("the error for a duplicate instance id names both entries and the line", () => {
   const problems = problemsOf(`
 instances:
   - { service: orders, id: o-1, port: 1 }
@@ -248,12 +248,12 @@ test.each([
   expect(config.instances[0]?.probe?.target).toEqual(target);
 });
 
-test("all problems come in one message", () => {
+test("all invalid settings are reported in one error message", () => {
   const problems = problemsOf("listn: 1\npolicy: quick\nsubscribe: [A]\n");
   expect(problems.split("\n")).toHaveLength(4);
 });
 
-test("one instance needs no file: --service and --port", () => {
+test("--service and --port declare an instance without a settings file", () => {
   const flags = { service: "hello", port: "8080", health: "/up", instance: "hello-1" };
   const { instances, sources } = agentConfigFrom({ flags, env: {} });
   expect(instances).toMatchObject([
@@ -262,7 +262,7 @@ test("one instance needs no file: --service and --port", () => {
   expect(sources.find(({ name }) => name === "instances")).toMatchObject({ source: "--service" });
 });
 
-test("a standby and the statuses of its health check need no file", () => {
+test("flags can set an instance's priority, weight and health check statuses", () => {
   const health = { health: "/up", healthStatuses: "200,401-403" };
   const flags = { service: "db", port: "80", priority: "1", weight: "200", ...health };
   const statuses = [
@@ -289,7 +289,7 @@ test("the probe of an instance in another namespace uses the host name of its re
   expect(config.instances[0]?.probe?.target).toMatchObject({ authority: "a.shop.weir" });
 });
 
-test("each agent with a program has its own id and state folder, unless they are set", () => {
+test("an agent with --service derives its id and state folder from the port, unless they are set", () => {
   const flags = { service: "hello", port: 8080 };
   expect(agentConfigFrom({ flags, env: {} })).toMatchObject({
     id: expect.stringMatching(/^.+:8080$/),
@@ -299,7 +299,7 @@ test("each agent with a program has its own id and state folder, unless they are
   expect(agentConfigFrom({ flags, env })).toMatchObject({ id: "web-1", stateDir: "/var/lib/weir" });
 });
 
-test("the instance of the flags is added to those of the file, with its own id", () => {
+test("the --service instance is added to the settings file's instances, with its own id", () => {
   const { instances } = agentConfigFrom({
     flags: { service: "shop/hello", port: 8080 },
     env: { WEIR_PORT: "tcp://10.0.0.1:7400", WEIR_SERVICE_PORT: "7400" },
@@ -323,11 +323,11 @@ test.each([
   { flags: { service: "a", port: "1", healthStatuses: "200" }, says: "add --health" },
   { flags: { priority: "1" }, says: "add --service" },
   { flags: { service: "a", port: "1", address: "0.0.0.0" }, says: "--service: instances[0]" },
-])("$flags is refused: $says", ({ flags, says }) => {
+])("the flags $flags are rejected with: $says", ({ flags, says }) => {
   expect(() => agentConfigFrom({ flags, env: {} })).toThrow(says);
 });
 
-test("an instance behind its agent is registered where the agent listens, and probed where it listens itself", () => {
+test("an inbound instance is registered at the agent's port, and probed at the application's port", () => {
   const [local] = fromFile(
     "instances: [{ service: orders, id: o-1, port: 8081, inbound: '10.0.0.7:18081' }]",
   ).instances;
@@ -358,13 +358,13 @@ test.each([
     "ports: [{ name: a, port: 1 }, { name: b, port: 2 }], inbound: '10.0.0.7:1'",
     "register each port as an instance",
   ],
-])("%s cannot work, and the message says what to do", (entry, advice) => {
+])("the inbound instance { %s } is rejected with advice on how to fix it", (entry, advice) => {
   const problems = problemsOf(`instances: [{ service: orders, id: o-1, ${entry} }]`);
   expect(problems).toContain("agent.yaml:1: instances[0].inbound: ");
   expect(problems).toContain(advice);
 });
 
-test("--metadata labels the instance, and refuses what is no label", () => {
+test("--metadata labels the instance, and rejects malformed or conflicting labels", () => {
   const labelled = (...metadata: string[]) =>
     agentConfigFrom({ flags: { service: "a", port: "80", metadata }, env: {} }).instances[0];
   expect(labelled("version=v2", "zones=a,b=c")?.instance.metadata).toEqual(
@@ -390,7 +390,7 @@ test("an instance in a file is named by its host and port, unless it has an id",
   ]);
 });
 
-test("WEIR_SERVER replaces the default control plane, and nothing else", () => {
+test("WEIR_SERVER overrides the default control plane address, but not a configured address", () => {
   const env = { WEIR_SERVER: "cp:7500" };
   const config = agentConfigFrom({ flags: {}, env });
   expect(config).toMatchObject({ controlPlane: ["cp:7500"], isControlPlaneDefault: true });
@@ -406,13 +406,13 @@ test("WEIR_SERVER replaces the default control plane, and nothing else", () => {
   );
 });
 
-test("a port that is named twice is refused before the start", () => {
+test("a listen address that is configured twice is rejected", () => {
   expect(problemsOf("tcp: [{ listen: 127.0.0.1:15001, service: db }]")).toContain(
     "tcp[0].listen: 127.0.0.1:15001 is also the address of listen",
   );
 });
 
-test("several entries for one service add up", () => {
+test("several entries of the services setting for one service are merged", () => {
   const config = fromFile("services: [{ name: a, timeout: 1s }, { name: default/a, retries: 0 }]");
   expect(settingsFor(config, serviceKey("default", "a"))).toMatchObject({
     requestTimeoutMs: 1_000,

@@ -10,7 +10,7 @@ import type { StandaloneConfig } from "./standalone/config.ts";
 /** The configuration of `weir agent`. The configuration of `weir gateway` is `GatewayConfig`. */
 export type AgentConfig = StandaloneConfig | SidecarConfig | MachineConfig;
 
-/** For the flags of `weir agent` and `weir gateway`. */
+/** The schemas from which the flags of `weir agent` and `weir gateway` are generated. */
 export const SCHEMAS = { agent: [joinSchema, machineSchema], gateway: [gatewaySchema] } as const;
 
 /** Reads the settings of `weir agent`, which select its role. @throws MeshError INVALID_ARGUMENT that lists every problem */

@@ -27,7 +27,7 @@ export function parseInput<Settings>(
   return parseSettings(schema, { flags, env, file });
 }
 
-/** Finds a token that would be readable on the network to the control plane. */
+/** Reports a violation if the token would be sent to a remote control plane in plaintext. */
 export function exposedToken(settings: ProxySettings): SettingViolation[] {
   const { controlPlaneTokenFile, controlPlaneTls, controlPlane, insecure } = settings;
   const isTls = controlPlaneTls.ca !== undefined || controlPlaneTls.cert !== undefined;

@@ -19,7 +19,7 @@ const MAX_WORKERS = 64;
 /** Networks, as a list or separated by commas. */
 const networks = words.pipe(z.array(networkField));
 
-/** One without a container is not the pod's own, and only checks the service's port. */
+/** A probe of the pod. A probe without `container` is not from the pod spec, and only checks the service's port. */
 const podProbe = probeSchema.omit({ none: true }).extend({
   port: wholeNumber(1, 65_535),
   container: z.string().optional(),
@@ -27,22 +27,22 @@ const podProbe = probeSchema.omit({ none: true }).extend({
   isStartup: z.boolean().default(false),
 });
 
-/** The same after a restart, and unique among the instances of all hosts. */
+/** Builds the id `HOST:SUFFIX`, which is stable across restarts and unique across hosts. */
 export function defaultId(suffix: number | string, fallbackHost = "host"): string {
   return `${hostPartOfId(hostname(), fallbackHost)}:${suffix}`;
 }
 
-/** An entry of `instances`. One without a port is on a unix socket, and needs an id. */
+/** An entry of `instances`. An entry without a port uses a unix socket, and needs an explicit id. */
 export const agentInstanceSchema = z.preprocess((entry) => {
   const { id, port, ports } = Object(entry);
   const first: unknown = port ?? ports?.[0]?.port;
   return id === undefined && first ? { ...Object(entry), id: defaultId(Number(first)) } : entry;
 }, inboundInstanceSchema);
 
-/** What an agent and a gateway share. */
+/** The settings common to agents and gateways. */
 export const proxyShape = {
   ...dataPlaneShape,
-  // Empty means host name and port of the listener: unique, and the same after a restart.
+  // If empty, the id is the host name and listener port, which is unique and stable across restarts.
   id: setting(
     z.union([z.literal(""), idField]).default(""),
     "<id> unique ID of this agent or gateway",
@@ -88,7 +88,7 @@ export const proxyShape = {
     flag.default(false),
     "share the listening ports with a running agent or gateway, in order to replace the old process",
   ),
-  // Processes that take requests. One is enough for a sidecar, and each costs as much memory as the first.
+  // The default is 1, which is enough for a sidecar; each worker uses as much memory as the first process.
   workers: setting(
     z
       .preprocess(
@@ -107,9 +107,9 @@ export const proxyShape = {
 /** The shared settings, with defaults filled in. */
 export type ProxySettings = z.infer<z.ZodObject<typeof proxyShape>>;
 
-/** For the command of `weir agent -- COMMAND`. */
+/** The settings for the child process of `weir agent -- COMMAND`. */
 export const commandShape = {
-  // With the drain before it and the agent's own requests after it, a stop takes at most 85 s; systemd allows 90 s.
+  // With the default drain and close timeouts, a shutdown takes at most 85 s; systemd allows 90 s.
   stopTimeout: setting(
     duration({ minMs: 100, maxMs: 86_400_000 }).default(45_000),
     "<duration> time that the application has to exit before the agent sends SIGKILL",
@@ -118,7 +118,7 @@ export const commandShape = {
     words.pipe(z.array(oneOf([...STOP_SIGNALS, ...OPTIONAL_STOP_SIGNALS]))).default([]),
     "<names> additional signals that make the agent drain and stop the application, for example SIGWINCH",
   ),
-  // Off, because SIGHUP ends a program that does not handle it.
+  // Off by default, because SIGHUP terminates a program that does not handle it.
   forwardSighup: setting(
     flag.default(false),
     "forward SIGHUP to the application, in addition to reloading the agent's settings",
@@ -130,7 +130,7 @@ export const commandShape = {
   ),
 };
 
-/** With the settings for the programs of an agent's machine. */
+/** The agent's settings: the shared proxy settings, plus those for local applications. */
 export const agentSchema = z.strictObject({
   listen: setting(
     address.default("127.0.0.1:15001"),
@@ -139,7 +139,7 @@ export const agentSchema = z.strictObject({
   ),
   ...proxyShape,
   ...commandShape,
-  // Longer than a usual request, shorter than the time that supervisors allow for a stop.
+  // The default is longer than a typical request, and shorter than the stop timeout of supervisors.
   drainDeadline: setting(
     duration({ minMs: 0, maxMs: 600_000 }).default(20_000),
     "<duration> at shutdown, maximum time to wait for other agents to stop sending requests to the application",
@@ -197,7 +197,7 @@ export const agentSchema = z.strictObject({
     "rules that map URL path prefixes to services",
     LIVE,
   ),
-  // Names of this agent for its routes. Others are refused, because a web page could point its own domain here.
+  // Other host names are rejected, because a web page could point its own domain at the agent (DNS rebinding).
   routeHosts: setting(
     words
       .pipe(

@@ -78,10 +78,8 @@ function labelsOf(pairs: readonly string[], context: z.RefinementCtx): Record<st
 }
 
 /**
- * The instance of `weir agent --service hello --port 8080`, which needs no settings file. Environment
- * variables do not count here: in a Kubernetes namespace with a service named weir, every container has
- * WEIR_PORT and WEIR_SERVICE_PORT.
- *
+ * Builds the instance declared by `weir agent --service hello --port 8080`. Environment variables are ignored, because
+ * Kubernetes sets WEIR_PORT and WEIR_SERVICE_PORT in every container of a namespace that has a service named weir.
  * @returns `undefined` when none of these flags is set.
  * @throws MeshError INVALID_ARGUMENT that names the flag.
  */
@@ -120,8 +118,8 @@ export function joinedInstance(
 }
 
 /**
- * The settings of an agent that registers one program. Id and state folder are derived from the program's port, so that
- * several such agents on a machine do not collide, and each finds its state again after a restart.
+ * Derives the default id and state folder from the application's port, so that several agents on one machine do not
+ * collide, and each finds its state after a restart.
  */
 export function settingsBeside(
   { ports, port = ports?.[0]?.port ?? 0 }: InboundInstanceSettings,

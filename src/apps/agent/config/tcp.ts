@@ -23,7 +23,7 @@ export function tcpPorts({ tcp, namespace: own }: AgentSettings): TcpPort[] {
   });
 }
 
-/** TCP ports have neither TLS nor tokens, because their clients speak the protocol of the service, not that of the agent. */
+/** Reports TCP ports that other machines can reach. TCP ports support neither TLS nor tokens. */
 export function exposedTcpPorts({ tcp, insecure }: AgentSettings): SettingViolation[] {
   if (insecure) return [];
   return tcp.flatMap(({ listen }, index) => {

@@ -21,7 +21,7 @@ test.each<{ env: Record<string, string>; url: string | undefined; source: string
     url: undefined,
     source: "default",
   },
-])("$env sends spans to $url", ({ env, url, source }) => {
+])("with the environment $env, spans are sent to $url", ({ env, url, source }) => {
   const config = agentConfigFrom({ flags: {}, env });
   expect(config.traces).toBe(url);
   expect(config.sources.find(({ name }) => name === "traces")?.source).toBe(source);
@@ -30,6 +30,6 @@ test.each<{ env: Record<string, string>; url: string | undefined; source: string
 test.each([
   { flags: { traces: "collector:4317" }, problem: "write http://HOST:PORT" },
   { flags: { traceRate: "50" }, problem: "must be a number from 0 to 1" },
-])("$flags is refused", ({ flags, problem }) => {
+])("the tracing flags $flags are rejected", ({ flags, problem }) => {
   expect(() => agentConfigFrom({ flags, env: {} })).toThrow(problem);
 });

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { LIVE, setting } from "../../../config/setting.ts";
 
-/** Where collectors take spans. Source: the specification of OTLP. */
+/** The path at which collectors accept spans. Source: the OTLP specification. */
 const SPANS_PATH = "v1/traces";
 
 export const tracesShape = {
@@ -16,7 +16,7 @@ export const tracesShape = {
     "<url> export trace spans to this OpenTelemetry collector (OTLP over HTTP)",
     { default: "OTEL_EXPORTER_OTLP_ENDPOINT", ...LIVE },
   ),
-  // None, because only callers know which of their requests belong together.
+  // The default is 0, because only callers know which of their requests belong to one trace.
   traceRate: setting(
     z
       .number({ error: "must be a number from 0 to 1" })
@@ -28,16 +28,17 @@ export const tracesShape = {
   ),
 };
 
-/** The complete URL for spans, and the name of the variable that it comes from. */
+/** The URL to which spans are exported, and where that URL was configured. */
 export interface SpansTarget {
   readonly url: string;
-  /** `undefined` for the agent's own setting. */
+  /** The environment variable that supplied the URL; `undefined` if the `traces` setting did. */
   readonly variable?: string;
 }
 
 /**
- * The agent's own setting, else what OpenTelemetry's variables say. These are not checked: they may be meant for other programs.
- * @returns `undefined` if no spans are wanted.
+ * Resolves the span export URL from the `traces` setting, or else from OpenTelemetry's environment variables. The
+ * variables are not validated, because they may be meant for other programs.
+ * @returns `undefined` if span export is off.
  */
 export function spansTarget(
   traces: string | undefined,

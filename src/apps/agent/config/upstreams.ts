@@ -3,7 +3,7 @@ import { readUpstreams, type Upstream } from "../../../core/routing/upstream.ts"
 import type { InboundInstanceSettings } from "../../../data-plane/inbound-settings.ts";
 import type { AgentSettings } from "./schema.ts";
 
-/** @param entries all instances, also that of `--service` */
+/** Parses and validates the `upstream` setting. @param entries all instances, including the `--service` instance */
 export function upstreamsOf(
   { upstream: texts, namespace, capture, captureAllow }: AgentSettings,
   entries: readonly InboundInstanceSettings[],
@@ -24,7 +24,7 @@ export function upstreamsOf(
   return { upstreams, violations };
 }
 
-/** Capture closes a program's own port, so callers need that of its agent. */
+/** Defaults `inbound` to `auto`, because capture blocks direct access to the application's port. */
 export function behindCapture(entry: InboundInstanceSettings): InboundInstanceSettings {
   const hasPort = entry.port !== undefined || entry.ports !== undefined;
   return hasPort ? { ...entry, inbound: entry.inbound ?? "auto" } : entry;

@@ -4,22 +4,22 @@ import type { Log } from "../../../../ports/log.ts";
 import { waitAfter } from "./core/turns.ts";
 import type { Authority } from "./ports/acme.ts";
 
-/** The monotonic clock stands still while a machine is suspended. */
+/** The time is resynchronized this often, because the monotonic clock stops while a machine is suspended. */
 const ASK_EVERY_MS = 3_600_000;
 
-/** A gateway claims an order only while it knows that it reaches the authority, so that one without a way there leaves it to others. */
+/** A gateway claims an order only if the CA responded this recently, so cut-off gateways leave orders to others. */
 const FRESH_MS = 30_000;
 
 const NOTABLE_SKEW_MS = 300_000;
 
-/** The authority's time. By its own, a gateway with a wrong clock would renew without end, or never. */
+/** Tracks the certificate authority's time. With a wrong local clock, a gateway would renew constantly or never. */
 export class AuthorityClock {
-  /** Why the authority does not answer; `""` while it does. */
+  /** The error of the last request to the authority; `""` if it succeeded. */
   problem = "";
   readonly #authority: Authority;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** Its wall clock minus the monotonic one. */
+  /** The authority's wall time minus the local monotonic time. */
   #offsetMs: number | undefined;
   #heardAtMs = Number.NEGATIVE_INFINITY;
   #asksAtMs = Number.NEGATIVE_INFINITY;
@@ -33,14 +33,14 @@ export class AuthorityClock {
     return this.#offsetMs !== undefined;
   }
 
-  /** This machine's time until the authority has answered. */
+  /** Returns the authority's time, or the local time until the authority has responded. */
   wallMs(): number {
     return this.#offsetMs === undefined
       ? this.#clock.wallMs()
       : this.#clock.nowMs() + this.#offsetMs;
   }
 
-  /** Whether it has answered lately. If not, it is asked, unless a failure is too recent. */
+  /** Whether the authority responded recently. If not, starts a new request unless a backoff is in effect. */
   isReachable(withinMs = FRESH_MS): boolean {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#heardAtMs < withinMs) return true;
@@ -52,7 +52,7 @@ export class AuthorityClock {
     this.isReachable(ASK_EVERY_MS);
   }
 
-  /** Ends the wait after a failure. */
+  /** Cancels the backoff after a failed request. */
   hurry(): void {
     if (Number.isFinite(this.#asksAtMs)) this.#asksAtMs = Number.NEGATIVE_INFINITY;
   }

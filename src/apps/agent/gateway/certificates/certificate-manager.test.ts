@@ -23,7 +23,7 @@ test("gateways that start together order each host once, and all have the certif
 });
 
 test.each([0, YEAR_MS, -YEAR_MS])(
-  "it is renewed once, with a third of its life left, on a clock that is off by %d ms",
+  "a certificate is renewed once, with a third of its lifetime left, if the local clock is off by %d ms",
   async (skewMs) => {
     const fixture = new AcmeFixture();
     const all = [fixture.gateway({ skewMs }), fixture.gateway({ skewMs })];
@@ -35,7 +35,7 @@ test.each([0, YEAR_MS, -YEAR_MS])(
   },
 );
 
-test("a gateway that has lost its disk is not ready until it has the certificate of another", async () => {
+test("a gateway that has lost its disk is not ready until it receives the certificate from a peer", async () => {
   const { fixture, a, b } = await twoGateways();
   b.kill();
   const again = fixture.gateway();
@@ -44,7 +44,7 @@ test("a gateway that has lost its disk is not ready until it has the certificate
   expect([fixture.orders.length, again.disk.hosts()]).toEqual([1, [SHOP]]);
 });
 
-test("a restart serves the saved certificate without authority and control plane", async () => {
+test("a restarted gateway serves its saved certificate while the CA and control plane are down", async () => {
   const { fixture, a } = await twoGateways();
   await a.stop();
   [fixture.isControlPlaneAway, fixture.outage] = [true, { kind: "away", problem: "refused" }];
@@ -74,7 +74,7 @@ test("a restarted gateway serves the challenge of its saved order from the start
   expect(new AcmeFixture().gateway({ disk }).manager.issued.challenges).toEqual([challenge]);
 });
 
-test("another gateway orders when one dies with its order open", async () => {
+test("if a gateway dies with an open order, another gateway orders the certificate", async () => {
   const fixture = new AcmeFixture();
   const [a, b] = [fixture.gateway(), fixture.gateway()];
   await fixture.pass(20, () => fixture.orders.length === 1);
@@ -83,14 +83,14 @@ test("another gateway orders when one dies with its order open", async () => {
   expect([fixture.issuedCount, b.certs()]).toEqual([1, [fixture.orders[1]?.cert]]);
 });
 
-test("a gateway that cannot reach the authority leaves the order to one that can", async () => {
+test("a gateway that cannot reach the CA lets another gateway order the certificate", async () => {
   const fixture = new AcmeFixture();
   const [a] = [fixture.gateway({ hasEgress: false }), fixture.gateway()];
   await fixture.pass(20);
   expect(a.certs()).toEqual([fixture.orders[0]?.cert]);
 });
 
-test("a host that fails validation holds up no other, and backs off across gateways and restarts", async () => {
+test("a host that fails validation does not block other hosts, and backs off across gateways and restarts", async () => {
   const fixture = new AcmeFixture();
   fixture.hosts = ["lost.example.com", SHOP];
   fixture.misdirected.add("lost.example.com");
@@ -101,7 +101,7 @@ test("a host that fails validation holds up no other, and backs off across gatew
   await fixture.pass(70);
   expect(attempts()).toBe(2);
   await Promise.all([a.stop(), b.stop()]);
-  // The one that failed last loses its disk.
+  // Gateway b, which failed last, restarts with an empty disk.
   const again = fixture.gateway({ disk: a.disk });
   fixture.gateway();
   await fixture.pass(120);
@@ -112,7 +112,7 @@ test("a host that fails validation holds up no other, and backs off across gatew
   expect([attempts(), again.certs().length]).toEqual([3, 2]);
 });
 
-test("a rate limit holds for all gateways as long as the authority says, also after a reload", async () => {
+test("all gateways obey the CA's rate limit until it ends, even after a reload", async () => {
   const fixture = new AcmeFixture();
   fixture.refusal = { kind: "limited", problem: "too many", retryAfterMs: 200_000 };
   const { a, b } = await twoGateways(fixture);
@@ -124,7 +124,7 @@ test("a rate limit holds for all gateways as long as the authority says, also af
   expect(fixture.orders).toHaveLength(1);
 });
 
-test("while the authority is away the certificate stays, and is renewed when it is back", async () => {
+test("a certificate stays in use during a CA outage, and is renewed afterwards", async () => {
   const { fixture, a } = await twoGateways();
   const first = a.certs();
   fixture.outage = { kind: "away", problem: "connection refused" };
@@ -135,7 +135,7 @@ test("while the authority is away the certificate stays, and is renewed when it 
   expect(a.certs()).toEqual([fixture.orders[1]?.cert]);
 });
 
-test("without a control plane a gateway orders only what is urgent", async () => {
+test("without a control plane, a gateway orders only missing or overdue certificates", async () => {
   const fixture = new AcmeFixture();
   fixture.isControlPlaneAway = true;
   const { manager } = fixture.gateway();
@@ -147,7 +147,7 @@ test("without a control plane a gateway orders only what is urgent", async () =>
   expect(fixture.issuedCount).toBe(2);
 });
 
-test("hosts follow the Route, and one that returns before its certificate ends needs no order", async () => {
+test("orders follow the Route's hosts, and a re-added host reuses its unexpired certificate", async () => {
   const { fixture, a } = await twoGateways();
   fixture.hosts = ["new.example.com"];
   await fixture.pass(20);
@@ -159,7 +159,7 @@ test("hosts follow the Route, and one that returns before its certificate ends n
   expect(a.disk.hosts()).toEqual([SHOP]);
 });
 
-test("the certificate of a former authority is served until the present one has issued", async () => {
+test("after a change of CA, the old certificate is served until the new CA issues one", async () => {
   const fixture = new AcmeFixture();
   const a = fixture.gateway();
   await fixture.pass(20);
@@ -170,7 +170,7 @@ test("the certificate of a former authority is served until the present one has 
   expect(again.certs()).toEqual([expect.stringContaining("second")]);
 });
 
-test("a full disk causes no further order, and is written once it has room", async () => {
+test("a full disk causes no extra order, and the certificate is saved once there is space", async () => {
   const [fixture, disk] = [new AcmeFixture(), new Disk()];
   disk.isFull = true;
   const a = fixture.gateway({ disk });
@@ -181,7 +181,7 @@ test("a full disk causes no further order, and is written once it has room", asy
   expect([disk.read(SHOP)?.certificate?.cert]).toEqual(a.certs());
 });
 
-test("an authority whose certificates are due at once is not asked without end", async () => {
+test("a CA whose certificates are immediately due for renewal does not cause an order loop", async () => {
   const fixture = new AcmeFixture();
   fixture.lifeMs = 0;
   await twoGateways(fixture);
@@ -189,7 +189,7 @@ test("an authority whose certificates are due at once is not asked without end",
   expect(fixture.orders).toHaveLength(2);
 });
 
-test("hosts with a file are left alone, and those that cannot be ordered say why", async () => {
+test("hosts with a certificate file get no order, and ineligible hosts report the reason", async () => {
   const fixture = new AcmeFixture();
   fixture.hosts = ["*.example.com", "*.example.org", "192.0.2.1", SHOP];
   const { manager } = fixture.gateway({ files: ["*.example.org", SHOP] });
@@ -205,7 +205,7 @@ test("hosts with a file are left alone, and those that cannot be ordered say why
   ]);
 });
 
-test("refusals stay within five an hour, and every wait has an end", () => {
+test("the backoff after rejected orders allows at most five per hour, and every delay is capped", () => {
   const minutes = [1, 2, 3, 4, 5, 5_000].map((count) => waitAfter("refused", count) / 60_000);
   expect(minutes).toEqual([1, 3, 9, 27, 81, 360]);
   expect(waitAfter("limited", 1, YEAR_MS)).toBe(48 * 3_600_000);

@@ -11,14 +11,14 @@ import { Peers } from "./peers.ts";
 import type { Authority, AuthorityFailure, Challenge } from "./ports/acme.ts";
 import { Site, type SiteDependencies } from "./site.ts";
 
-/** Authorities allow some twenty requests a second. */
+/** The limit on concurrent orders. Certificate authorities allow about twenty requests per second. */
 const MAX_ORDERS = 5;
 
-/** Longer than the note of a dead gateway lasts. */
+/** The maximum wait for all gateways to serve a challenge; longer than a dead gateway's note takes to expire. */
 const PRESENT_MS = 20_000;
 const PRESENT_POLL_MS = 100;
 
-/** A gateway that has certificates waits no longer than this to hear of newer ones. */
+/** How long readiness waits for news of peers' newer certificates, if this gateway already has some. */
 const CONNECT_MS = 5_000;
 
 export interface CertificateManagerDependencies extends SiteDependencies {
@@ -26,20 +26,20 @@ export interface CertificateManagerDependencies extends SiteDependencies {
   readonly authority: Authority;
 }
 
-/** What the manager needs of the running gateway. */
+/** The gateway operations that the certificate manager uses. */
 export interface KeptGateway {
-  /** Those of the Route; `undefined` while it is not known. */
+  /** Returns the Route's hosts; `undefined` while the Route is unknown. */
   hosts(): readonly string[] | undefined;
   hasFileFor(host: string, wallMs: number): boolean;
   serve(issued: Issued): void;
 }
 
-/** Gets and renews the certificates of a Route's hosts, together with the other gateways. README.md has the design. */
+/** Obtains and renews the certificates of a Route's hosts, in coordination with other gateways. See README.md. */
 export class CertificateManager {
   readonly #deps: CertificateManagerDependencies;
   readonly #time: AuthorityClock;
   readonly #peers: Peers;
-  /** Also those that have left the Route, until they expire: a rollback needs no new order. */
+  /** Includes hosts removed from the Route until their certificates expire, so that a rollback needs no new order. */
   readonly #sites = new Map<string, Site>();
   #gateway: KeptGateway | undefined;
   #wanted: readonly Site[] = [];
@@ -62,7 +62,7 @@ export class CertificateManager {
     return this.#served;
   }
 
-  /** Whether another gateway would order what this one has, or is about to get. */
+  /** Whether this gateway has an order in progress, or a certificate that another gateway lacks. */
   get isAhead(): boolean {
     const isOrdering = this.#wanted.some((site) => site.isOrdering);
     return isOrdering || this.#peers.parcels(this.#sites).length > 0;
@@ -72,20 +72,20 @@ export class CertificateManager {
     this.#gateway = gateway;
   }
 
-  /** Resolves when all is saved. The next run goes on with open orders. */
+  /** Resolves when all state is saved. The next run resumes open orders. */
   async stop(): Promise<void> {
     this.#gateway = undefined;
     await Promise.all(Array.from(this.#sites.values(), (site) => site.file.stop()));
   }
 
-  /** Tries again at once what has failed. */
+  /** Retries failed orders immediately, without waiting for their backoff. */
   hurry(): void {
     this.#time.hurry();
     for (const site of this.#wanted)
       site.isHurried = [site, ...this.#peers.of(site.host)].some(({ failure }) => failure);
   }
 
-  /** A new gateway waits for the certificates of the others. It cannot wait for an order, whose challenge must reach it. */
+  /** Readiness waits for the peers' certificates, but not for an order, whose challenge must reach this gateway. */
   whyNotReady(): string[] {
     return this.#hasCaughtUp ? [] : ["it has not got the certificates of the other gateways yet"];
   }
@@ -103,7 +103,7 @@ export class CertificateManager {
     ];
   }
 
-  /** Begins a round. */
+  /** Starts a coordination round. @returns the JSON note to send to the other gateways */
   note(): string {
     this.#followRoute();
     const note: Note = {
@@ -123,7 +123,7 @@ export class CertificateManager {
     return JSON.stringify(note);
   }
 
-  /** Ends a round. @param answer `undefined` when no control plane took the note */
+  /** Ends a coordination round with the peers' notes. @param answer `undefined` if no control plane was reached */
   heard(answer: GatewayNotes | undefined): void {
     this.#roundCount++;
     this.#peers.heard(answer, this.#sites);
@@ -137,7 +137,7 @@ export class CertificateManager {
     return [...this.#sites.values()].flatMap(({ order }) => order?.challenge ?? []);
   }
 
-  /** A rejected order has no priority, because the fault may be this gateway's own. */
+  /** Whether the site's order will be resumed. A rejected order does not count, as this gateway may be at fault. */
   #resumes({ order }: Site): boolean {
     return order !== undefined && this.#time.problem === "" && order.isRejected !== true;
   }
@@ -204,7 +204,7 @@ export class CertificateManager {
     if (turn() === "wait") return;
     const busy = this.#wanted.filter((one) => claimOf(one) !== undefined);
     if (busy.length >= MAX_ORDERS || (claimedRounds === 0 && !this.#time.isReachable())) return;
-    // The process that this one took over from may have saved something since.
+    // Reloads the site, because this process's predecessor may have saved it in the meantime.
     if (turn() === "order") site.load();
     if (turn() === "claim") site.claimedRounds = claimedRounds;
     if (turn() === "order") void this.#order(site);
@@ -224,7 +224,7 @@ export class CertificateManager {
     });
     const failure = "value" in answer ? this.#judged(site, site.take(answer.value)) : answer;
     site.isOrdering = false;
-    // An unusable certificate also completes its order.
+    // The order is cleared even if the issued certificate is unusable.
     if ("value" in answer && site.order !== undefined) void site.saveOrder(undefined);
     if (this.#gateway === undefined) return;
     if (failure === undefined) log.info({ host }, "a certificate was issued");
@@ -245,7 +245,7 @@ export class CertificateManager {
   async #present(challenge: Challenge): Promise<void> {
     this.#serve();
     const { clock } = this.#deps;
-    // A further round also gives the workers their time.
+    // Waits at least one more round, so that the workers also receive the challenge.
     const [untilMs, round] = [clock.nowMs() + PRESENT_MS, this.#roundCount];
     const isServed = () => this.#roundCount > round && this.#peers.allServe(challenge.token);
     while (!isServed() && clock.nowMs() < untilMs && this.#gateway !== undefined)

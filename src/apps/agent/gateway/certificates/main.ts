@@ -25,14 +25,14 @@ export interface CertificatesOptions {
   readonly plane: Pick<DataPlane, "table" | "connection">;
   readonly openApi: (address: string) => ControlPlaneApi;
   readonly served: PublicCertificates;
-  /** Tells the workers. */
+  /** Notifies the workers of changed certificates and challenges. */
   readonly onIssued: (issued: Issued) => void;
   readonly log: Log;
 }
 
-/** All that the primary process of a gateway does for its certificates. */
+/** The certificate management that runs in a gateway's primary process. */
 export interface KeptCertificates {
-  /** Call it once the ports are open. */
+  /** Must be called after the ports are open. */
   start(): void;
   states(): CertificateState[];
   whyNotReady(): string[];
@@ -41,7 +41,7 @@ export interface KeptCertificates {
   stop(): Promise<void>;
 }
 
-/** Reads the saved certificates, so that the ports have them from their first connection on. @throws MeshError */
+/** Sets up certificate management, and loads the saved certificates before the first connection. @throws MeshError */
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
   const { gateway, plane, served, log } = options;
   const runId = randomUUID();
@@ -79,7 +79,7 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
   };
 }
 
-/** Loaded only with the setting. */
+/** Imports the ACME modules lazily, so that they load only if the `acme` setting is used. */
 async function newCertificateManager(
   { directory, email, ca: caFile }: AcmeSettings,
   runId: string,
@@ -103,7 +103,7 @@ async function newCertificateManager(
   return new CertificateManager({ runId, directory, authority, store, keys, clock, log });
 }
 
-/** Calls the replica that has the gateway's Watch, and so follows its failover. */
+/** Sends reports to the replica that serves the gateway's Watch stream, so reports follow its failover. */
 function reporter(
   runId: string,
   { namespace, service: route }: ExposedRoute,
@@ -122,7 +122,7 @@ function reporter(
     try {
       return await open.api.gateways.reportGateway({ runId, namespace, route, certificates, note });
     } catch (error) {
-      // A new channel has no backoff, and takes a renewed identity.
+      // Closes the channel, because a new channel has no backoff and uses a renewed identity certificate.
       close();
       throw error;
     }

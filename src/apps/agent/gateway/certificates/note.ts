@@ -1,13 +1,13 @@
 import { z } from "zod";
 import { FAILURE_KINDS } from "./core/turns.ts";
 
-/** A token and a key's thumbprint, both in base64url: no other text is served for another gateway. Source: RFC 8555, 8.1. */
+/** A peer's challenge may contain only a token and a key thumbprint in base64url. Source: RFC 8555, 8.1. */
 const challenge = z.object({
   token: z.string().regex(/^[\w-]{1,256}$/),
   answer: z.string().regex(/^[\w-]{1,256}\.[\w-]{1,128}$/),
 });
 
-/** Gateways are upgraded one at a time, so it may only get optional fields. */
+/** New fields must be optional, because gateways are upgraded one at a time. */
 const schema = z.object({
   directory: z.string(),
   publicKey: z.string(),
@@ -22,20 +22,20 @@ const schema = z.object({
         .optional(),
     }),
   ),
-  /** Of its own orders. */
+  /** The challenges of this gateway's own orders. */
   challenges: z.array(challenge),
-  /** The tokens of the others that it serves. */
+  /** The tokens of other gateways' challenges that this gateway serves. */
   serves: z.array(z.string()),
-  /** Certificates with their keys, each sealed for the run that lacks it. */
+  /** Certificates with their keys, each encrypted for a gateway process that lacks it. */
   parcels: z.array(z.object({ to: z.string(), host: z.string(), sealed: z.string() })),
 });
 
-/** What a gateway tells the others that serve its Route. */
+/** The state that a gateway reports to the other gateways that serve its Route. */
 export type Note = z.infer<typeof schema>;
 
 export type Peer = Note & { readonly runId: string };
 
-/** @returns `undefined` for a text that is no note */
+/** Parses another gateway's note. @returns `undefined` if the note is invalid */
 export function peerOf({ runId, note }: { runId: string; note: string }): Peer | undefined {
   try {
     return { ...schema.parse(JSON.parse(note)), runId };

@@ -89,7 +89,7 @@ test("an unreachable host costs one validation, and its order is dropped", async
   expect([mock.count("challenge"), store.read(HOST)?.order]).toEqual([1, undefined]);
 });
 
-test("a conflict means that the validation is already running", async () => {
+test("a 409 response to a challenge is treated as a validation in progress", async () => {
   const { mock, attempt } = await aCustomer();
   mock.after = async (step, reply) => (step === "challenge" ? problem(409, "conflict") : reply);
   expect(await attempt()).toMatchObject(ISSUED);
@@ -99,7 +99,7 @@ test.each<[string, Reply]>([
   ["404", problem(404, "malformed")],
   ["403", problem(403, "unauthorized")],
   ["a web page", [200, "<p>Maintenance"]],
-])("an issued certificate outlasts downloads that get %s", async (_, reply) => {
+])("an issued certificate is not lost when its download returns %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "certificate" ? reply : undefined);
   expect(await attempt()).toHaveProperty("problem");
@@ -131,7 +131,7 @@ test("a long polling interval postpones the order", async () => {
   expect(await attempt()).toMatchObject({ kind: "away", retryAfterMs: 600_000 });
 });
 
-test("the saved account is used as it is, until its contact changes or the authority loses it", async () => {
+test("the saved ACME account is reused until its contact changes or the CA loses it", async () => {
   const { mock, attempt, counts } = await aCustomer();
   const contacts = (): unknown[] => Array.from(mock.accounts.values(), ({ contact }) => contact);
   await attempt();
@@ -184,7 +184,7 @@ test.each(["open", "finalize"])(
 test.each<[string, Reply]>([
   ["the page of a firewall", [403, "<p>Blocked"]],
   ["badNonce", problem(400, "badNonce")],
-])("an issued certificate outlasts polls that get %s", async (_, reply) => {
+])("an issued certificate is not lost when polling its order returns %s", async (_, reply) => {
   const { mock, attempt } = await aCustomer();
   mock.before = (step) => (step === "order" && mock.count("issued") > 0 ? reply : undefined);
   await attempt();
@@ -193,7 +193,7 @@ test.each<[string, Reply]>([
   expect([await attempt(), mock.count("issued")]).toMatchObject([ISSUED, 1]);
 });
 
-test("validations that fail during outages stay within five an hour", async () => {
+test("during CA outages, a gateway causes at most five failed validations per hour", async () => {
   const { mock, deps, time, attempt } = await aCustomer();
   mock.fetchAnswer = async () => undefined;
   mock.after = async (step, reply) =>
@@ -208,7 +208,7 @@ test("validations that fail during outages stay within five an hour", async () =
   expect(mock.count("challenge")).toBe(4);
 });
 
-test("a validation that never ends lets other gateways order", async () => {
+test("a stuck validation marks the order as rejected, so that other gateways can order", async () => {
   const { mock, store, attempt } = await aCustomer();
   mock.before = (step) => (step === "challenge" ? problem(409, "conflict") : undefined);
   mock.after = async (_, [status, body, headers]) => [

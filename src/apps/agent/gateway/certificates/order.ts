@@ -19,12 +19,12 @@ const POLL_STEP_MS = 250;
 const ATTEMPT_MS = 210_000;
 
 /**
- * How long a request of an earlier attempt gets to show its effect. Repeating it too early does harm: Boulder counts every
- * failed validation against a rate limit, and invalidates an order that is finalized twice.
+ * How long to wait before repeating a request of an earlier attempt. Boulder counts every failed validation against a
+ * rate limit, and invalidates an order that is finalized twice.
  */
 const REPEAT_AFTER_MS = 45_000;
 
-/** For an order without an expiry time. Source: the order lifetime of Let's Encrypt. */
+/** The assumed lifetime of an order without an expiry time. Source: Let's Encrypt's order lifetime. */
 const DEFAULT_LIFE_MS = 7 * 86_400_000;
 
 /** Let's Encrypt allows five failed validations an hour, which the short backoff after an outage would exceed. */
@@ -35,7 +35,6 @@ const UNFINISHED: AuthorityFailure = {
   problem: "the authority has not completed the order in time",
 };
 
-/** What an order needs from the gateway. */
 export interface OrderDependencies {
   readonly authority: Authority;
   readonly keys: Keys;
@@ -66,7 +65,7 @@ export async function completeOrder(site: Site, deps: OrderDependencies): Answer
     deps,
   ).run();
   if ("value" in outcome || !wasInterrupted || !isValidating(site)) return outcome;
-  // This validation may also fail unseen, and the next attempt would then start another at once.
+  // Backs off longer, because this validation may also fail unnoticed and the next attempt would start another.
   return { ...outcome, retryAfterMs: Math.max(outcome.retryAfterMs ?? 0, VALIDATION_SPACING_MS) };
 }
 
@@ -87,7 +86,7 @@ class OrderAttempt {
   readonly #accepted = new Set<SavedOrder["requested"]>();
   #order: SavedOrder;
   #wasFound = false;
-  /** The result if the time runs out. */
+  /** The failure to return if the attempt times out. */
   #obstacle = UNFINISHED;
 
   constructor(site: Site, order: SavedOrder, deps: OrderDependencies) {
@@ -139,7 +138,7 @@ class OrderAttempt {
       state.status === "unknown" ? { kind: "away", problem: state.problem } : UNFINISHED;
     if (state.status === "ready")
       return this.#request("finalization", () => state.finalize(this.#site.host, key));
-    // A database replica that lags can show an earlier state again.
+    // A lagging database replica at the CA can report an earlier order state.
     if (state.status !== "pending" || this.#order.requested === "finalization") return undefined;
     if (state.challenge.answer !== this.#order.challenge?.answer) {
       this.#accepted.delete("validation");
@@ -171,7 +170,7 @@ class OrderAttempt {
     return failure.isPremature ? undefined : failure;
   }
 
-  /** No replica lags for a whole attempt, so an order that was never found in that time has been deleted. */
+  /** Ends a timed-out attempt. An order that was never found counts as deleted, as no CA replica lags that long. */
   async #postpone(retryAfterMs: number): Answer<Pair> {
     if (!this.#wasFound) return this.#drop(this.#obstacle.problem);
     const isStuck =
@@ -195,7 +194,7 @@ class OrderAttempt {
     return this.#write(this.#order);
   }
 
-  /** After a stop, the host's file belongs to the process that takes over, and may already hold a new certificate. */
+  /** Writes nothing after a stop, because the successor process owns the file and may have saved a new certificate. */
   async #write(order: SavedOrder | undefined): Promise<void> {
     if (!this.#deps.isStopped()) await this.#site.saveOrder(order);
   }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
 import { hostsOf, MAX_HOSTS, orderable } from "./hosts.ts";
 
-test("each host of a Route counts once", () => {
+test("hostsOf returns a Route's hosts sorted, lowercased and without duplicates", () => {
   const rules = [
     { matches: [{ host: "B.test" }, {}] },
     {},
@@ -11,7 +11,7 @@ test("each host of a Route counts once", () => {
   expect(hostsOf({ rules } as RouteSpec)).toEqual(["a.test", "b.test"]);
 });
 
-test("a host that has a certificate keeps its place among too many", () => {
+test("above the host limit, hosts that already have a certificate take precedence", () => {
   const many = Array.from({ length: MAX_HOSTS + 1 }, (_, i) => `h${i}.test`);
   const { wanted, refused } = orderable(
     ["*.test", "10.0.0.1", ...many],

@@ -1,7 +1,7 @@
 import { NEEDS_FILE } from "../../../../../core/model/problem-phrases.ts";
 import type { RouteSpec } from "../../../../../core/routing/route-spec.ts";
 
-/** Every second, each gateway tells the others of all its hosts. */
+/** Limited because each gateway sends its full host list to the other gateways every second. */
 export const MAX_HOSTS = 250;
 
 const DNS_NAME = /^(?:[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -17,8 +17,8 @@ export function hostsOf({ rules = [] }: RouteSpec): string[] {
 }
 
 /**
- * Divides hosts into those that get a certificate, and the others, each with the reason.
- * @param isHeld these keep their place when there are too many
+ * Splits hosts into those for which a certificate can be ordered, and rejected hosts with the reason.
+ * @param isHeld selects the hosts that take precedence above `MAX_HOSTS`
  */
 export function orderable(hosts: readonly string[], isHeld: (host: string) => boolean) {
   const names = hosts.filter(isDnsName).sort((a, b) => Number(isHeld(b)) - Number(isHeld(a)));

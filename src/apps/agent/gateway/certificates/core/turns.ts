@@ -1,17 +1,17 @@
 import { isOverdue } from "../../../../../core/model/gateway-report.ts";
 
-/** Milliseconds since 1970. */
+/** A certificate's validity period, in milliseconds since 1970. */
 export interface Life {
   readonly validFromMs: number;
   readonly expiresAtMs: number;
 }
 
-/** With a third of its life left. Source: Let's Encrypt's integration guide. */
+/** Renewal is due when a third of the lifetime is left. Source: Let's Encrypt's integration guide. */
 export function isDue({ validFromMs, expiresAtMs }: Life, wallMs: number): boolean {
   return expiresAtMs - wallMs <= (expiresAtMs - validFromMs) / 3;
 }
 
-/** `away`: the authority did not answer. `refused`: it did, and said no. `limited`: by a rate limit. */
+/** `away`: the CA did not respond. `refused`: the CA rejected the request. `limited`: a rate limit applies. */
 export const FAILURE_KINDS = ["away", "refused", "limited"] as const;
 
 export type FailureKind = (typeof FAILURE_KINDS)[number];
@@ -19,12 +19,13 @@ export type FailureKind = (typeof FAILURE_KINDS)[number];
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
-/** Let's Encrypt's longest limits last a week, but refill within 34 hours. */
+/** The longest backoff. Let's Encrypt's longest rate limits span a week, but refill within 34 hours. */
 export const MAX_WAIT_MS = 48 * HOUR_MS;
 
 /**
- * Refusals are repeated after 1, 3, 9 and 27 minutes, and so stay within the five an hour that Let's Encrypt allows.
- * @param count of failures in a row, this one included
+ * Returns the backoff after a failure. Rejections wait 1, 3, 9 and 27 minutes, to stay within Let's Encrypt's five per
+ * hour.
+ * @param count the number of consecutive failures, including this one
  * @param askedMs the authority's `Retry-After`
  */
 export function waitAfter(kind: FailureKind, count: number, askedMs = 0): number {
@@ -35,7 +36,7 @@ export function waitAfter(kind: FailureKind, count: number, askedMs = 0): number
   return Math.min(MAX_WAIT_MS, Math.max(ownMs, askedMs));
 }
 
-/** After a refusal the others may begin a little earlier, since the fault may be this gateway's own. */
+/** Shortens a rejection's backoff for other gateways, so they retry first in case this gateway is at fault. */
 export function toldToOthers(failure: Failure | undefined): Failure | undefined {
   if (failure?.kind !== "refused") return failure;
   return { ...failure, waitMs: Math.max(0, failure.waitMs - HEAD_START_MS) };
@@ -43,19 +44,19 @@ export function toldToOthers(failure: Failure | undefined): Failure | undefined 
 
 const HEAD_START_MS = 3_000;
 
-/** A claim is seen by all others after one round; the further ones allow for the way between replicas. */
+/** The rounds between claiming and ordering: one for peers to see the claim, the rest for delay between replicas. */
 const CLAIM_ROUNDS = 3;
 
-/** Longer than a restart of the control plane, with its time to settle. */
+/** How long a gateway without peer contact waits before acting alone; longer than a control plane restart and settling. */
 export const ALONE_AFTER_MS = 60_000;
 
-/** What a gateway tells the others of one host. */
+/** The state of one host that a gateway reports to the other gateways. */
 export interface HostNote {
   readonly host: string;
-  /** Of its certificate; 0 without one of the present authority. */
+  /** The start of the certificate's validity; 0 without a certificate from the current CA. */
   readonly validFromMs: number;
   readonly claim?: "wanted" | "ordering" | undefined;
-  /** It can go on with an order that it began earlier, and that may be issued already. */
+  /** Whether the gateway can resume an earlier order, whose certificate may already be issued. */
   readonly resumes?: boolean | undefined;
   readonly failure?: Failure | undefined;
 }
@@ -63,27 +64,27 @@ export interface HostNote {
 export interface Failure {
   readonly kind: FailureKind;
   readonly count: number;
-  /** What is left of the wait: a duration, because clocks differ. */
+  /** The remaining backoff. It is a duration, not a time, because the gateways' clocks differ. */
   readonly waitMs: number;
 }
 
 export interface Situation {
   readonly runId: string;
-  /** `undefined` without a certificate of the present authority. */
+  /** The certificate's validity; `undefined` without a certificate from the current CA. */
   readonly life: Life | undefined;
   readonly wallMs: number;
   readonly failure: Failure | undefined;
   readonly resumes: boolean;
-  /** An operator asked for another attempt, which only a rate limit holds back. */
+  /** Whether an operator requested a retry, which skips any backoff except that of a rate limit. */
   readonly isHurried: boolean;
-  /** For how many rounds in a row the others were told of its claim. */
+  /** The number of consecutive rounds in which this gateway has announced its claim. */
   readonly claimedRounds: number;
   readonly others: readonly (HostNote & { readonly runId: string })[];
   /** For how long `others` may have been incomplete; `undefined` while it is complete. */
   readonly unsureForMs: number | undefined;
 }
 
-/** What one of several gateways does about a host in this round. */
+/** Decides whether this gateway waits, claims the host or orders its certificate in this round. */
 export function turnOf(situation: Situation): "wait" | "claim" | "order" {
   const { runId, life, wallMs, isHurried, claimedRounds, others, unsureForMs } = situation;
   const holdsBack = ({ failure }: Pick<HostNote, "failure">): boolean =>
@@ -97,7 +98,7 @@ export function turnOf(situation: Situation): "wait" | "claim" | "order" {
     (other.claim === "wanted" && (claimedRounds === 0 || other.runId < runId));
   if (others.some(isAhead)) return "wait";
   if (unsureForMs === undefined) return claimedRounds >= CLAIM_ROUNDS ? "order" : "claim";
-  // A second order is better than a site without a certificate.
+  // A duplicate order is better than a site without a certificate.
   const isUrgent = life === undefined || isOverdue(life, wallMs);
   return isUrgent && unsureForMs >= ALONE_AFTER_MS ? "order" : "wait";
 }

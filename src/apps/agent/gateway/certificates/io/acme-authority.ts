@@ -42,7 +42,7 @@ const authorizationSchema = z.object({
 
 type Order = z.infer<typeof orderSchema>;
 
-/** The orders of an ACME server. Source: RFC 8555, 7.4 and 7.5. */
+/** Creates an `Authority` that places orders with an ACME server. Source: RFC 8555, 7.4 and 7.5. */
 export function acmeAuthority(options: SessionOptions): Authority {
   const session = new AcmeSession(options);
   return {
@@ -62,7 +62,7 @@ async function open(session: AcmeSession, host: string): Promise<OpenedOrder> {
 async function stateOf(session: AcmeSession, url: string): Promise<OrderState> {
   const response = await session.post(url).catch(tolerate(400, 401, 403, 404, 410));
   if (response instanceof AcmeError) {
-    // Neither a rejected nonce nor the page of a firewall says anything about the order.
+    // A rejected nonce or a firewall's error page does not indicate the order's state.
     if (response.status < 404 && ["", "badNonce"].includes(response.type)) throw response;
     return { status: "unknown", problem: response.message };
   }
@@ -128,7 +128,7 @@ async function download(session: AcmeSession, url: string): Promise<OrderState> 
       status: "invalid",
       problem: "the issued chain contains something other than certificates",
     };
-  // An incomplete download, or the page of a proxy, is no reason to give up the order.
+  // A truncated download or a proxy's error page throws, so that the order is kept and retried.
   const isComplete = text.lastIndexOf("-----END CERTIFICATE-----") > text.lastIndexOf("-----BEGIN");
   if (!isComplete) throw new Error("its response is not a complete PEM chain");
   return { status: "valid", cert: text };

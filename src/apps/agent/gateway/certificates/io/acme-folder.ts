@@ -52,8 +52,8 @@ const hostSchema = z.object({
 });
 
 /**
- * The folder `acme` of a state directory: `account`, and a file for each host, named after it. Each is JSON behind the head of all state
- * files. There is no lock, because a gateway and the one that takes over share it.
+ * The `acme` folder of a state directory, with an `account` file and one file per host. Each file is JSON after the
+ * standard state file header. There is no lock, because a gateway shares the folder with its successor.
  */
 export class AcmeFolder implements HostStore, AccountStore {
   readonly #folder: string;
@@ -82,7 +82,7 @@ export class AcmeFolder implements HostStore, AccountStore {
   }
 
   async write(saved: SavedHost): Promise<void> {
-    // An order is useless without its account, and the account alone may never change again.
+    // Retries a failed account write first: orders need the account, and nothing else may write it again.
     if (this.#unsavedAccount !== undefined) await this.writeAccount(this.#unsavedAccount);
     return this.#write(saved.host, ACME_HOST_FILE, saved);
   }
@@ -112,7 +112,7 @@ export class AcmeFolder implements HostStore, AccountStore {
     );
   }
 
-  /** One file never keeps the other sites from starting. */
+  /** Logs an unusable file and returns `undefined`, so that one bad file does not block the other sites. */
   #read<Content>(
     name: string,
     format: FileFormat,

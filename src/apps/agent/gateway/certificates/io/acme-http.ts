@@ -10,7 +10,7 @@ const TIMEOUT_MS = 30_000;
 /** A certificate chain has a few kilobytes. */
 const MAX_RESPONSE_BYTES = 32 * 1_024;
 
-/** Problems appear in reports and alarms. */
+/** Error texts are truncated to this length, because they appear in reports and alarms. */
 const MAX_PROBLEM_LENGTH = 400;
 
 const ERROR_PREFIX = "urn:ietf:params:acme:error:";

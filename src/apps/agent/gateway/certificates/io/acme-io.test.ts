@@ -19,7 +19,7 @@ function aFolder(stateDir = scratchFolder()) {
   return { store, stateDir, problems, path: (name = "") => join(stateDir, "acme", name) };
 }
 
-test("account and hosts are private files that outlast a restart, also with two writers", async () => {
+test("account and host files are private and survive a restart, even with two concurrent writers", async () => {
   const { store, stateDir, path } = aFolder();
   await Promise.all([store.write(SAVED), aFolder(stateDir).store.write(SAVED)]);
   await store.writeAccount({ key: "first" });
@@ -30,7 +30,7 @@ test("account and hosts are private files that outlast a restart, also with two 
   expect(modes).toEqual([0o700, 0o600, 0o600]);
 });
 
-test("a damaged file is set aside, and one of a later release is left as it is", async () => {
+test("a corrupt ACME file is set aside, and a file from a later release is left untouched", async () => {
   const { store, path, problems } = aFolder();
   await store.write(SAVED);
   writeFileSync(path(HOST), readFileSync(path(HOST)).subarray(0, -1));
@@ -43,7 +43,7 @@ test("a damaged file is set aside, and one of a later release is left as it is",
   expect(problems[0]).toContain(`${HOST}.corrupt-1`);
 });
 
-test("a certificate opens only for the run that it is sealed for, and must fit its key and host", () => {
+test("only the recipient can decrypt a sealed certificate, which must match its key and host", () => {
   const files = new TestCa(scratchFolder()).issue({ names: `DNS:${HOST}` });
   const pair = { cert: readFileSync(files.cert, "utf8"), key: readFileSync(files.key, "utf8") };
   const [a, b] = [siteKeys(), siteKeys()];
@@ -69,7 +69,7 @@ function authorityAt(port: number, path = "/directory") {
   });
 }
 
-/** Takes any account, and refuses every order. */
+/** Starts an ACME server that accepts any account and rejects every order. */
 async function aRefusingServer(status: number, retryAfter = ""): Promise<number> {
   const { port } = await aServer(({ url, headers }, response) => {
     const base = `http://${headers.host}`;
@@ -86,13 +86,13 @@ test.each([
   [429, "Tue, 01 Jan 2030 00:01:00 GMT", "limited", 60_000],
   [503, "", "away", undefined],
   [400, "", "refused", undefined],
-])("the status %d with Retry-After %j is %s", async (status, after, kind, retryAfterMs) => {
+])("an ACME response with status %d and Retry-After %j is classified as %s", async (status, after, kind, retryAfterMs) => {
   const answer = await authorityAt(await aRefusingServer(status, after)).open(HOST);
   const problem = `the authority answered ${status}: not now`;
   expect(answer).toEqual({ kind, retryAfterMs, problem });
 });
 
-test("a directory tells the time, and what is none says so", async () => {
+test("the CA's time is read from its directory, and an invalid or unreachable directory is reported", async () => {
   const port = await aRefusingServer(400);
   expect(await authorityAt(port).wallMs()).toEqual({ value: Date.parse(DATE) });
   expect(await authorityAt(port, "/").wallMs()).toMatchObject({
@@ -104,7 +104,7 @@ test("a directory tells the time, and what is none says so", async () => {
   });
 });
 
-test("an account that could not be saved is saved with the next host", async () => {
+test("a failed account write is retried with the next host write", async () => {
   const { store, path, problems } = aFolder();
   mkdirSync(path("account"));
   await store.writeAccount({ key: "first" });

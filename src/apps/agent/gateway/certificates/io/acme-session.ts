@@ -18,11 +18,11 @@ const directorySchema = z.object({
 
 type Directory = z.infer<typeof directorySchema>;
 
-/** The authority, and this gateway's account there. */
+/** The ACME server and this gateway's account settings. */
 export interface SessionOptions {
   readonly directory: string;
   readonly email: string | undefined;
-  /** See `acmeHttp`. */
+  /** The trusted CAs in PEM. Default: those of Node and of the operating system. */
   readonly ca: string | undefined;
   readonly softwareVersion: string;
   readonly store: AccountStore;
@@ -33,7 +33,7 @@ export interface SessionOptions {
 export class AcmeSession {
   readonly #options: SessionOptions;
   readonly #http: AcmeHttp;
-  /** Each request takes one nonce and returns at most one, so the number of concurrent requests limits this list. */
+  /** Unused nonces. Each request consumes one and yields at most one, so concurrency bounds the list's length. */
   readonly #nonces: string[] = [];
   #directory: Directory | undefined;
   #account: SavedAccount | undefined;
@@ -68,21 +68,21 @@ export class AcmeSession {
   async post(url: string, payload?: object): Promise<AcmeResponse> {
     this.#accountUrl ??= this.#openAccount().catch((error: unknown) => {
       this.#accountUrl = undefined;
-      // A failure of the account says nothing about the resource at `url`.
+      // Wrapped so that an account error is not mistaken for an error of the resource at `url`.
       throw new Error("the account cannot be registered", { cause: error });
     });
     const accountUrl = await this.#accountUrl;
     try {
       return await this.#signed(url, payload, accountUrl);
     } catch (error) {
-      // Authorities report a lost account with different errors. Looking it up again by its key does no harm.
+      // CAs report a lost account with various errors, so the next request looks it up by key, which is harmless.
       if (error instanceof AcmeError && [400, 401, 403].includes(error.status))
         [this.#accountUrl, this.#trustsSavedUrl] = [undefined, false];
       throw error;
     }
   }
 
-  /** Read at the first order, because the process that this one took over from may have created the account since the start. */
+  /** The account is loaded lazily, because this process's predecessor may have created it after this process started. */
   get #saved(): SavedAccount {
     this.#account ??= this.#options.store.readAccount() ?? { key: newKey() };
     return this.#account;
@@ -109,7 +109,7 @@ export class AcmeSession {
     return url;
   }
 
-  /** @returns whether the authority accepted the change. Orders do not depend on it. */
+  /** @returns whether the authority accepted the new contact. A failure does not affect orders. */
   async #setContact(accountUrl: string, contact: readonly string[]): Promise<boolean> {
     try {
       await this.#signed(accountUrl, { contact }, accountUrl);
@@ -135,7 +135,7 @@ export class AcmeSession {
         : { kid: accountUrl };
     const content = Buffer.from(payload === undefined ? "" : JSON.stringify(payload));
     for (let attempt = 1; ; attempt++) {
-      // The newest nonce comes first, so a retry uses the one from the error response, as it must.
+      // Takes the newest nonce, because a retry must use the nonce from the error response.
       const nonce = this.#nonces.pop() ?? (await this.#newNonce());
       const signed = await new FlattenedSign(content)
         .setProtectedHeader({ alg: "ES256", nonce, url, ...signer })

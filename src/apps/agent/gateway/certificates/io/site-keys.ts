@@ -8,7 +8,7 @@ import type { Keys, Pair } from "../ports/acme.ts";
 
 const pair = z.object({ cert: z.string(), key: z.string() });
 
-/** The key for which others seal exists only in this process. */
+/** Creates the key operations. The private key that decrypts certificates from peers exists only in this process. */
 export function siteKeys(): Keys {
   const own = newKey();
   return {
