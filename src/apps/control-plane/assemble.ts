@@ -54,9 +54,9 @@ export interface ControlPlaneOptions {
   readonly resourceStore: ResourceStore;
   /** Default: `RESOURCE_KINDS`. */
   readonly kinds?: readonly ResourceKind[];
-  /** Problems of the state files that features keep. Default: none. */
+  /** Returns problems with the features' state files. Default: none. */
   readonly fileProblems?: () => readonly string[];
-  /** Reads the state files for a backup. Default: there are none. */
+  /** Reads the state files for a backup. Default: no files. */
   readonly copyState?: () => Promise<StateCopy>;
   readonly encoder: UpdateEncoder;
   /** Resolves the host names of instances for xDS clients. */
@@ -69,30 +69,36 @@ export interface ControlPlaneOptions {
   readonly peers?: () => readonly ReplicaAddress[];
   /** Mean age at which streams are asked to move to another replica, if there is one. */
   readonly streamAgeMs?: number;
-  /** How far this replica has received each origin's changes; sent with every answer. Default: the cluster's. */
+  /**
+   * Returns the replication progress per origin replica, which is sent with every response. Default: read from the
+   * cluster.
+   */
   readonly positions?: () => readonly OriginPosition[];
-  /** The peers whose records are served too. Default: this replica runs alone. */
+  /** The replication settings. Omitted for a standalone replica. */
   readonly cluster?: ClusterOptions;
-  /** Lets agents that saw newer changes elsewhere wait briefly. Without it, and without a cluster, no agent waits. */
+  /**
+   * Briefly delays an agent that saw newer changes at another replica, until this replica catches up. Default: the
+   * cluster's implementation, or no delay without a cluster.
+   */
   readonly whenCaughtUp?: WhenCaughtUp;
-  /** Gives `undefined` in a cluster that was never initialised, where callers may do everything. */
+  /** Returns `undefined` if the cluster's trust was never initialised. Callers then have all rights. */
   readonly trust?: () => Trust | undefined;
   /** The names of the readers that have the role `controller`. */
   readonly controllers?: readonly string[];
-  /** May refuse what the rights allow. */
+  /** An additional check that can deny calls that the rights allow. */
   readonly authorizer?: Authorizer;
-  /** Called when a newer process has this replica's id: clients were sent away, and the program should end. */
+  /** Called when a newer process uses this replica's id. Clients have been disconnected; the process should exit. */
   readonly fenced?: (reason: string) => void;
 }
 
-/** The parts of a replica; each uses only those above it. */
+/** The components of a replica, as built by `assembleReplica`. */
 export type ReplicaParts = ReturnType<typeof assemble>;
 
 /**
- * Assembles a replica without state or running work.
- * @param epoch of this run
- * @param settlesAtMs monotonic time at which its view is complete
- * @param loaded what the last run saved
+ * Builds a replica's components, without restoring state or starting background work.
+ * @param epoch the epoch of this run
+ * @param settlesAtMs the monotonic time at which the replica becomes settled
+ * @param loaded the state that the previous run saved
  */
 export function assemble(
   options: ControlPlaneOptions,
@@ -114,7 +120,7 @@ export function assemble(
   const cluster: Cluster | undefined =
     options.cluster &&
     new Cluster(options.cluster, { ...deps, store, hasResources, clusterClock: sharedClock });
-  // After the cluster, so that changes which it applies at the end of a batch are published with that batch.
+  // Registered after the cluster's observer, so that the cluster's end-of-batch changes are published with the batch.
   registry.observe(discovery);
   if (cluster !== undefined) registry.observe(partitionVersions(registry.records, discovery));
   const events = new MeshEvents(clock);
@@ -166,7 +172,7 @@ export function assemble(
   };
 }
 
-/** @param cluster is made after the registry */
+/** @param cluster a getter, because the cluster is created after the registry */
 function othersIn(cluster: () => Cluster | undefined): OtherReplicas {
   return {
     hearsAll: () => cluster()?.contact.hearsAll ?? false,
@@ -221,7 +227,7 @@ function trafficPeers(cluster: ClusterOptions | undefined): TrafficPeers | undef
   return { ...cluster, codec: cluster.trafficCodec };
 }
 
-/** The other replicas as the options describe them, or as the cluster knows them. */
+/** Returns accessors for the peers' addresses and replication progress, from the cluster or the options. */
 function othersOf(options: ControlPlaneOptions, cluster: Cluster | undefined) {
   const { peers = () => [], positions, whenCaughtUp } = options;
   if (cluster === undefined) return { peers, positions, whenCaughtUp, hearsAll: () => true };
@@ -237,7 +243,10 @@ function othersOf(options: ControlPlaneOptions, cluster: Cluster | undefined) {
   };
 }
 
-/** Reads positions when an update is encoded, after its changes were applied: they never claim too much. */
+/**
+ * Wraps `encoder` to add replication positions to endpoint updates. Positions are read at encoding time, after the
+ * changes were applied, so they never overstate progress.
+ */
 function encoderOf(
   encoder: UpdateEncoder,
   positions: (() => readonly OriginPosition[]) | undefined,
@@ -251,7 +260,7 @@ function encoderOf(
   };
 }
 
-/** The seed differs at each start of each replica, and is the same in each run of a simulation. */
+/** Seeds the jitter with the epoch, which differs for each start but is reproducible in a simulation. */
 function newTurnover(
   { clock, streamAgeMs }: ControlPlaneOptions,
   epoch: number,

@@ -3,7 +3,10 @@ import { type OutcomeCounts, REQUEST_OUTCOMES } from "../../../core/model/reques
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../core/telemetry/latency-histogram.ts";
 import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 
-/** What callers see. Each replica counts what its own agents report: the sum over the replicas is the mesh. */
+/**
+ * Writes request metrics as seen by callers. Each replica counts only its own agents' reports, so sum over the replicas
+ * for mesh totals.
+ */
 export function requestMetrics(text: MetricsText, store: TrafficStore): void {
   const services = store.services().map(([key, { totals }]) => [key, totals] as const);
   const operations = services.flatMap(([service, totals]) =>

@@ -7,8 +7,8 @@ import type { TrafficStore } from "../../../core/telemetry/traffic-store.ts";
 const BOUNDS_SECONDS = LATENCY_BOUNDS_MS.map((ms) => ms / 1_000);
 
 /**
- * What agents see of the services, so that agents need not be scraped. Each replica counts what its own agents tell: the
- * sum over the replicas is the mesh.
+ * Writes the per-service metrics that agents report, so that agents need not be scraped. Each replica counts only its
+ * own agents' reports, so sum over the replicas for mesh totals.
  */
 export function trafficMetrics(text: MetricsText, store: TrafficStore, nowMs: number): void {
   const services = store.services().map(([key, { totals }]) => [key, totals.attempts] as const);

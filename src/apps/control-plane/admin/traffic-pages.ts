@@ -19,7 +19,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { HttpAnswer } from "../../../ports/http-answer.ts";
 import type { Traffic } from "../traffic/traffic.ts";
 
-/** `/traffic`: all services, with their instances by state and what their clients see now. */
+/** Serves `/traffic`: all services, with their instance counts by state and current traffic statistics. */
 export function trafficPage(
   traffic: Traffic,
   services: readonly RegisteredService[],
@@ -42,8 +42,8 @@ export function trafficPage(
 }
 
 /**
- * `/traffic?service=NAME`: one service by endpoint, by caller and by operation, and its history as rows of
- * `[seconds since 1970, requests a second, share that failed, p50 ms, p99 ms]`.
+ * Serves `/traffic?service=NAME`: one service's statistics by endpoint, caller and operation, and its history as rows
+ * of `[Unix seconds, requests per second, failure ratio, p50 ms, p99 ms]`.
  */
 export function serviceTrafficPage(
   traffic: Traffic,
@@ -100,10 +100,10 @@ function connectionsAsJson({ open, closes, ...rates }: ConnectionStats): Connect
   };
 }
 
-/** Steps of the history in a minute. */
+/** The number of history data points per minute. */
 const STEPS = 6;
 
-/** `/trends`: the last hour of each service with traffic, in minutes: requests a second, and the share that failed. */
+/** Serves `/trends`: each active service's request rate and failure ratio for every minute of the last hour. */
 export function trendsPage(
   store: TrafficStore,
   clock: Clock,
@@ -154,7 +154,10 @@ function asRow(
   return [seconds, short(perSecond) ?? 0, short(failedShare) ?? 0, short(p50Ms), short(p99Ms)];
 }
 
-/** Three digits are all that a reader sees. JSON has no infinity: what is beyond the last bucket is `null`, as is nothing. */
+/**
+ * Rounds to four significant digits. Returns `null` for `undefined` and for infinity (a latency beyond the last
+ * bucket), which JSON cannot represent.
+ */
 function short(value: number | undefined): number | null {
   return value === undefined || !Number.isFinite(value) ? null : Number(value.toPrecision(4));
 }

@@ -18,10 +18,10 @@ import { failingBackends, unknownBackends } from "../routes/core/review.ts";
 import type { WatchSessions } from "../watch/watch-sessions.ts";
 import type { MissingAgent, SeenAgent } from "./core/missing-agents.ts";
 
-/** A drain takes seconds. One that was forgotten must not silence a service for ever. */
+/** How long a drain mutes a service's alarms at most, so that a forgotten drain cannot mute them for ever. */
 const DRAIN_MUTES_MS = 3_600_000;
 
-/** The parts of a replica that the rules look at. */
+/** The parts of a replica that the alarm rules read. */
 export interface WatchedPlane extends JudgedPlane {
   readonly watches: WatchSessions;
   readonly features: {
@@ -32,7 +32,7 @@ export interface WatchedPlane extends JudgedPlane {
   };
 }
 
-/** Adds to the mesh's facts those that only the alarms have. */
+/** Collects the input of the alarm rules: the general mesh facts, plus the facts that only alarms use. */
 export class AlarmCollector {
   readonly #plane: WatchedPlane;
   readonly #drainingSinceMs = new Map<ServiceKey, number>();
@@ -41,13 +41,13 @@ export class AlarmCollector {
     this.#plane = plane;
   }
 
-  /** The agents of this replica, without observers. */
+  /** Returns this replica's data-plane agents, excluding read-only observers. */
   agents(): SeenAgent[] {
     const agents = this.#plane.watches.agentViews().filter(({ isDataPlane }) => isDataPlane);
     return agents.map(({ id, peer, state }) => ({ id, peer, isLost: state === "disconnected" }));
   }
 
-  /** @param frozenElsewhere scopes whose silent instances another replica keeps */
+  /** @param frozenElsewhere the scopes in which another replica has suspended lease expiry */
   facts(missing: readonly MissingAgent[], frozenElsewhere: readonly string[]): MeshFacts {
     const { admin, traffic } = this.#plane;
     const { nowMs, frozen } = admin.status();
@@ -110,7 +110,7 @@ export class AlarmCollector {
     });
   }
 
-  /** @param frozen services whose silent instances are kept, or `fleet` */
+  /** @param frozen the services whose lease expiry is suspended; `fleet` means all services */
   #measurer(frozen: ReadonlySet<string>, nowMs: number) {
     const { replica, traffic } = this.#plane;
     for (const key of this.#drainingSinceMs.keys())

@@ -1,14 +1,14 @@
 import { CATALOGUE } from "../../../diagnosis/catalogue.ts";
 import type { MeshFacts } from "../../../diagnosis/facts.ts";
 
-/** The rules of the catalogue that are alarms, each with those that raise it. */
+/** The catalogue rules that define an alarm. Each also includes the findings of rules that raise that alarm. */
 export const ALARM_RULES = CATALOGUE.flatMap(({ id, severity, title, why, alarm }) => {
   if (alarm === undefined) return [];
   const causes = CATALOGUE.filter((rule) => (rule.raises ?? rule.id) === id);
   const find = (facts: MeshFacts, limit: number) => {
     if (alarm.isPaused?.(facts)) return undefined;
     const found = causes.flatMap((rule) => rule.find(facts, limit) ?? []);
-    // A subject has one alarm of a rule.
+    // A rule raises at most one alarm per subject.
     const bySubject = Map.groupBy(found, ({ subject }) => subject);
     return Array.from(bySubject, ([subject, all]) => ({
       subject,

@@ -5,10 +5,9 @@ import { ALARM_RULES } from "./alarm-rules.ts";
 import type { Alarms } from "./alarms.ts";
 import { alarmKey } from "./core/alarm.ts";
 
-/** What operators see of the alarms. */
 export type AlarmViews = Pick<Alarms, "alarms" | "problems" | "channels" | "isSending">;
 
-/** For Prometheus: what is wrong now, and whether people can be told. */
+/** Renders Prometheus metrics for active alarms and for notification attempts. */
 function alarmMetrics({ alarms, channels }: AlarmViews): string {
   const text = new MetricsText();
   text.gauge(
@@ -30,7 +29,7 @@ function alarmMetrics({ alarms, channels }: AlarmViews): string {
   return text.toString();
 }
 
-/** The body of `/alarms`, with the latest figures. */
+/** Builds the body of `/alarms`. Each alarm's description contains the latest measurements. */
 function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): AdminPages["alarms"] {
   const latest = new Map(problems.map((problem) => [alarmKey(problem), problem.what]));
   const shown = alarms.map((alarm) => ({
@@ -40,7 +39,7 @@ function alarmsPage({ alarms, problems, channels, isSending }: AlarmViews): Admi
   return { isSending, alarms: shown, channels: channelStates(channels) };
 }
 
-/** Keeps the response within a message of gRPC. */
+/** Keeps the response within gRPC's message size limit. */
 const MAX_REPORTED = 10_000;
 
 /** The response of `ListAlarms`. */
@@ -53,7 +52,7 @@ export function alarmReport({ problems, channels, isSending }: AlarmViews): Alar
   };
 }
 
-/** The recipients of one channel are added up. */
+/** Returns the delivery statistics of each channel, summed over its recipients. */
 function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"] {
   return Array.from(
     Map.groupBy(channels, ({ name }) => name),
@@ -66,7 +65,7 @@ function channelStates(channels: AlarmViews["channels"]): AlarmReport["channels"
   );
 }
 
-/** What the admin port shows of them. */
+/** Returns the functions that render alarms as metrics, as the `/alarms` page and as the API report. */
 export function alarmPages(alarms: AlarmViews) {
   return {
     metrics: () => alarmMetrics(alarms),

@@ -18,7 +18,7 @@ import { Alarms, type AlarmsOptions } from "./alarms.ts";
 import type { AlarmNotice } from "./core/alarm.ts";
 import type { AlarmChannel, SendResult } from "./ports/alarm-channel.ts";
 
-/** Keeps what people are told, or fails as often as a test asks. */
+/** A channel that records notifications, after first returning each result in `failures`. */
 class TestChannel implements AlarmChannel {
   readonly name = "webhook";
   readonly severity = "warning";
@@ -62,7 +62,7 @@ async function pass(clock: FakeClock, ms: number): Promise<void> {
   }
 }
 
-test("a channel that fails is tried again, logged once, and misses nothing", async () => {
+test("a failing alarm channel is retried, logs the failure once, and loses no notification", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const channel = new TestChannel();
@@ -92,7 +92,7 @@ test("a channel that fails is tried again, logged once, and misses nothing", asy
   ]);
 });
 
-test("a restart repeats nothing, and resolves what ended meanwhile", async () => {
+test("a restart does not resend alarms, and earlier alarms are still resolved", async () => {
   const clock = new FakeClock();
   const channel = new TestChannel();
   const memory = new StateFiles(scratchFolder(), quietLog).document("alarms", ALARMS_FILE);
@@ -112,7 +112,7 @@ test("a restart repeats nothing, and resolves what ended meanwhile", async () =>
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
-test("a root near its expiry is reported before the first look, and starts no alarm yet", () => {
+test("an expiring root certificate is listed as a problem before the first poll, without starting an alarm", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const facts = () => ({
@@ -129,7 +129,7 @@ test("a root near its expiry is reported before the first look, and starts no al
   expect(alarms.alarms).toEqual([]);
 });
 
-/** Two replicas with one alarm channel; a test says which one leads. */
+/** Creates two replicas that share an alarm channel. `state.leader` selects the leader. */
 function aWatchedPair() {
   const pair = new ReplicaPair();
   const channel = new TestChannel();
@@ -150,7 +150,7 @@ function aWatchedPair() {
   return { pair, channel, state, one, two };
 }
 
-test("the next leader goes on where the former one stopped", async () => {
+test("a new leader does not resend the previous leader's alarms, and resolves them", async () => {
   const { pair, channel, state, one } = aWatchedPair();
   await pair.pass(5_000);
   report(one, "unhealthy", 1);
@@ -164,7 +164,7 @@ test("the next leader goes on where the former one stopped", async () => {
   expect(channel.told).toEqual([`+${ORDERS}`, `-${ORDERS}`]);
 });
 
-test("the last leader tells of an outage of NATS, and the next one of its end", async () => {
+test("the last leader sends the alarm for a NATS outage, and the next leader resolves it", async () => {
   const { pair, channel, state } = aWatchedPair();
   await pair.pass(5_000);
   pair.network.outage();
@@ -178,7 +178,7 @@ test("the last leader tells of an outage of NATS, and the next one of its end", 
   expect(channel.told).toEqual([`+${outage}`, `-${outage}`]);
 });
 
-test("without a leader, one replica sends", async () => {
+test("without a leader, exactly one replica sends alarms", async () => {
   const { pair, channel, state, two } = aWatchedPair();
   state.leader = "";
   await pair.pass(5_000);
@@ -189,7 +189,7 @@ test("without a leader, one replica sends", async () => {
   expect(channel.told).toEqual([`+${ORDERS}`]);
 });
 
-test("the leader tells of an agent that another replica lost, unless it moved", async () => {
+test("the leader sends an alarm for a disconnected agent, unless the agent is connected to another replica", async () => {
   const { pair, channel, one, two } = aWatchedPair();
   await pair.pass(5_000);
   new TestAgent(two, "web").watch().session.closed(false);
@@ -205,7 +205,7 @@ test("the leader tells of an agent that another replica lost, unless it moved", 
   expect(channel.told).toEqual([`+${WEB}`, `-${WEB}`]);
 });
 
-test("new settings keep the present alarms: only a new channel sends them, and a rule that is off ends them", async () => {
+test("reconfiguring keeps active alarms, sends them only to new channels, and resolves those of disabled rules", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   const [first, same] = [new TestChannel(), new TestChannel()];

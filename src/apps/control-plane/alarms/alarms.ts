@@ -26,7 +26,7 @@ import { ToldAlarms } from "./told-alarms.ts";
 
 const POLL_MS = 5_000;
 
-/** What a replica said is dropped when it says nothing more. */
+/** How long a peer's reported problems stay valid without a new message from that peer. */
 const HEARD_FOR_MS = 4 * POLL_MS;
 
 const OWN_RULES = new Set(ALARM_RULES.filter(({ isOwn }) => isOwn).map(({ id }) => id));
@@ -41,11 +41,11 @@ export interface AlarmsOptions {
   readonly rules: Readonly<Record<string, RuleSettings>>;
   readonly resolveAfterMs: number;
   readonly groupWaitMs: number;
-  /** The cluster's name, for messages. */
+  /** The cluster name shown in notifications. */
   readonly name: string;
-  /** Without it, a restart tells the present alarms once more. */
+  /** Persists which alarms were sent. If omitted, a restart sends the active alarms again. */
   readonly memory?: SavedBody | undefined;
-  /** Left out by a replica that runs alone. */
+  /** Omitted for a standalone replica. */
   readonly peers?:
     | {
         readonly bus: Bus;
@@ -55,15 +55,15 @@ export interface AlarmsOptions {
     | undefined;
 }
 
-/** What the alarms file says. */
+/** The options that come from the alarms file and can be changed at run time. */
 export type AlarmWatch = Pick<
   AlarmsOptions,
   "channels" | "rules" | "resolveAfterMs" | "groupWaitMs"
 >;
 
 /**
- * Watches the mesh and tells people. Every replica judges the whole mesh, tells the others what only it can see, and
- * remembers what people were told, so that any of them can go on where the sending one stopped.
+ * Monitors the mesh and sends alarm notifications. Every replica evaluates the whole mesh, shares its local problems
+ * with its peers, and records the sent alarms, so that any replica can take over sending.
  */
 export class Alarms {
   readonly #options: AlarmsOptions;
@@ -77,9 +77,9 @@ export class Alarms {
     { readonly atMs: number; readonly problems: readonly Problem[] }
   >();
   channels: readonly ToldAlarms[] = [];
-  /** By the replica that sent before, or by this one before its start. */
+  /** The alarms sent by the previous sending replica, or by this replica before its restart. */
   #toldBefore: SharedAlarms["told"];
-  /** The keys in the memory. */
+  /** The serialized keys of the alarms that were last saved, used to skip redundant writes. */
   #saved = "";
   #ownProblems: readonly Problem[] = [];
   #hasPolled = false;
@@ -98,7 +98,7 @@ export class Alarms {
     this.reconfigure(options);
   }
 
-  /** Takes new settings. Alarms go on, and a channel that stays does not send them again. */
+  /** Applies new settings. Active alarms continue, and existing channels do not send them again. */
   reconfigure({ rules: settings, resolveAfterMs, groupWaitMs, channels }: AlarmWatch): void {
     const { clock, log, name } = this.#options;
     this.#tracker.reconfigure({ rules: ALARM_RULES, settings, resolveAfterMs });
@@ -110,9 +110,9 @@ export class Alarms {
     });
   }
 
-  /** What each channel told people. */
+  /** The alarms that each channel has sent. */
   get #told(): ReadonlyMap<string, readonly Alarm[]> {
-    // Also under the name alone, which is all that an earlier release looks for.
+    // Each entry is also stored under the plain channel name, the only key that older releases look up.
     const entries = this.channels.flatMap(({ name, key, alarms }) => [
       [name, alarms] as const,
       [key, alarms] as const,
@@ -120,19 +120,22 @@ export class Alarms {
     return new Map(entries);
   }
 
-  /** The present alarms of the whole mesh. */
+  /** The active alarms of the whole mesh. */
   get alarms(): Alarm[] {
     return this.#tracker.alarms;
   }
 
   get problems(): AlarmTracker<MeshFacts>["problems"] {
-    // A check in the first seconds must not miss what only the alarms find.
+    // Before the first poll, evaluates the rules on demand so that an early `weir check` misses no problem.
     return this.#hasPolled
       ? this.#tracker.problems
       : this.#tracker.preview(this.#collector.facts([], []));
   }
 
-  /** @returns how to stop */
+  /**
+   * Starts polling.
+   * @returns a function that stops polling
+   */
   start(): () => void {
     const { clock, memory } = this.#options;
     const kept = memory?.load();
@@ -165,14 +168,14 @@ export class Alarms {
     const wasSending = this.isSending;
     this.isSending = this.#sender.isThis(plane.admin.cluster());
     if (this.isSending && !wasSending) this.#takeOver(nowMs);
-    // Once more after its time: its successor may have missed the last alarms.
+    // A replica that just stopped sending shares its sent alarms once more, in case its successor missed some.
     this.#share(this.isSending || wasSending);
     if (!this.isSending) return;
     const { alarms, found } = this.#tracker;
     for (const channel of this.channels) channel.update(alarms, found);
   }
 
-  /** The first poll of a replica that begins to send: it goes on where the former one stopped. */
+  /** Adopts the previous sender's alarms when this replica becomes the sender. */
   #takeOver(nowMs: number): void {
     if (this.#toldBefore === undefined) return;
     for (const channel of this.channels) channel.forget();

@@ -3,13 +3,13 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Leadership } from "../../../ports/leadership.ts";
 import type { ClusterStatus } from "../../../ports/registry-service.ts";
 
-/** Longer than an election: without a leader for this long, NATS does not store the lease. */
+/** Longer than an election. If there is no leader for this long, NATS is unable to store the leader lease. */
 const NO_LEADER_MS = 60_000;
 
 /**
- * Decides which replica sends: the leader. Without one, the last leader goes on until it hears of another, because an outage of
- * NATS is no time for silence. After a minute the live replica with the lowest id sends, too: the last leader may be gone. Replicas
- * that do not hear each other may then all send.
+ * Decides which replica sends alarm notifications: normally the leader. Without a leader, the last leader continues
+ * until it learns of a successor, so that alarms are sent during a NATS outage. After a minute, the live replica with
+ * the lowest id also sends, in case the last leader crashed. During a partition, several replicas may therefore send.
  */
 export class SendingReplica {
   readonly #clock: Clock;
@@ -23,7 +23,10 @@ export class SendingReplica {
     this.#ledAtMs = clock.nowMs();
   }
 
-  /** @param cluster `undefined` for a replica that runs alone */
+  /**
+   * Returns whether this replica should send notifications.
+   * @param cluster `undefined` for a standalone replica
+   */
   isThis(cluster: Pick<ClusterStatus, "members" | "strays"> | undefined): boolean {
     if (cluster === undefined) return true;
     const nowMs = this.#clock.nowMs();

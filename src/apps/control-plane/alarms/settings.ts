@@ -7,10 +7,10 @@ import { oneOf } from "../../../config/word-fields.ts";
 import { ALARM_RULES } from "./alarm-rules.ts";
 import type { RuleSettings } from "./core/alarm-tracker.ts";
 
-/** Its error does not quote the text, which often holds a token. */
+/** The error message does not quote the URL, which often contains a token. */
 const url = z.string().refine(isWebUrl, { error: "is not an address; write https://HOST/PATH" });
 
-/** `warning` takes both. */
+/** The minimum severity: `warning` includes errors. */
 const severity = oneOf(["warning", "error"]);
 
 const MAX_MS = 86_400_000;
@@ -23,15 +23,15 @@ const THRESHOLDS = {
 };
 
 export const schema = z.object({
-  /** Alarms of one fault go into one message: the first one waits this long. */
+  /** How long the first alarm is delayed, so that related alarms are grouped into one message. */
   groupWait: time.default(10_000),
   /** An alarm ends when its problem was not found for this long. */
   resolveAfter: time.default(60_000),
-  /** Alertmanager's format. */
+  /** A webhook that receives Alertmanager's payload format. */
   webhook: z
     .strictObject({
       url,
-      /** Sent as `Authorization: Bearer`. */
+      /** A file with the token to send as `Authorization: Bearer`. */
       tokenFile: filePath.optional(),
       severity: severity.default("warning"),
     })
@@ -41,17 +41,17 @@ export const schema = z.object({
     .optional(),
   email: z
     .strictObject({
-      /** Port 465 is TLS from the start; on others, TLS begins when the server offers it. */
+      /** The SMTP server. Port 465 uses implicit TLS; other ports use STARTTLS if the server offers it. */
       server: address,
       from: z.string().min(3),
       to: words.pipe(z.array(z.string().min(3)).min(1)),
       user: z.string().optional(),
       passwordFile: filePath.optional(),
-      /** Default: true with a password. */
+      /** Defaults to true if a password is set. */
       requireTls: flag.optional(),
-      /** For a server with a certificate of a CA of one's own. */
+      /** The CA certificate file, for a mail server with a private CA. */
       ca: filePath.optional(),
-      /** The name in that certificate, if it is not the server's address. */
+      /** The name in the mail server's certificate, if it differs from the server's address. */
       serverName: z.string().optional(),
       severity: severity.default("warning"),
     })
@@ -59,7 +59,7 @@ export const schema = z.object({
   dingtalk: z
     .strictObject({
       url,
-      /** The robot's signing secret, `SEC...`. */
+      /** A file with the bot's signing secret (`SEC...`). */
       secretFile: filePath.optional(),
       severity: severity.default("warning"),
     })
@@ -68,10 +68,10 @@ export const schema = z.object({
   sms: z
     .strictObject({
       url,
-      /** With `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`. */
+      /** The request body template. May contain `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`. */
       body: z.string().min(1),
       contentType: z.string().default("application/json"),
-      /** The header, with `{secret}`. */
+      /** The value of the `Authorization` header. May contain `{secret}`. */
       authorization: z.string().optional(),
       secretFile: filePath.optional(),
       /** Text that the gateway's response contains when it has accepted a message. */
@@ -89,9 +89,9 @@ export const schema = z.object({
 
 type Parsed = z.infer<typeof schema>;
 
-/** Where alarms go, and when there is one. */
+/** The parsed alarms file: notification channels, timing and rule overrides. */
 export interface AlarmSettings extends Omit<Parsed, "rules"> {
-  /** By id. */
+  /** The overrides by rule id. */
   readonly rules: Readonly<Record<string, RuleSettings>>;
 }
 
@@ -104,7 +104,7 @@ export function parseAlarmSettings(file: SettingsFile): AlarmSettings {
   return { ...settings, rules: Object.fromEntries(rules) };
 }
 
-/** `off`, or what differs from the default. */
+/** Returns the schema of one rule's setting: `off`, or an object of overrides. */
 function ruleField({ limitName }: (typeof ALARM_RULES)[number]) {
   const fields = z.strictObject({
     off: flag.default(false),

@@ -3,7 +3,7 @@ import { fromJsonBytes } from "../topic.ts";
 import { type Alarm, alarmKey, type Problem } from "./core/alarm.ts";
 import type { AgentReport } from "./core/missing-agents.ts";
 
-/** Keeps a message far below the limits of NATS; what is left out may be told twice after a change of leader. */
+/** Keeps a message well below the NATS size limit. Omitted alarms may be sent twice after a leader change. */
 const MAX_ITEMS = 200;
 
 const problem = z.object({
@@ -29,12 +29,12 @@ export const alarmsSchema = z.object({
   told: z.record(z.string(), z.array(z.string())).optional(),
 });
 
-/** What replicas tell each other about alarms. */
+/** The alarm state that replicas exchange. */
 export interface SharedAlarms extends AgentReport {
   readonly replica: string;
   /** Problems that only this replica sees. */
   readonly problems: readonly Problem[];
-  /** What each channel told people; only the replica that sends says so. */
+  /** The alarms that each channel has sent. Only the sending replica sets this field. */
   readonly told?: ReadonlyMap<string, readonly Alarm[]>;
 }
 
@@ -54,7 +54,10 @@ export function alarmsMessage({ told, ...shared }: SharedAlarms): AlarmsMessage 
   };
 }
 
-/** Of the file `alarms`. @returns `undefined` for a damaged one, or one of another version. */
+/**
+ * Decodes the state file `alarms`.
+ * @returns `undefined` if the file is corrupt or has another version
+ */
 export function decodeAlarms(bytes: Uint8Array): SharedAlarms | undefined {
   const message = fromJsonBytes(alarmsSchema, bytes);
   return message && sharedAlarms(message);

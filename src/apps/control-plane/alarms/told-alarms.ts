@@ -9,17 +9,17 @@ const RETRY = { baseMs: 5_000, capMs: 300_000 };
 export interface ToldAlarmsOptions {
   readonly channel: AlarmChannel;
   readonly cluster: string;
-  /** Alarms of one fault go into one message: the first one waits this long for the others. */
+  /** How long the first alarm is delayed, so that related alarms are grouped into one message. */
   readonly groupWaitMs: number;
   readonly clock: Clock;
   readonly log: Log;
-  /** People know more than before. */
+  /** Called after each successfully sent notification. */
   readonly told: () => void;
 }
 
 /**
- * What one channel has told people. It sends the difference to the present alarms, so an alarm that was not
- * delivered is part of the next attempt, and one that ends before that is never told.
+ * Tracks the alarms that one channel has sent, and sends the difference from the active alarms. An undelivered alarm is
+ * included in the next attempt, unless it has resolved by then.
  */
 export class ToldAlarms {
   #options: ToldAlarmsOptions;
@@ -36,7 +36,7 @@ export class ToldAlarms {
     this.#options = options;
   }
 
-  /** Keeps what was sent. A failed attempt is repeated at once, because the new settings may have mended it. */
+  /** Applies new options and keeps the sent alarms. Skips the retry delay, because the options may fix a failure. */
   reconfigure(options: ToldAlarmsOptions): this {
     this.#options = options;
     this.#notBeforeMs = 0;
@@ -57,19 +57,19 @@ export class ToldAlarms {
     return [...this.#told.values()];
   }
 
-  /** Another replica told people of these, too. */
+  /** Marks alarms that another replica sent as already sent. */
   adopt(alarms: readonly Alarm[]): void {
     this.#told = byKey([...this.alarms, ...alarms]);
   }
 
-  /** Another replica went on from here. */
+  /** Clears the sent alarms, which are outdated after another replica took over sending. */
   forget(): void {
     this.#told = new Map();
   }
 
   /**
-   * Tells people what has changed, if it is time.
-   * @param found those whose problem still exists: an alarm that is about to end is no news
+   * Sends the started and resolved alarms, once the group wait and any retry delay have passed.
+   * @param found the alarms whose problem still exists; only these are announced as new
    */
   update(present: readonly Alarm[], found: readonly Alarm[]): void {
     if (this.#isSending) return;
@@ -106,7 +106,7 @@ export class ToldAlarms {
     if (this.#backoff.failures > 0) log.info({ channel: this.name }, "alarms can be sent again");
     const ended = byKey(resolved);
     this.#told = byKey([...this.alarms.filter((alarm) => !ended.has(alarmKey(alarm))), ...started]);
-    // The rest follows at the next poll, without another wait for its group.
+    // After a partial notification, the remaining alarms are sent at the next poll without another group wait.
     if (isWhole) this.#changedAtMs = undefined;
     this.#backoff.reset();
     this.sentCount++;
@@ -126,7 +126,7 @@ export class ToldAlarms {
   }
 }
 
-/** As many changes as one message can name, new alarms first; at least one. */
+/** Trims a notice to the changes that fit into one message (at least one), preferring new alarms. */
 function fittingPart(whole: AlarmNotice, { fits }: AlarmChannel): AlarmNotice {
   if (fits === undefined || fits(whole)) return whole;
   const { started, resolved } = whole;

@@ -16,7 +16,7 @@ export interface BackupsOptions {
   readonly clock: Clock;
   readonly snapshots: Pick<SnapshotScheduler, "write" | "failure">;
   readonly resources: Resources;
-  /** Reads the state files as they are now. Default: there are none. */
+  /** Reads the current state files. Default: no files. */
   readonly copyState?: () => Promise<StateCopy>;
 }
 

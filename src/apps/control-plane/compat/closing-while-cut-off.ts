@@ -3,8 +3,9 @@ import type { RegistryApi } from "../../../ports/registry-http.ts";
 import type { Contact } from "../contact.ts";
 
 /**
- * A replica that is cut off keeps no connection, so that a load balancer or a DNS name can give the next request to another one.
- * @param failed the response to an error
+ * Wraps `api` to close connections while the replica is cut off from its peers, so that a load balancer or DNS can
+ * route the next request to another replica.
+ * @param failed converts an error to a response
  */
 export function closingWhileCutOff(
   api: RegistryApi,

@@ -1,12 +1,12 @@
 import type { AlarmSeverity, Problem } from "./alarm.ts";
 
-/** A rule of the catalogue that is an alarm. */
+/** A catalogue rule that raises alarms. */
 export interface AlarmRule<Facts> {
   readonly id: string;
   readonly severity: AlarmSeverity;
   readonly why: string;
   readonly forMs: number;
   readonly limit?: number;
-  /** @returns `undefined` while its alarms neither start nor end. */
+  /** @returns the problems found, or `undefined` to leave the rule's alarms unchanged */
   readonly find: (facts: Facts, limit: number) => readonly Omit<Problem, "rule">[] | undefined;
 }

@@ -1,23 +1,23 @@
 import { type Alarm, alarmKey, type Problem } from "./alarm.ts";
 import type { AlarmRule } from "./alarm-rule.ts";
 
-/** A problem that is not found for less than this has not ended: figures of few requests come and go. */
+/** How long a pending problem may be absent before it is dropped. Low-traffic statistics fluctuate. */
 const PENDING_GAP_MS = 20_000;
 
-/** How an operator changed a rule. */
+/** An operator's overrides for one alarm rule. */
 export interface RuleSettings {
   readonly isOff?: boolean;
   readonly forMs?: number;
-  /** In the rule's unit. */
+  /** The threshold, in the rule's unit. */
   readonly limit?: number;
-  /** Subjects that it leaves out. */
+  /** The subjects that the rule ignores. */
   readonly except?: readonly string[];
 }
 
-/** What one poll of the mesh found. */
+/** The result of evaluating the alarm rules once. */
 export interface Findings {
   readonly problems: readonly Problem[];
-  /** Rules without enough facts: their alarms stay as they are. */
+  /** The ids of rules that lacked data. Their alarms stay unchanged. */
   readonly unjudged: readonly string[];
 }
 
@@ -30,13 +30,13 @@ interface Entry {
 
 export interface AlarmTrackerOptions<Facts> {
   readonly rules: readonly AlarmRule<Facts>[];
-  /** By id of the rule. */
+  /** The operator's overrides, by rule id. */
   readonly settings: Readonly<Record<string, RuleSettings>>;
   /** An alarm ends when its problem was not found for this long. */
   readonly resolveAfterMs: number;
 }
 
-/** Turns problems that last into alarms, and ends an alarm once its problem has been gone for a while. */
+/** Raises an alarm when a problem persists, and resolves it after the problem is absent for `resolveAfterMs`. */
 export class AlarmTracker<Facts> {
   #options: AlarmTrackerOptions<Facts>;
   #rules: ReadonlyMap<string, AlarmRule<Facts>> = new Map();
@@ -48,25 +48,25 @@ export class AlarmTracker<Facts> {
     this.reconfigure(options);
   }
 
-  /** Keeps the problems. The alarms of a rule that is now off end like any other. */
+  /** Applies new options and keeps the tracked problems. Alarms of disabled rules resolve after the usual delay. */
   reconfigure(options: AlarmTrackerOptions<Facts>): void {
     this.#options = options;
     const isOn = ({ id }: AlarmRule<Facts>) => options.settings[id]?.isOff !== true;
     this.#rules = new Map(options.rules.filter(isOn).map((rule) => [rule.id, rule]));
   }
 
-  /** The present alarms, the oldest first. */
+  /** The active alarms, oldest first. */
   get alarms(): Alarm[] {
     return [...this.#entries.values()].flatMap(({ alarm }) => alarm ?? []);
   }
 
-  /** Those whose problem was found by the last poll; the others end soon. */
+  /** The active alarms whose problem was still present at the last poll. */
   get found(): Alarm[] {
     const entries = [...this.#entries.values()];
     return entries.flatMap(({ alarm, seenMs }) => (seenMs < this.#lookedAtMs ? [] : (alarm ?? [])));
   }
 
-  /** All problems with their latest figures, also those that have not lasted long enough for an alarm. */
+  /** All tracked problems with their latest measurements, including those too recent to raise an alarm. */
   get problems(): (Omit<Alarm, "startedAtMs"> & { isFiring: boolean; isPresent: boolean })[] {
     return [...this.#entries.values()].flatMap(({ problem, alarm, seenMs }) => {
       const { rule, subject, what, fix } = problem;
@@ -77,14 +77,14 @@ export class AlarmTracker<Facts> {
     });
   }
 
-  /** The problems in these facts, without recording them. */
+  /** Returns the problems in `facts` without recording them. */
   preview(facts: Facts): AlarmTracker<Facts>["problems"] {
     const tracker = new AlarmTracker(this.#options);
     tracker.observe(tracker.judge(facts), 0, 0);
     return tracker.problems;
   }
 
-  /** Applies the rules that are on. */
+  /** Evaluates the enabled rules. */
   judge(facts: Facts): Findings {
     const problems: Problem[] = [];
     const unjudged: string[] = [];
@@ -110,7 +110,7 @@ export class AlarmTracker<Facts> {
     }
   }
 
-  /** Takes over an alarm that another replica told people of: it ends here like any other. */
+  /** Takes over an alarm that another replica sent. The alarm then resolves like a local alarm. */
   adopt(alarm: Alarm, nowMs: number): void {
     const known = this.#entries.get(alarmKey(alarm));
     if (known === undefined) {

@@ -1,41 +1,44 @@
-/** As in `weir check`. `error`: requests fail or will. `warning`: one more fault and they do. */
+/**
+ * The same levels as in `weir check`. `error`: requests fail or soon will. `warning`: one more fault would make
+ * requests fail.
+ */
 export type AlarmSeverity = "error" | "warning";
 
-/** Something that is wrong at this moment. */
+/** A fault that an alarm rule currently detects. */
 export interface Problem {
-  /** Id of the rule that found it. */
+  /** The id of the rule that found the problem. */
   readonly rule: string;
-  /** `orders`, `shop/cart`, `agent web-1`, `server cp-1`. */
+  /** The affected object, such as `orders`, `shop/cart`, `agent web-1` or `server cp-1`. */
   readonly subject: string;
-  /** One sentence with figures. */
+  /** A one-sentence description of the problem, with measurements. */
   readonly what: string;
-  /** The command that shows more or repairs it. */
+  /** A command that diagnoses or fixes the problem. */
   readonly fix: string;
-  /** An operator works on it: it starts no alarm, and ends none. */
+  /** Set while an operator drains the subject. A muted problem neither starts nor resolves an alarm. */
   readonly isMuted?: boolean;
 }
 
-/** A problem that has lasted for as long as its rule asks. */
+/** A problem that has persisted for its rule's minimum duration. */
 export interface Alarm extends Omit<Problem, "isMuted"> {
   readonly severity: AlarmSeverity;
-  /** Why it matters, in one sentence. */
+  /** The impact of the problem, in one sentence. */
   readonly why: string;
   /** When the problem began, in milliseconds since 1970. */
   readonly startedAtMs: number;
 }
 
-/** One message to people. */
+/** The content of one alarm notification. */
 export interface AlarmNotice {
   /** The cluster's name. */
   readonly cluster: string;
   readonly wallMs: number;
   readonly started: readonly Alarm[];
   readonly resolved: readonly Alarm[];
-  /** Told earlier and still there. */
+  /** Alarms that were sent earlier and are still active. */
   readonly ongoing: readonly Alarm[];
 }
 
-/** The same for one rule and subject, whatever the figures are. */
+/** Identifies an alarm by its rule and subject. */
 export function alarmKey({ rule, subject }: Pick<Problem, "rule" | "subject">): string {
   return `${rule} ${subject}`;
 }

@@ -47,7 +47,7 @@ const ORDERS: ServiceMeasures = {
 
 const LOST = { lostAgents: [{ id: "web", peer: "p", lagMs: 0 }] };
 
-/** The facts that these changes replace. */
+/** Applies `changes` to the healthy facts, and returns only the fields that differ. */
 function changed(...changes: Change[]): Partial<MeshFacts> {
   const facts = changes.reduce((well, change) => change(well), HEALTHY as ReturnType<Change>);
   return Object.fromEntries(
@@ -72,7 +72,10 @@ function aTracker(settings: Readonly<Record<string, RuleSettings>> = {}): AlarmT
   return new AlarmTracker({ rules: ALARM_RULES, settings, resolveAfterMs: 60_000 });
 }
 
-/** Looks at the same facts every five seconds, as a replica does. @returns `SECONDS +RULE SUBJECT` and `-`. */
+/**
+ * Evaluates each phase's facts every five seconds, as a replica does.
+ * @returns `SECONDS +RULE SUBJECT` for each started alarm, and the same with `-` for each resolved alarm
+ */
 function changesOf(
   tracker: AlarmTracker<MeshFacts>,
   phases: readonly (readonly [seconds: number, facts: Partial<MeshFacts>])[],
@@ -221,7 +224,7 @@ test.each<[string, Partial<MeshFacts>, string]>([
   expect(changesOf(aTracker(), phases)).toEqual([`${startsAt} +${name}`, `1255 -${name}`]);
 });
 
-test("a problem that comes and goes is one alarm, and a short one is none", () => {
+test("a flapping problem raises one alarm, and a brief problem raises none", () => {
   const bad = withService({ usableCount: 0 });
   const flapping = Array.from(
     { length: 20 },
@@ -242,7 +245,7 @@ test("a problem that comes and goes is one alarm, and a short one is none", () =
   ).toEqual([]);
 });
 
-test("the problems of one subject are one alarm", () => {
+test("a rule's problems for the same subject are merged into one alarm", () => {
   const tracker = aTracker();
   changesOf(tracker, [[65, changed(server({ degraded: ["journal", "snapshot"] }))]]);
   expect(tracker.alarms.map(({ what }) => what)).toEqual([
@@ -250,7 +253,7 @@ test("the problems of one subject are one alarm", () => {
   ]);
 });
 
-test("a drain starts no alarm, and ends none", () => {
+test("a draining service neither starts nor resolves an alarm", () => {
   const bad = { usableCount: 0 };
   const drained = withService({ ...bad, isMuted: true });
   expect(changesOf(aTracker(), [[600, drained]])).toEqual([]);
@@ -262,7 +265,7 @@ test("a drain starts no alarm, and ends none", () => {
   ).toEqual(["30 +service-without-endpoints orders"]);
 });
 
-test("an unsettled view starts and ends no alarm of a service", () => {
+test("an unsettled replica neither starts nor resolves service alarms", () => {
   const bad = withService({ usableCount: 0 });
   const off = { "server-unsettled": { isOff: true } };
   const phases = [
@@ -274,14 +277,14 @@ test("an unsettled view starts and ends no alarm of a service", () => {
   expect(changesOf(aTracker(off), [[600, { ...bad, ...UNSETTLED }]])).toEqual([]);
 });
 
-test("a service without instances matters while clients ask for it", () => {
+test("a service without instances raises an alarm only while clients call it", () => {
   const empty = { usableCount: 0, failed: undefined };
   expect(changesOf(aTracker(), [[600, withService(empty, [])]])).toEqual([]);
   const asked = withService({ ...empty, failed: ofThousand(4) }, []);
   expect(changesOf(aTracker(), [[600, asked]])).toEqual(["30 +service-without-endpoints orders"]);
 });
 
-test("settings turn rules off, change them, and leave subjects out", () => {
+test("settings can disable a rule, change its threshold and duration, and exclude subjects", () => {
   const slow = withService({ p99Ms: 3_000 });
   const changes = (settings: RuleSettings) =>
     changesOf(aTracker({ "service-slow": settings }), [[600, slow]]);
@@ -291,7 +294,7 @@ test("settings turn rules off, change them, and leave subjects out", () => {
   expect(changes({ forMs: 5_000 })).toEqual(["5 +service-slow orders"]);
 });
 
-test("an alarm of another replica ends here like any other", () => {
+test("an alarm adopted from another replica resolves like a local alarm", () => {
   const tracker = aTracker();
   const other = aTracker();
   changesOf(other, [[60, withService({ usableCount: 0 })]]);
@@ -302,7 +305,7 @@ test("an alarm of another replica ends here like any other", () => {
   ]);
 });
 
-test("an agent is missing when no replica has it", () => {
+test("an agent is missing only when it is connected to no replica", () => {
   const [one, two] = [new MissingAgents(), new MissingAgents()];
   const lost = [{ id: "web", peer: "p", isLost: true }];
   one.poll(lost, 0);
@@ -312,7 +315,7 @@ test("an agent is missing when no replica has it", () => {
   one.heard(two.report(0), 0);
   one.poll(lost, 5_000);
   expect([one.list(), two.report(5_000).present]).toEqual([[], []]);
-  // Lost again, now at the other replica.
+  // The agent disconnects again, this time from the other replica.
   two.poll(lost, 60_000);
   one.poll([], 60_000);
   expect([one.list(), two.list().length]).toEqual([[], 1]);
@@ -323,7 +326,7 @@ test("an agent is missing when no replica has it", () => {
 test.each([
   ["is not missing if it left another replica later", 10_000, 0],
   ["is missing if it had left the other replica before", 30_000, 1],
-])("an agent that was lost while replicas could not ask %s", (_, lostAtMs, count) => {
+])("an agent that disconnected during a partition between replicas %s", (_, lostAtMs, count) => {
   const [one, two] = [new MissingAgents(), new MissingAgents()];
   one.poll([{ id: "web", peer: "p", isLost: true }], lostAtMs);
   two.poll([{ id: "web", peer: "p", isLost: false }], 20_000);
@@ -333,7 +336,7 @@ test.each([
   expect([one.list().length, two.list()]).toEqual([count, []]);
 });
 
-test("messages say what happened, why it matters and what to do", () => {
+test("notifications describe the problem, its impact and the fix", () => {
   const tracker = aTracker();
   changesOf(tracker, [[60, withService({ usableCount: 0 })]]);
   const context = { cluster: "weir", wallMs: 0, ongoing: [] };

@@ -1,42 +1,43 @@
-/** An agent that is gone for this long will not come back. */
+/** An agent that has been missing for this long is assumed not to return. */
 const FORGET_AFTER_MS = 3_600_000;
 
-/** Of the agents that have left a replica, it remembers the latest. */
+/** The maximum number of departed agents to remember. The oldest are dropped first. */
 const MAX_DEPARTED = 10_000;
 
-/** An agent as its replica sees it. */
+/** An agent's connection state at its replica. */
 export interface SeenAgent {
   readonly id: string;
   readonly peer: string;
   readonly isLost: boolean;
 }
 
-/** An agent whose stream broke, and that no replica has heard of since. */
+/** An agent whose stream broke, and that has not reconnected to any replica. */
 export interface MissingAgent {
   readonly id: string;
   readonly peer: string;
   readonly sinceMs: number;
 }
 
-/** What a replica tells the others of agents. */
+/** The agent information that replicas exchange to find missing agents. */
 export interface AgentReport {
-  /** Ids of those that it misses, and of those that others miss and it has. */
+  /** `missing`: agents that the sender lost. `present`: agents that peers lost and the sender has connected. */
   readonly missing: readonly string[];
   readonly present: readonly string[];
-  /** Those that others miss, and that it had until that long ago. */
+  /** Agents that peers lost and that left the sender `agoMs` ago. */
   readonly departed: readonly { readonly id: string; readonly agoMs: number }[];
 }
 
 /**
- * Agents that vanished from this replica. Most of them are at another one, so replicas ask each other for those
- * that they miss, and answer for those that they have. One may also have come and gone while they could not ask.
+ * Tracks agents that disconnected from this replica. Most have moved to another replica, so replicas query each other
+ * about lost agents. Replies also list departed agents, because an agent may have connected and left during a
+ * partition.
  */
 export class MissingAgents {
   readonly #missing = new Map<string, MissingAgent>();
   readonly #askedFor = new Set<string>();
-  /** Lost here and heard at another replica. */
+  /** The ids of agents that this replica lost and that another replica has seen since. */
   readonly #elsewhere = new Set<string>();
-  /** When each was last seen here, oldest first. */
+  /** When each departed agent was last seen at this replica, oldest first. */
   readonly #departedAtMs = new Map<string, number>();
   #present: ReadonlySet<string> = new Set();
   #lookedAtMs = 0;
@@ -59,10 +60,10 @@ export class MissingAgents {
     return [...this.#missing.values()];
   }
 
-  /** Another replica misses some agents, and has or had some that are missed elsewhere. */
+  /** Applies a peer's report: records its queries, and removes the agents that the peer has seen more recently. */
   heard({ missing, present, departed }: AgentReport, nowMs: number): void {
     for (const id of missing) this.#askedFor.add(id);
-    // The replica that had an agent last reports its loss.
+    // The replica to which an agent was last connected reports the agent as missing.
     const later = departed.filter(
       ({ id, agoMs }) => nowMs - agoMs >= (this.#missing.get(id)?.sinceMs ?? nowMs),
     );
@@ -70,7 +71,7 @@ export class MissingAgents {
       if (this.#missing.delete(id)) this.#elsewhere.add(id);
   }
 
-  /** For the other replicas. It answers what they asked since the last call. */
+  /** Builds the report for the peers, which answers the queries received since the last call. */
   report(nowMs: number): AgentReport {
     const asked = [...this.#askedFor];
     this.#askedFor.clear();

@@ -1,15 +1,15 @@
 import { counted } from "../../../../core/model/counted.ts";
 import type { Alarm, AlarmNotice } from "./alarm.ts";
 
-/** Control characters, line separators and marks that reorder text: with them, an agent's id could forge a line. */
+/** Control characters, line separators and bidirectional marks, with which an agent id could forge a line. */
 const NOT_TEXT = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu;
 
-/** Users' text as part of one line. */
+/** Sanitizes user-supplied text for use within a single line. */
 export function oneLine(text: string): string {
   return text.replace(NOT_TEXT, " ").toWellFormed();
 }
 
-/** `[weir] 2 alarms, 1 resolved: service-errors orders, ...` */
+/** Formats a title such as `[weir] 2 alarms, 1 resolved: service-errors orders, ...`. */
 export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string {
   const counts = [
     started.length === 0 ? "" : counted(started.length, "alarm"),
@@ -22,7 +22,7 @@ export function noticeTitle({ cluster, started, resolved }: AlarmNotice): string
 }
 
 /**
- * The whole notice for people: what happened, why it matters and what to do.
+ * Formats a notification's body: each problem, its impact and the fix.
  * @param isBrief describes the first alarm of each rule, and only names the others
  */
 export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief = false): string {
@@ -37,7 +37,7 @@ export function noticeText({ started, resolved, ongoing }: AlarmNotice, isBrief 
   return blocks.map((lines) => lines.map(oneLine).join("\n")).join("\n\n");
 }
 
-/** One line, for SMS: a single alarm with its figures, several by name. */
+/** Formats a one-line text for SMS. A single alarm is described in full, and multiple alarms are only named. */
 export function shortText({ started, resolved }: AlarmNotice): string {
   const [first, second] = [...started, ...resolved];
   if (first === undefined) return "";

@@ -54,7 +54,7 @@ interface Answer {
   readonly body?: string;
 }
 
-/** An HTTP server that keeps what it gets. */
+/** Starts an HTTP server that records the requests that it receives. */
 async function aReceiver({ status = 200, headers = {}, body = "" }: Answer = {}) {
   const got: { request: IncomingMessage; text: string }[] = [];
   const server = createServer(async (request, response) => {
@@ -71,7 +71,7 @@ async function aReceiver({ status = 200, headers = {}, body = "" }: Answer = {})
   return { url: `http://${host}/hook/TOKEN`, host, got };
 }
 
-test("a webhook gets what Alertmanager would send", async () => {
+test("a webhook receives Alertmanager's payload format", async () => {
   const { url, got } = await aReceiver();
   const tokenFile = fileWith("hunter2\n");
   expect(await send({ webhook: { url, tokenFile } })).toEqual({ isSent: true });
@@ -112,7 +112,7 @@ test.each<[string, Answer, object]>([
     { problem: "responded with 429", retryAfterMs: 7_000 },
   ],
   ["500", { status: 500 }, { problem: "responded with 500" }],
-])("%s is a failure that does not tell the URL", async (_, answer, expected) => {
+])("a webhook response of %s is reported as a failure, without revealing the URL path", async (_, answer, expected) => {
   const { url, host, got } = await aReceiver(answer);
   const result = await send({ webhook: { url } });
   const { problem } = expected as { problem: string };
@@ -122,7 +122,7 @@ test.each<[string, Answer, object]>([
   expect(got.length).toBe(1);
 });
 
-test("a receiver that is down is named with the reason", async () => {
+test("the error for an unreachable webhook contains the host and the cause", async () => {
   const result = await send({ webhook: { url: "http://127.0.0.1:1/" } });
   expect(result).toMatchObject({
     isSent: false,
@@ -130,7 +130,7 @@ test("a receiver that is down is named with the reason", async () => {
   });
 });
 
-test("DingTalk gets a signed text, and its errors are seen behind status 200", async () => {
+test("DingTalk messages are signed, and errors in a 200 response are detected", async () => {
   const { url, got } = await aReceiver({ body: '{"errcode":0,"errmsg":"ok"}' });
   const secretFile = fileWith("SEC1");
   expect(await send({ dingtalk: { url: `${url}?access_token=a`, secretFile } })).toEqual({
@@ -152,7 +152,7 @@ test("DingTalk gets a signed text, and its errors are seen behind status 200", a
   });
 });
 
-test("WeCom gets at most 2,048 bytes, cut between characters", async () => {
+test("WeCom messages are truncated to 2,048 bytes at a character boundary", async () => {
   const { url, got } = await aReceiver({ body: '{"errcode":0}' });
   const started = [{ ...ALARM, what: "错".repeat(2_000) }];
   expect(await send({ wecom: { url } }, { ...NOTICE, started })).toEqual({ isSent: true });
@@ -161,7 +161,7 @@ test("WeCom gets at most 2,048 bytes, cut between characters", async () => {
   expect(content).toMatch(/错 \.\.\.$/);
 });
 
-test("an SMS gateway gets its own format, as JSON or as a form", async () => {
+test("an SMS gateway receives the configured template, as JSON or as a form", async () => {
   const { url, got } = await aReceiver();
   const secretFile = fileWith("key");
   const body = '{"to":"+49","key":"{secret}","text":"{text}"}';
@@ -179,7 +179,7 @@ test("an SMS gateway gets its own format, as JSON or as a form", async () => {
   });
 });
 
-test("credentials in a URL are sent, and no secret that a receiver quotes is shown", async () => {
+test("credentials in a URL are sent as Basic auth, and secrets echoed by the receiver are masked", async () => {
   const { url, got } = await aReceiver({ body: '{"error":"p@ss and query-token are wrong"}' });
   const login = `${url.replace("//", "//weir:p%40ss@")}?key=query-token`;
   expect(await send({ webhook: { url: login } })).toMatchObject({
@@ -247,7 +247,7 @@ test.each(["wecom", "sms"])(
   },
 );
 
-test("users' text cannot forge a line, a link or a mention", async () => {
+test("user-supplied text cannot forge a line, a link or a mention in a notification", async () => {
   const { url, got } = await aReceiver({ body: '{"errcode":0}' });
   const subject = 'agent a\r\nRESOLVED all\u001b[2J\u202e <a href="x">';
   await send({ wecom: { url } }, { ...NOTICE, started: [{ ...ALARM, subject }] });
@@ -256,7 +256,10 @@ test("users' text cannot forge a line, a link or a mention", async () => {
   expect(content).not.toMatch(/^RESOLVED|</m);
 });
 
-/** A real SMTP server. @returns its address, and the mails that it took */
+/**
+ * Starts a real SMTP server.
+ * @returns its address and the accepted emails
+ */
 async function aMailServer(options: SMTPServerOptions = {}) {
   const mails: { to: string[]; text: string; isTls: boolean; user: unknown }[] = [];
   const server = new SMTPServer({
@@ -284,7 +287,7 @@ async function aMailServer(options: SMTPServerOptions = {}) {
 
 const FROM = { from: "weir@example.com", to: "a@example.com, b@example.com" };
 
-test("each recipient of a mail is a channel, so that one that is refused is retried alone", async () => {
+test("each email recipient is a separate channel, so that a rejected recipient is retried alone", async () => {
   const { server, mails } = await aMailServer({ disabledCommands: ["STARTTLS", "AUTH"] });
   const to = ["a@example.com", "missing@example.com"];
   const file = { path: "alarms.yaml", text: JSON.stringify({ email: { server, ...FROM, to } }) };
@@ -320,7 +323,7 @@ test("a password is sent over TLS only", async () => {
   expect(mails).toMatchObject([{ isTls: true, user: "weir" }]);
 });
 
-test("a wrong setting is named with its line", () => {
+test("the error for an invalid alarm setting names the setting and its line", () => {
   const read = (text: string) => () => parseAlarmSettings({ path: "alarms.yaml", text });
   expect(read("webhook:\n  url: example.com/TOKEN")).toThrow(
     "alarms.yaml:2: webhook.url: is not an address; write https://HOST/PATH",

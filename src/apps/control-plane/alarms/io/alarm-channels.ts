@@ -13,8 +13,8 @@ import { alertmanagerBody } from "./webhook.ts";
 type Send = (notice: AlarmNotice) => Promise<SendResult>;
 
 /**
- * The ways to reach people that the settings name. Secrets are read for each message, so that they can be replaced.
- * @throws MeshError INVALID_ARGUMENT when a secret's file cannot be read now
+ * Creates the configured notification channels. Secrets are read for each message, so that they can be rotated.
+ * @throws MeshError INVALID_ARGUMENT if a secret file cannot be read
  */
 export function alarmChannels(settings: AlarmSettings): AlarmChannel[] {
   const { webhook, email, dingtalk, wecom, sms } = settings;
@@ -139,7 +139,7 @@ async function withoutThrowing(send: Send, notice: AlarmNotice): Promise<SendRes
   }
 }
 
-/** Reads the file now, to find a wrong path at the start, and at each call. */
+/** Returns a function that reads the secret file. Also reads the file once immediately, to fail early. */
 function secretIn(path: string | undefined): () => string | undefined {
   const read = () => (path === undefined ? undefined : readSecretFile(path).trim());
   read();
@@ -150,7 +150,7 @@ function postToRobot(url: string, notice: AlarmNotice): Promise<SendResult> {
   return quietly(post({ url, body: robotBody(notice), problemIn: robotProblem }));
 }
 
-/** Without the response, for receivers whose refusals are recognized. */
+/** Drops the response text from a successful result. Used for receivers whose errors Weir can recognize. */
 async function quietly(sending: Promise<SendResult>): Promise<SendResult> {
   const result = await sending;
   return result.isSent ? { isSent: true } : result;

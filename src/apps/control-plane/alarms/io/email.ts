@@ -7,7 +7,7 @@ import type { SendResult } from "../ports/alarm-channel.ts";
 
 const TIMEOUT_MS = 10_000;
 
-/** TLS from the start; elsewhere it begins with STARTTLS. */
+/** The SMTP port that uses implicit TLS. Other ports use STARTTLS. */
 const TLS_PORT = 465;
 
 export interface MailServer {
@@ -15,9 +15,9 @@ export interface MailServer {
   readonly server: string;
   readonly user?: string | undefined;
   readonly password?: string | undefined;
-  /** Default: true with a password, which would else cross the network in plaintext. */
+  /** Defaults to true if a password is set, so that the password is not sent in plaintext. */
   readonly requireTls?: boolean | undefined;
-  /** PEM of a CA. */
+  /** The CA certificate to trust, in PEM format. */
   readonly ca?: string | undefined;
   /** The name in the server's certificate; default: the host. */
   readonly serverName?: string | undefined;
@@ -28,14 +28,14 @@ export interface Envelope {
   readonly to: readonly string[];
 }
 
-/** Sends one mail to `recipient`; its header shows all. Never rejects. */
+/** Sends one email to `recipient`. The `To` header lists all recipients. Never rejects. */
 export async function sendMail(
   server: MailServer,
   { from, to }: Envelope,
   recipient: string,
   notice: AlarmNotice,
 ): Promise<SendResult> {
-  // Loaded late: most control planes send no mail.
+  // Imported lazily, because most control planes send no email.
   const { createTransport } = await import("nodemailer");
   const transport = createTransport(transportOptions(server));
   try {

@@ -6,7 +6,7 @@ import type { SendResult } from "../ports/alarm-channel.ts";
 
 const TIMEOUT_MS = 10_000;
 
-/** Enough for any gateway's answer. */
+/** The maximum number of response bytes to read. */
 const MAX_ANSWER = 64 * 1024;
 
 export interface Post {
@@ -14,13 +14,13 @@ export interface Post {
   readonly body: string;
   readonly contentType?: string;
   readonly authorization?: string | undefined;
-  /** What is wrong with a successful response's text; `""` for nothing. Default: `reportedError`. */
+  /** Extracts an error from a 2xx response's body, or returns `""`. Default: `reportedError`. */
   readonly problemIn?: ((answer: string) => string) | undefined;
-  /** A secret in the body or the header, which a receiver may quote. */
+  /** A secret in the request's body or header. It is masked if the receiver echoes it. */
   readonly secret?: string | undefined;
 }
 
-/** Sends one request. Never rejects, and its result has no secret, nor the URL's path, which may hold a token. */
+/** Sends one POST request, and never rejects. The result omits secrets and the URL's path, which may hold a token. */
 export async function post({ body, secret, ...more }: Post): Promise<SendResult> {
   const { contentType = "application/json", problemIn = reportedError } = more;
   const url = new URL(more.url);
@@ -33,7 +33,7 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
     ...(retryAfterMs > 0 && { retryAfterMs }),
   });
   try {
-    // A redirected POST becomes a GET without a body, and the alarm would count as delivered.
+    // Redirects are not followed: the POST would become a GET without a body, and the alarm would count as sent.
     const response = await sendRequest(`${url.origin}${url.pathname}${url.search}`, {
       method: "POST",
       body,
@@ -58,7 +58,7 @@ export async function post({ body, secret, ...more }: Post): Promise<SendResult>
   }
 }
 
-/** Shorter values are words such as `json`, and masking them would garble the text. */
+/** Shorter URL parts are ordinary words such as `json`, and masking them would garble the text. */
 const MIN_TOKEN_LENGTH = 8;
 
 function secretsOf({ pathname, searchParams }: URL): string[] {
@@ -69,7 +69,7 @@ function secretsOf({ pathname, searchParams }: URL): string[] {
 
 const MAX_SHOWN = 300;
 
-/** @returns a function that makes a receiver's text fit for logs and pages */
+/** Returns a function that masks the secrets in a response and truncates it, for logs and admin pages. */
 function hiding(secrets: readonly (string | undefined)[]): (text: string) => string {
   const forms = secrets.flatMap((one) =>
     one ? [one, JSON.stringify(one).slice(1, -1), encodeURIComponent(one)] : [],
@@ -83,7 +83,10 @@ function hiding(secrets: readonly (string | undefined)[]): (text: string) => str
     ).trim();
 }
 
-/** A JSON response that reports an error in one of the usual ways. A wrong guess would repeat messages, so it guesses little. */
+/**
+ * Returns `answer` if it is JSON in a common error format, otherwise `""`. The detection is conservative, because a
+ * false positive causes duplicate messages.
+ */
 function reportedError(answer: string): string {
   try {
     const { error, errcode, ok, success } = JSON.parse(answer) as Record<string, unknown>;
@@ -96,7 +99,7 @@ function reportedError(answer: string): string {
   }
 }
 
-/** The robots of DingTalk and WeCom answer 200 with `errcode` in any case. */
+/** Extracts the error from a DingTalk or WeCom bot's response, which always has status 200 and an `errcode`. */
 export function robotProblem(answer: string): string {
   try {
     const { errcode, errmsg } = JSON.parse(answer) as { errcode?: unknown; errmsg?: unknown };
@@ -106,7 +109,7 @@ export function robotProblem(answer: string): string {
   }
 }
 
-/** Seconds, or nothing; 429 and 503 have it. */
+/** Returns the `Retry-After` delay of a 429 or 503 response, or 0 if the header is not a number of seconds. */
 function retryAfterMs({ headers }: HttpResponse): number {
   const seconds = Number(headers["retry-after"]);
   return Number.isFinite(seconds) ? seconds * 1_000 : 0;

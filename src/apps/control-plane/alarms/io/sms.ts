@@ -8,7 +8,7 @@ export function fitsSms(notice: AlarmNotice): boolean {
   return shortText(notice).length <= MAX_LENGTH;
 }
 
-/** Fills in `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`, so that the body stays valid JSON or a valid form. */
+/** Fills in `{text}`, `{status}`, `{rule}`, `{subject}` and `{secret}`, escaped for JSON or for a form. */
 export function smsBody(
   template: string,
   contentType: string,

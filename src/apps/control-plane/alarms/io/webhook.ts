@@ -2,10 +2,10 @@ import { hash64 } from "../../../../core/model/hash.ts";
 import type { Alarm, AlarmNotice } from "../core/alarm.ts";
 import { alarmKey } from "../core/alarm.ts";
 
-/** How Alertmanager writes "not ended". */
+/** Alertmanager's `endsAt` value for an alert that is still firing. */
 const NOT_ENDED = "0001-01-01T00:00:00Z";
 
-/** The body of Alertmanager's webhook, version 4. Like Alertmanager, it repeats alarms that were told before. */
+/** Builds an Alertmanager webhook body (version 4). Like Alertmanager, it includes alarms that were already sent. */
 export function alertmanagerBody({ cluster, wallMs, ...notice }: AlarmNotice): string {
   const { started, resolved, ongoing } = notice;
   const alertOf = (alarm: Alarm, endedAtMs?: number) => ({

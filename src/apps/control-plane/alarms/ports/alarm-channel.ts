@@ -1,21 +1,21 @@
 import type { AlarmNotice, AlarmSeverity } from "../core/alarm.ts";
 
-/** What became of one attempt to send. `problem` never contains a secret. */
+/** The result of one attempt to send a notification. `problem` never contains a secret. */
 export type SendResult =
-  /** `response`: that of a receiver whose refusals Weir may not recognize. */
+  /** `response` is set for receivers whose error responses Weir may not recognize. */
   | { readonly isSent: true; readonly response?: string }
   | { readonly isSent: false; readonly problem: string; readonly retryAfterMs?: number };
 
-/** A way to reach people. */
+/** A destination for alarm notifications. */
 export interface AlarmChannel {
-  /** `webhook`, `email`... */
+  /** The channel type, such as `webhook` or `email`. */
   readonly name: string;
-  /** Set when the channel has several recipients: each is a channel of its own, and is retried alone. */
+  /** Set if several recipients are configured. Each recipient is a separate channel with its own retries. */
   readonly recipient?: string;
   /** Whether one message can name all alarms of the notice. Default: always. */
   fits?(notice: AlarmNotice): boolean;
-  /** `error`: it takes no warnings. */
+  /** The minimum severity that the channel sends. */
   readonly severity: AlarmSeverity;
-  /** One attempt within a time limit; never rejects. */
+  /** Makes one attempt, with a timeout. Never rejects. */
   send(notice: AlarmNotice): Promise<SendResult>;
 }

@@ -4,7 +4,7 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { asBuffer } from "../../../../io/wire/update.ts";
 import type { BackupService } from "../ports/backup-service.ts";
 
-/** `weir.v1.BackupService`. */
+/** Implements `weir.v1.BackupService`. */
 export function backupService(backups: BackupService): GrpcService {
   const handlers: BackupServiceServer = {
     createBackup: unary(async (_, { principal }) => {
