@@ -4,7 +4,7 @@ import { runInNewContext } from "node:vm";
 import type { Admission } from "./listener/admission.ts";
 
 interface HeapLimits {
-  /** Both halves of the young generation together. */
+  /** The size of both semi-spaces of V8's young generation together. */
   readonly youngBytes: number;
   /** How far the old generation grows between two full collections. */
   readonly growthPercent: number;
@@ -20,8 +20,8 @@ const USUAL: HeapLimits = { youngBytes: 8 * 2 ** 20, growthPercent: 30 };
 const WITH_BACKLOG: HeapLimits = { youngBytes: 32 * 2 ** 20, growthPercent: 100 };
 
 /**
- * Frees memory that only the program's start needed, about half of its heap. V8 would keep it while the
- * program has little to do. Takes some 60 ms.
+ * Frees the memory that only startup needed, about half of the heap, which V8 would retain in a mostly idle process.
+ * Takes about 60 ms.
  */
 export function releaseStartMemory(): void {
   setFlagsFromString("--expose-gc");
@@ -30,16 +30,16 @@ export function releaseStartMemory(): void {
 }
 
 /**
- * For a process whose work comes in rare bursts. After one, V8 would keep a young generation of up to 130 MB, and let the old
- * one grow to four times what it holds. Call it before the program's code is loaded.
+ * Limits heap growth in a process with rare bursts of work. By default, V8 keeps a young generation of up to 130 MB
+ * after a burst, and lets the old generation grow to four times its live size. Call before loading the program's code.
  */
 export function keepHeapSmall(): void {
   setFlagsFromString(growthFlags(USUAL, Number.POSITIVE_INFINITY));
 }
 
 /**
- * For a proxy. Under a burst of short connections, V8 would grow its heap by 150 MB. It reads `--max-semi-space-size` only
- * at the start of the process, but the factor of growth each time.
+ * Limits a proxy's heap, which a burst of short connections would grow by 150 MB. Adjusts the growth factor after each
+ * collection, because V8 reads `--max-semi-space-size` only at startup.
  */
 export function limitHeapGrowth(admission: Admission): void {
   let flags = "";

@@ -9,7 +9,7 @@ function aHost(stateDir?: string): NodeServerHost {
   return host;
 }
 
-test("a usable directory has free space and no problem", () => {
+test("a usable state directory is reported with its free space and no problem", () => {
   const folder = scratchFolder();
   const { path, freeBytes, totalBytes, problem } = aHost(folder).stateDirectory();
   expect([path, problem]).toEqual([folder, ""]);
@@ -17,16 +17,16 @@ test("a usable directory has free space and no problem", () => {
   expect(totalBytes).toBeGreaterThanOrEqual(freeBytes);
 });
 
-test("a missing directory is reported as a problem", () => {
+test("a missing state directory is reported as a problem", () => {
   const gone = join(scratchFolder(), "gone");
   expect(aHost(gone).stateDirectory().problem).toContain("no such file");
 });
 
-test("without a state directory there is no path and no problem", () => {
+test("a server without a state directory reports no path and no problem", () => {
   expect(aHost().stateDirectory()).toEqual({ path: "", freeBytes: 0, totalBytes: 0, problem: "" });
 });
 
-test("the lag of a blocked event loop is reported for a while", async () => {
+test("event loop lag is still reported after the loop has recovered", async () => {
   const host = aHost();
   await new Promise((resolve) => setTimeout(resolve, 250));
   const blockedUntilMs = performance.now() + 400;
@@ -35,7 +35,7 @@ test("the lag of a blocked event loop is reported for a while", async () => {
   expect(host.process().eventLoopLagMs).toBeGreaterThan(200);
 });
 
-test("heap and open files are reported with their limits", () => {
+test("the server reports its heap usage and heap limit", () => {
   const { heapUsedBytes, heapLimitBytes } = aHost().process();
   expect(heapUsedBytes).toBeGreaterThan(1e6);
   expect(heapLimitBytes).toBeGreaterThan(heapUsedBytes);

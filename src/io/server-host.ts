@@ -11,16 +11,16 @@ import { countOpenFiles, openFilesLimit } from "./open-files.ts";
 /** Ten samples a second find every lag that a user would notice. */
 const LAG_RESOLUTION_MS = 100;
 
-/** A lag is reported for one to two windows. */
+/** The window for the maximum event loop lag. A spike stays visible for one to two windows. */
 const LAG_WINDOW_MS = 10_000;
 
 const NO_DIRECTORY: StateDirectoryState = { path: "", freeBytes: 0, totalBytes: 0, problem: "" };
 
-/** Facts about a server's ports, for operators. */
+/** Sources of the diagnostics that a server reports to operators. */
 export interface PortFacts {
   readonly admission?: Admission;
   readonly finishedCalls?: () => readonly FinishedCallCount[];
-  /** Answers by code. */
+  /** The number of DNS responses by response code. */
   readonly dnsAnswers?: ReadonlyMap<string, number>;
   readonly certificates?: ServerCertificates | undefined;
   readonly ca?: ServerHost["ca"];
@@ -88,7 +88,7 @@ export class NodeServerHost implements ServerHost {
   }
 }
 
-/** The longest lag of the current and the previous window. */
+/** Measures the maximum event loop lag over the current and the previous window. */
 class LagMeter {
   readonly #histogram = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS });
   readonly #timer: NodeJS.Timeout;

@@ -64,7 +64,6 @@ function wasRefused(error: unknown): boolean {
   return ("code" in error && error.code === "ECONNREFUSED") || wasRefused(error.cause);
 }
 
-/** Describes a failed connection. */
 function describeFailure(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error ? error.code : undefined;

@@ -2,15 +2,15 @@ import { constants } from "node:os";
 import type { StopSignal } from "../core/model/signals.ts";
 import { systemClock } from "./system-clock.ts";
 
-/** Under npm, one Ctrl-C arrives twice, from the terminal and from npm. A user's second one takes longer. */
+/** Signals within this time count as one: under npm, a single Ctrl-C arrives from both the terminal and npm. */
 const SAME_SIGNAL_MS = 300;
 
-/** Short, so that the port is free soon for the next program. */
+/** How often to check whether npx's shell has exited. Short, so that the port is released quickly. */
 const PARENT_POLL_MS = 250;
 
 /**
- * npx runs a program in a shell and passes signals only to that shell. `npx weir server & kill $!` ends both,
- * but the program receives no signal, so it ends when its shell has ended.
+ * Calls `ended` when the parent shell exits. npx forwards signals only to its shell, so `npx weir server & kill $!`
+ * kills npx and the shell without signalling this process.
  */
 function untilShellOfNpxEnds(ended: () => void): void {
   const shell = process.ppid;
@@ -22,9 +22,8 @@ function untilShellOfNpxEnds(ended: () => void): void {
 }
 
 /**
- * Resolves at the first of these signals; a second one ends the process at once, with 128 + its number.
- *
- * @param isRunByNpx whether the parent process is a shell of npx.
+ * Resolves on the first of these signals. A second signal exits immediately, with 128 + the signal number.
+ * @param isRunByNpx whether the parent process is a shell that npx started.
  */
 export function stopSignal(
   signals: readonly StopSignal[],

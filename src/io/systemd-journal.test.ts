@@ -12,6 +12,6 @@ test("each log line starts with the priority of its level", () => {
   expect(journalText("error", "a\n<0>b\n")).toBe("<3>a\n<3><0>b\n");
 });
 
-test("an inherited JOURNAL_STREAM does not count when standard error is redirected", () => {
+test("an inherited JOURNAL_STREAM is ignored when standard error is redirected", () => {
   expect(isJournal({ JOURNAL_STREAM: "0:0" })).toBe(false);
 });

@@ -16,13 +16,13 @@ beforeEach(() => {
   lines = new TerminalLines({ clock, isInForeground: () => isInForeground, write });
 });
 
-test("in the foreground each line is written at once", () => {
+test("log lines are written immediately while the program is in the foreground", () => {
   lines.write("one");
   lines.write("two");
   expect(written).toBe("one\ntwo\n");
 });
 
-test("in the background lines wait until the program is in the foreground again", () => {
+test("log lines are buffered until a background program returns to the foreground", () => {
   isInForeground = false;
   lines.write("one");
   clock.advance(60_000);
@@ -33,7 +33,7 @@ test("in the background lines wait until the program is in the foreground again"
   expect(written).toBe("one\ntwo\n");
 });
 
-test("the last hundred lines are kept, and dropped ones are counted", () => {
+test("the last hundred background log lines are kept, and dropped lines are counted", () => {
   isInForeground = false;
   for (let number = 1; number <= 102; number++) lines.write(`${number}`);
   lines.flush();

@@ -1,9 +1,9 @@
 import type { Clock } from "../ports/clock.ts";
 
-/** Enough for a user who returns to the program; older lines are dropped. */
+/** The number of log lines buffered while in the background. Older lines are dropped. */
 const MAX_HELD = 100;
 
-/** Short enough to seem immediate after `fg`. */
+/** How often to check for a return to the foreground. Short enough to seem immediate after `fg`. */
 const POLL_MS = 500;
 
 export interface TerminalLinesOptions {
@@ -36,7 +36,7 @@ export class TerminalLines {
     if (!this.#isWaiting) this.#poll();
   }
 
-  /** Writes the held lines now, for a program that ends with an error. */
+  /** Writes the buffered lines immediately, for example before an exit with an error. */
   flush(): void {
     const dropped = this.#droppedCount === 0 ? [] : [`(${this.#droppedCount} earlier lines)`];
     const lines = [...dropped, ...this.#held];

@@ -14,7 +14,7 @@ export function hasTerminal(): boolean {
   }
 }
 
-/** Whether this process's terminal was closed. SIGHUP reports that, but also asks for a reload of settings. */
+/** Whether this process's terminal was closed. Distinguishes a hangup from a SIGHUP that requests a reload. */
 export function isTerminalGone(): boolean {
   return wasStartedAtTerminal && !hasTerminal();
 }
@@ -29,7 +29,10 @@ export function isInForeground(): boolean {
   }
 }
 
-/** The name before the last parenthesis may contain any character. Source: proc_pid_stat(5). */
+/**
+ * Reads the process group and the terminal's foreground group. Skips the command name, which may contain any character.
+ * Source: proc_pid_stat(5).
+ */
 function groupsOfProc(): readonly (string | undefined)[] {
   const stat = readFileSync("/proc/self/stat", "utf8");
   const [, , group, , , terminalGroup] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

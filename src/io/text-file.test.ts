@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 
-test("standard input is read to its end, however late its writer is", async () => {
+test("readTextFile reads standard input to the end, even if the writer is slow", async () => {
   const module = JSON.stringify(new URL("text-file.ts", import.meta.url).href);
   // Touching `process.stdin` makes it non-blocking, as the commands do.
   const code = `const { readTextFile } = await import(${module}); process.stdin.isTTY; console.error("reading"); console.log(readTextFile(0));`;

@@ -4,10 +4,10 @@ const PIECE_BYTES = 64 * 1024;
 const RETRY_MS = 5;
 
 /**
- * Reads a file that a user named, and stops at a limit: it may be the wrong one, a device or a pipe.
+ * Reads a user-supplied file up to a size limit, because the path may be a wrong file, a device or a pipe.
  * @param path 0 for standard input
- * @param maxMib the default is above any settings file, certificate bundle or token list
- * @throws Error as `node:fs` does, or one that names the limit.
+ * @param maxMib the default is larger than any settings file, certificate bundle or token list
+ * @throws Error from `node:fs`, or an error that states the limit.
  */
 export function readTextFile(path: string | 0, maxMib = 1): string {
   const file = path === 0 ? 0 : openSync(path, "r");
@@ -26,7 +26,10 @@ export function readTextFile(path: string | 0, maxMib = 1): string {
   }
 }
 
-/** Windows PowerShell redirects output as UTF-16. Without a byte order mark, the zero beside a first ASCII character tells. Source: YAML 1.2, 5.2. */
+/**
+ * Decodes UTF-8, or the UTF-16 that Windows PowerShell redirects. Without a byte order mark, a zero byte in the first
+ * character indicates UTF-16. Source: YAML 1.2, 5.2.
+ */
 function decoded(bytes: Buffer): string {
   const start = bytes.toString("hex", 0, 4);
   if (/^(0000(feff|00..)|(fffe|..00)0000)$/.test(start) && start !== "00000000")
@@ -37,7 +40,7 @@ function decoded(bytes: Buffer): string {
   return (isLittle ? bytes : bytes.swap16()).toString("utf16le").replace(/^\uFEFF/, "");
 }
 
-/** Node makes a pipe on standard input non-blocking, so a read fails while its writer has nothing yet. */
+/** Reads and retries on EAGAIN, because Node makes a pipe on standard input non-blocking. */
 function readWaiting(file: number, piece: Buffer): number {
   for (;;) {
     try {

@@ -27,6 +27,6 @@ test("control characters from other machines do not reach the terminal", () => {
   expect(line).toBe("17:49:02 agent  up  id=a [2Jb c");
 });
 
-test("the level silent writes nothing", () => {
+test("the log level `silent` writes nothing", () => {
   expect(linesOf("silent", (log) => log.error({}, "no"))).toEqual([]);
 });

@@ -6,7 +6,7 @@ const LEVELS: readonly string[] = ["debug", "info", "warn", "error"];
 
 const COLOURS = { warn: "yellow", error: "red" } as const;
 
-/** Control characters, which a terminal would obey. Parts of the text come from other machines. */
+/** Matches control characters, which a terminal would interpret. Logged text may come from other machines. */
 const CONTROL = /\p{Cc}+/gu;
 
 export interface TextLogOptions {
@@ -34,7 +34,7 @@ export function textLog({ level, name, hasColours, now, write }: TextLogOptions)
   return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
 }
 
-/** ` key=value ...`, without empty values and secrets. */
+/** Formats fields as ` key=value ...`, omitting empty values and secrets. */
 function detailsOf(fields: object): string {
   const pairs = Object.entries(fields).filter(
     ([key, value]) => !isSecret(key) && value !== undefined && value !== "",

@@ -1,10 +1,10 @@
 /**
- * Slower uploads are ended, because they take room that others need. In bytes per second.
+ * Slower uploads are aborted, because they hold resources that other requests need.
  * Source: the default of Apache's mod_reqtimeout.
  */
 const MIN_BYTES_PER_SECOND = 500;
 
-/** Tells uploads that progress from stalled ones, however long they take. */
+/** Detects stalled uploads by their data rate, regardless of their total duration. */
 export class UploadPace {
   /** Received from the client so far. */
   bytes = 0;

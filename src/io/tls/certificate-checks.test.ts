@@ -23,7 +23,7 @@ function file(name: string, text: string): string {
   return path;
 }
 
-test("a matching pair is accepted, with its chain", () => {
+test("a matching certificate and key are accepted, with their chain", () => {
   const chain = file("chain.crt", readFileSync(good.cert, "utf8") + ca.pem);
   const pair = readPair(chain, good.key, Date.now());
   expect(pair.cert).toContain("BEGIN CERTIFICATE");
@@ -46,66 +46,66 @@ test.each<[string, (leaf: string, issuer: string) => string]>([
   });
 });
 
-test("an expired certificate that clients do not need is no reason to reject a chain", () => {
+test("a chain is accepted despite an expired certificate that clients do not need", () => {
   const stale = readFileSync(ca.issue({ commonName: "old root", days: -1 }).cert, "utf8");
   const chain = readFileSync(good.cert, "utf8") + ca.pem + stale;
   expect(read({ ...good, cert: file("chain.crt", chain) })).toMatchObject({ cert: chain });
 });
 
-describe("the error for an unusable file names it and the fix", () => {
-  test("a missing file", () => {
+describe("errors for unusable certificate files name the file and the fix", () => {
+  test("a missing certificate file is rejected", () => {
     const cert = join(folder, "missing.crt");
     expect(() => read({ ...good, cert })).toThrow(`cannot use ${cert}: there is no such file`);
   });
 
-  test("a directory", () => {
+  test("a directory is rejected as a certificate file", () => {
     const cert = join(folder, "directory");
     mkdirSync(cert);
     expect(() => read({ ...good, cert })).toThrow(`cannot use ${cert}: it is a directory`);
   });
 
-  test("an empty file", () => {
+  test("an empty certificate file is rejected", () => {
     const cert = file("empty.crt", "");
     expect(() => read({ ...good, cert })).toThrow(`cannot use ${cert}: it is empty`);
   });
 
-  test("garbage", () => {
+  test("a certificate or key file that is not PEM is rejected", () => {
     const cert = file("garbage.crt", "not a certificate");
     expect(() => read({ ...good, cert })).toThrow("it is not PEM");
     const key = file("garbage.key", "not a key");
     expect(() => read({ ...good, key })).toThrow(`cannot use ${key}: it contains no key`);
   });
 
-  test("a block of garbage", () => {
+  test("a PEM block with an invalid certificate is rejected", () => {
     const pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     expect(() => read({ ...good, cert: file("block.crt", pem) })).toThrow("cannot be read");
   });
 
-  test("a file that is still being written", () => {
+  test("a truncated certificate file is rejected", () => {
     const half = readFileSync(good.cert, "utf8").slice(0, 300);
     expect(() => read({ ...good, cert: file("half.crt", half) })).toThrow(
       "it ends within a certificate",
     );
   });
 
-  test("the key in the certificate's place", () => {
+  test("a private key given as the certificate is rejected", () => {
     expect(() => read({ ...good, cert: good.key })).toThrow("it contains a private key");
   });
 
-  test("a key of another certificate", () => {
+  test("a key that belongs to another certificate is rejected", () => {
     const { key } = ca.issue();
     expect(() => read({ ...good, key })).toThrow(
       `cannot use ${key}: the key does not belong to the certificate in ${good.cert}`,
     );
   });
 
-  test("a certificate that has expired, or is not valid yet", () => {
+  test("an expired or not yet valid certificate is rejected", () => {
     expect(() => read(ca.issue({ days: -1 }))).toThrow(/CN=test\) expired on \d{4}-.*; renew it/);
     const yesterday = Date.now() - 86_400_000;
     expect(() => readPair(good.cert, good.key, yesterday)).toThrow("clock right?");
   });
 
-  test("a bundle without a valid CA", () => {
+  test("a CA bundle is rejected unless it contains an unexpired certificate", () => {
     const expired = ca.issue({ days: -1 }).cert;
     expect(() => readCaBundle(expired, Date.now())).toThrow("put the new CA there");
     const both = file("both.crt", readFileSync(expired, "utf8") + ca.pem);

@@ -11,12 +11,12 @@ const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 export interface CheckedPair {
   readonly cert: string;
   readonly key: string;
-  /** Milliseconds since 1970. */
+  /** The certificate's expiry, in milliseconds since 1970. */
   readonly expiresAtMs: number;
 }
 
 /**
- * @param wallMs `undefined` accepts any dates.
+ * @param wallMs the current time, or `undefined` to skip the check of validity dates.
  * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix.
  */
 export function readPair(
@@ -28,7 +28,7 @@ export function readPair(
   return checkPair(pair, certPath, keyPath, wallMs);
 }
 
-/** The same for texts in PEM. The paths name them in errors. The certificates may come in any order, and are returned leaf first. */
+/** Validates a PEM certificate chain and key. The paths are used only in errors. Returns the chain leaf first. */
 export function checkPair(
   { cert: given, key }: Pick<CheckedPair, "cert" | "key">,
   certPath: string,
@@ -59,7 +59,10 @@ function inChainOrder(leaf: X509Certificate, all: readonly X509Certificate[]): s
   return [...new Set([...chain, ...all].map(String))];
 }
 
-/** Clients need the leaf and its intermediate. Bundles often continue with expired roots or cross-signatures, which clients skip. */
+/**
+ * Checks the dates of only the leaf and its intermediate. Clients skip the expired roots and cross-signatures that
+ * bundles often include.
+ */
 function checkChainDates(
   leaf: X509Certificate,
   all: readonly X509Certificate[],
@@ -78,7 +81,7 @@ export function readCaBundle(path: string, wallMs: number): string {
   // Files that were concatenated may lack the line break between them.
   const ca = readSecretFile(path).replaceAll("----------BEGIN", "-----\n-----BEGIN");
   const certificates = certificatesIn(ca, path);
-  // One valid certificate is enough, because a rotation keeps the old one beside the new one.
+  // One valid certificate is enough, because a bundle holds both the old and the new CA during a rotation.
   const usable = certificates.find((certificate) => certificate.validToDate.getTime() > wallMs);
   if (usable === undefined) {
     const [first] = certificates;
@@ -138,7 +141,7 @@ function checkDates(certificate: X509Certificate, path: string, wallMs: number):
   }
 }
 
-/** Catches what only OpenSSL refuses, such as a key that is too short. */
+/** Detects problems that only OpenSSL rejects, such as a key that is too short. */
 function checkTlsAccepts(parts: { cert?: string; key?: string; ca?: string }, path: string): void {
   try {
     createSecureContext(parts);
@@ -153,7 +156,7 @@ function nameOf({ subject, serialNumber }: X509Certificate): string {
     : subject.replace(/\n/g, ", ");
 }
 
-/** `2026-11-21 04:32 UTC`. */
+/** Formats a date as `2026-11-21 04:32 UTC`. */
 export function day(date: Date | undefined): string {
   return date === undefined
     ? "an unknown day"

@@ -15,7 +15,7 @@ export interface ClientCertificatePaths {
   readonly key?: string | undefined;
 }
 
-/** A client's certificate from files, which are checked for changes at each connection and not in between. */
+/** Loads a client certificate from files, and checks the files for changes only when a connection is opened. */
 export class ClientCertificateFiles implements ClientCertificates {
   readonly caName: string;
   readonly #files: ReloadingFiles<ClientCertificate>;

@@ -26,7 +26,7 @@ function inRecordsOf(size: number, hello: Buffer): Buffer {
 test.each([
   ["Shop.example.com", "shop.example.com"],
   ["", ""],
-])("a hello for %j names %j once it is whole, in however many records", async (given, name) => {
+])("a complete ClientHello for %j yields the server name %j, even if split across records", async (given, name) => {
   const hello = await helloFor(given);
   for (const bytes of [hello, inRecordsOf(100, hello)]) {
     for (let length = 0; length < bytes.length; length += 7)
@@ -35,7 +35,7 @@ test.each([
   }
 });
 
-test("other bytes are left to the handshake, and none makes it throw or wait for nothing", async () => {
+test("a malformed ClientHello never makes serverNameIn throw or wait for bytes it already has", async () => {
   expect(serverNameIn(Buffer.from("GET / HTTP/1.1"))).toBe("");
   const hello = await helloFor("shop.example.com");
   expect(serverNameIn(inRecordsOf(1, hello))).toBe("");

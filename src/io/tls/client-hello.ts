@@ -9,13 +9,13 @@ const MESSAGE_HEAD_BYTES = 4;
 const VERSION_AND_RANDOM_BYTES = 34;
 const SERVER_NAME = 0;
 
-/** Clients send two kilobytes in one record, and tools against censorship split that into a few. */
+/** A ClientHello is about two kilobytes in one record, which anti-censorship tools split into a few records. */
 const MAX_HELLO_BYTES = 64 * 1_024;
 const MAX_RECORDS = 64;
 
 /**
- * Finds the name in the first bytes of a TLS connection. Whether they are valid is for the handshake to judge.
- * @returns the name in lower case, `""` without one, or the number of bytes to wait for
+ * Extracts the server name (SNI) from the first bytes of a TLS connection. Validation is left to the handshake.
+ * @returns the name in lower case, `""` if there is none, or the total number of bytes to wait for
  */
 export function serverNameIn(bytes: Buffer): string | number {
   const fragments: Buffer[] = [];
@@ -48,7 +48,7 @@ function nameInHello(hello: Buffer): string {
   return "";
 }
 
-/** Bytes behind their length; `undefined` when they are incomplete. */
+/** Reads a length-prefixed TLS vector. Returns `undefined` if the vector is incomplete. */
 function vector(bytes: Buffer | undefined, lengthBytes: number) {
   if (bytes === undefined || bytes.length < lengthBytes) return undefined;
   const end = lengthBytes + bytes.readUIntBE(0, lengthBytes);
@@ -57,8 +57,8 @@ function vector(bytes: Buffer | undefined, lengthBytes: number) {
 }
 
 /**
- * Waits for the name that a client asks for, and leaves its bytes unread and the socket paused.
- * @param timeoutMs closes the connection
+ * Waits for the server name (SNI) in the ClientHello. Leaves the bytes unread and the socket paused.
+ * @param timeoutMs the connection is closed after this time
  */
 export function awaitServerName(
   socket: Socket,

@@ -1,11 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import { coversHost, narrowestHostFirst } from "../../core/routing/request-match.ts";
 
-/** A certificate of a public port, read once for all handshakes. */
+/** A public port's certificate, parsed once for all handshakes. */
 export interface NamedCertificate {
   readonly cert: string;
   readonly key: string;
-  /** The name or wildcard that it is set for, if any. */
+  /** The host name or wildcard that the certificate is configured for, if any. */
   readonly host: string | undefined;
   readonly leaf: X509Certificate;
   readonly keyType: string | undefined;
@@ -24,9 +24,9 @@ export function namedCertificate(
 }
 
 /**
- * What a client that asks for a name is offered: one certificate for each type of key, of which TLS takes one that the client supports.
- * One that is out of date is offered only where no other fits, because this machine's clock may be wrong.
- * @param name in lower case; `""` for none
+ * Selects the certificates for a server name: one per key type, so that TLS can pick a type that the client supports.
+ * Certificates outside their validity period are a last resort, because the local clock may be wrong.
+ * @param name in lower case; `""` if the client sent no name
  */
 export function certificatesFor(
   all: readonly NamedCertificate[],
@@ -49,7 +49,10 @@ export function certificatesFor(
   return [];
 }
 
-/** Those with the narrowest `host` that covers the name, or else those without one that have the name. */
+/**
+ * Returns the certificates with the narrowest `host` that covers the name, or else those without a `host` that were
+ * issued for the name.
+ */
 export function fitting(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
   const covering = all.flatMap(({ host }) => (host && coversHost(host, name) ? host : []));
   const best = covering.sort(narrowestHostFirst)[0];
@@ -58,9 +61,9 @@ export function fitting(all: readonly NamedCertificate[], name: string): NamedCe
   return named.length > 0 || best === undefined ? named : withSameNames(those);
 }
 
-/** Those for exactly that name come before wildcards. */
+/** Returns the certificates issued for exactly this name, or else the matching wildcard certificates. */
 function withName(all: readonly NamedCertificate[], name: string): NamedCertificate[] {
-  // `checkHost` throws for some other characters, and clients choose the name.
+  // The name is untrusted input, and `checkHost` throws for some characters outside this pattern.
   if (!/^(\*\.)?[\w-][\w.-]*$/.test(name)) return [];
   const matching = (wildcards: boolean) =>
     all.filter(({ leaf }) => leaf.checkHost(name, { wildcards }) !== undefined);
@@ -73,7 +76,7 @@ function firstOf(all: readonly NamedCertificate[], name: string): NamedCertifica
   return withSameNames(name === "" || forAny.length === 0 ? all : forAny);
 }
 
-/** The first, and the others of its site. */
+/** Returns the certificates that have the same `host` and subject alternative names as the first. */
 function withSameNames(all: readonly NamedCertificate[]): NamedCertificate[] {
   const names = all[0]?.leaf.subjectAltName;
   return all.filter(({ host, leaf }) => host === all[0]?.host && leaf.subjectAltName === names);

@@ -3,7 +3,7 @@ import { errorMessage } from "../../core/model/mesh-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Log } from "../../ports/log.ts";
 
-/** Interval of the checks for changes. A check takes microseconds, and file events miss swapped symbolic links. */
+/** The interval for polling files for changes. A poll takes microseconds, and file events miss swapped symlinks. */
 export const CHECK_EVERY_MS = 1_000;
 
 /**

@@ -48,8 +48,8 @@ const serial = (pem: string): string => new X509Certificate(pem).serialNumber;
 
 const errors = () => lines.filter(({ level }) => level === "error");
 
-describe("a replaced pair", () => {
-  test("is in use after the next check, and listeners are called once", () => {
+describe("replacing certificate files", () => {
+  test("a replaced certificate is used after the next check, and listeners are notified once", () => {
     put(ca.issue());
     const files = open();
     const before = serial(files.current().cert);
@@ -62,7 +62,7 @@ describe("a replaced pair", () => {
     expect(heard).toBe(1);
   });
 
-  test("is not used before both files are replaced, and the moment between is not reported", () => {
+  test("a new certificate is not used until its key is also replaced, and no error is logged meanwhile", () => {
     put(ca.issue());
     const files = open();
     const before = files.current();
@@ -76,7 +76,7 @@ describe("a replaced pair", () => {
     expect(errors()).toEqual([]);
   });
 
-  test("that stays broken is reported once, and the last good one stays", () => {
+  test("an invalid replacement is logged once, and the last valid certificate stays in use", () => {
     put(ca.issue());
     const files = open();
     const before = files.current();
@@ -89,7 +89,7 @@ describe("a replaced pair", () => {
     });
   });
 
-  test("that vanishes for a while changes nothing", () => {
+  test("the current certificate stays in use while its key file is missing", () => {
     put(ca.issue());
     const files = open();
     const before = files.current();
@@ -101,7 +101,7 @@ describe("a replaced pair", () => {
     expect(files.current()).not.toBe(before);
   });
 
-  test("behind a symbolic link that is swapped is noticed, as in a mounted secret", () => {
+  test("a certificate is reloaded when its symbolic link is swapped, as in a mounted secret", () => {
     const place = (name: string): void => {
       const { cert, key } = ca.issue();
       mkdirSync(join(folder, name));
@@ -120,7 +120,7 @@ describe("a replaced pair", () => {
     expect(files.current()).not.toBe(before);
   });
 
-  test("is read at once by reload, which throws when it cannot be used", () => {
+  test("reload reads the certificate files immediately, and throws if they are invalid", () => {
     put(ca.issue());
     const files = open();
     const before = files.current();
@@ -132,7 +132,7 @@ describe("a replaced pair", () => {
   });
 });
 
-test("a bad pair at the start is an error", () => {
+test("a mismatched certificate and key cause an error at startup", () => {
   put({ cert: ca.issue().cert, key: ca.issue().key });
   expect(open).toThrow("does not belong to the certificate");
 });

@@ -4,10 +4,9 @@ import type { Log } from "../../ports/log.ts";
 import { day, readCaBundle, readPair } from "./certificate-checks.ts";
 import { ReloadingFiles } from "./reloading-files.ts";
 
-/** Automatic renewal happens weeks before expiry. If it failed, an operator still has a week. */
+/** How long before expiry to warn. Automatic renewal runs weeks earlier; if it failed, operators have a week. */
 const WARN_BEFORE_MS = 7 * 24 * 3_600_000;
 
-/** Limits the warning about expiry to one a day. */
 const WARN_EVERY_MS = 24 * 3_600_000;
 
 /** Files with a listener's certificate and key, in PEM. */
@@ -18,7 +17,7 @@ export interface ServerCertificatePaths {
   readonly clientCa?: string | undefined;
 }
 
-/** A listener's certificate from files. Replaced files take effect within two seconds, unusable ones never. */
+/** Loads a listener's certificate from files. Valid replacements apply within two seconds; invalid ones are ignored. */
 export class CertificateFiles implements ServerCertificates {
   readonly #files: ReloadingFiles<ServerCertificate>;
   readonly path: string;
@@ -28,7 +27,7 @@ export class CertificateFiles implements ServerCertificates {
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * @param startsOutOfDate accepts any dates in the first files, though not in their replacements.
+   * @param startsOutOfDate skips the check of validity dates for the initial files, but not for replacements.
    * @throws MeshError INVALID_ARGUMENT that names the file, the problem and the fix.
    */
   constructor(paths: ServerCertificatePaths, clock: Clock, log: Log, startsOutOfDate = false) {
@@ -60,7 +59,7 @@ export class CertificateFiles implements ServerCertificates {
     return this.#files.onChange(listener);
   }
 
-  /** Reads the files now. @throws MeshError when they cannot be used; the last good ones stay. */
+  /** Rereads the files. @throws MeshError if they are invalid; the last valid certificate stays in use. */
   reload(): void {
     this.#files.reload();
   }

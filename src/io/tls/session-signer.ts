@@ -1,16 +1,16 @@
 import { createHmac } from "node:crypto";
 import { readSecretFile } from "./file-error.ts";
 
-/** Without a key of the operator, tokens hide ids, but a client that knows the ids can make them. */
+/** The default signing key. Session tokens then hide instance ids, but a client that knows the ids can forge them. */
 const OPEN_KEY = "weir";
 
-/** 96 bits: too many to guess, and few enough for each request. */
+/** The token length: 96 bits cannot be guessed, and are short enough to send with each request. */
 const CHARACTERS = 16;
 
 /**
- * Signs the tokens that keep clients at their instances.
+ * Returns a function that signs session affinity tokens.
  * @param keyFile holds a secret that all agents share.
- * @throws MeshError INVALID_ARGUMENT when it cannot be read, or is empty.
+ * @throws MeshError INVALID_ARGUMENT if the file is unreadable or empty.
  */
 export function sessionSigner(keyFile: string | undefined): (text: string) => string {
   const key = keyFile === undefined ? OPEN_KEY : readSecretFile(keyFile).trim();

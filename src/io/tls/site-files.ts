@@ -6,7 +6,7 @@ import { type NamedCertificate, namedCertificate } from "./named-certificates.ts
 import { CHECK_EVERY_MS } from "./reloading-files.ts";
 import { CertificateFiles } from "./server-certificates.ts";
 
-/** One certificate of a public port. Unlike other ports, that starts without it, and takes it as soon as it can be used. */
+/** Loads one certificate of a public port. Unusable files do not block startup, and are retried until they load. */
 export class SiteFiles {
   readonly paths: PublicCertificate;
   /** `undefined` while there is an `error`. */

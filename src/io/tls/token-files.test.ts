@@ -10,7 +10,7 @@ import { TokenFiles, tokenSource } from "./token-files.ts";
 const OLD = "old-0123456789abcdef";
 const NEW = "new-0123456789abcdef";
 
-test("a rotation has an overlap: both are accepted, then only the new one", () => {
+test("during a token rotation both tokens are accepted, and afterwards only the new token", () => {
   const tokenFile = join(scratchFolder(), "tokens");
   const clock = new FakeClock();
   writeFileSync(tokenFile, OLD);
@@ -26,7 +26,7 @@ test("a rotation has an overlap: both are accepted, then only the new one", () =
   expect(accepted()).toEqual([NEW]);
 });
 
-test("after a file is emptied, its last tokens stay valid; with a comment alone it accepts none", () => {
+test("an emptied token file keeps the last tokens valid, but a file with only a comment revokes them", () => {
   const tokenFile = join(scratchFolder(), "tokens");
   const clock = new FakeClock();
   writeFileSync(tokenFile, OLD);
@@ -41,7 +41,7 @@ test("after a file is emptied, its last tokens stay valid; with a comment alone 
   expect(() => new TokenFiles({ tokenFile }, clock, quietLog)).toThrow("it contains no token");
 });
 
-test("a client shows the first token of its file as it is now", () => {
+test("a client sends the first token that its token file currently contains", () => {
   const tokenFile = join(scratchFolder(), "token");
   writeFileSync(tokenFile, `agent:${OLD}\n`);
   const source = tokenSource({ tokenFile, token: "of-a-variable-0123" }, new FakeClock(), quietLog);
@@ -50,7 +50,7 @@ test("a client shows the first token of its file as it is now", () => {
   expect(source()).toBe(NEW);
 });
 
-test("a client without a file shows the token of a variable, or none", () => {
+test("a client without a token file sends the token from the environment, if any", () => {
   const clock = new FakeClock();
   expect(tokenSource({ token: NEW }, clock, quietLog)()).toBe(NEW);
   expect(tokenSource({}, clock, quietLog)()).toBeUndefined();

@@ -8,7 +8,7 @@ import { type NamedToken, parseTokens, TokenList } from "./token-list.ts";
 /** Sources of tokens. A listener accepts the tokens of both. */
 export interface TokenSettings {
   readonly tokenFile?: string | undefined;
-  /** `TOKEN` or `NAME:TOKEN` from a variable; a command line is visible to every user of the machine. */
+  /** `TOKEN` or `NAME:TOKEN`, from an environment variable because all local users can see a command line. */
   readonly token?: string | undefined;
 }
 
@@ -21,7 +21,8 @@ export class TokenFiles implements BearerTokens {
   /** @throws MeshError INVALID_ARGUMENT that names the file and the line, never a token. */
   constructor(settings: TokenSettings, clock: Clock, log: Log) {
     const { tokenFile } = settings;
-    // All tokens may be removed later. An empty file is more likely one that a full disk has cut off.
+    // After startup, a file with only comments revokes all tokens. An empty file is rejected: a full disk may have
+    // truncated it.
     let mayBeNone = false;
     this.#files = new ReloadingFiles({
       paths: tokenFile === undefined ? [] : [tokenFile],
@@ -41,7 +42,7 @@ export class TokenFiles implements BearerTokens {
     this.#files.onChange(listener);
   }
 
-  /** @throws MeshError when the file cannot be used; the last good tokens stay. */
+  /** @throws MeshError if the file is invalid; the last valid tokens stay in use. */
   reload(): void {
     this.#files.reload();
   }
@@ -51,7 +52,7 @@ export class TokenFiles implements BearerTokens {
   }
 }
 
-/** A client's token: the first one of a file, checked for changes at each call, or the one of a variable. */
+/** Supplies a client's token: the first token in the file, which is rechecked at each call, or else the variable's. */
 export function tokenSource(settings: TokenSettings, clock: Clock, log: Log): TokenSource {
   const { tokenFile, token } = settings;
   if (tokenFile === undefined && token === undefined) return () => undefined;

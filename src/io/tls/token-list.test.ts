@@ -5,7 +5,7 @@ const A = "a".repeat(32);
 const B = "b".repeat(32);
 
 describe("a list of tokens", () => {
-  test("names each token; one without a name is called token", () => {
+  test("a token list returns each token's name, which defaults to `token`", () => {
     const list = new TokenList(parseTokens(`# robots\nci:${A}\n\n${B}\n`, "tokens"));
     expect(list.nameOf(A)).toBe("ci");
     expect(list.nameOf(B)).toBe("token");
@@ -21,11 +21,11 @@ describe("a list of tokens", () => {
     [`${A}\nwith spaces in it, far too many`, "line 2: a token has letters"],
     [`bad name:${A}`, "line 1: the name before the colon"],
     [`\u{1f512}${A}`, "line 1: a token has letters"],
-  ])("%j is refused with its line", (text, why) => {
+  ])("the token file %j is rejected with the reason", (text, why) => {
     expect(() => parseTokens(text, "/etc/tokens")).toThrow(`cannot use /etc/tokens: ${why}`);
   });
 
-  test("a refusal never repeats the token", () => {
+  test("a parse error never includes the token", () => {
     const secret = "s3cr3t token";
     expect(() => parseTokens(secret, "f")).toThrow(/^((?!s3cr3t).)*$/);
   });

@@ -2,10 +2,10 @@ import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { MeshError } from "../../core/model/mesh-error.ts";
 import type { BearerTokens } from "../../ports/bearer-tokens.ts";
 
-/** 16 characters cannot be guessed. */
+/** Long enough that a token cannot be guessed. */
 const MIN_TOKEN_LENGTH = 16;
 
-/** Above this many callers, client certificates fit better. */
+/** Client certificates are a better fit for more callers than this. */
 const MAX_TOKENS = 1_000;
 
 /** The form that HTTP allows after `Bearer`. Source: RFC 6750, 2.1. */
@@ -13,7 +13,7 @@ const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 
-/** Name of a token without a name of its own. */
+/** The default name of a token. */
 const UNNAMED = "token";
 
 /** One line of a token file. */
@@ -67,7 +67,7 @@ export function parseTokens(text: string, from: string, mayBeNone = false): Name
 
 /** The accepted tokens, stored only as digests. */
 export class TokenList implements BearerTokens {
-  /** Digests have equal lengths and compare in constant time; the salt prevents precomputed ones. */
+  /** Tokens are hashed so that they can be compared in constant time. The salt defeats precomputed hashes. */
   readonly #salt = randomBytes(16);
   readonly #accepted: readonly { readonly name: string; readonly digest: Buffer }[];
 
@@ -85,7 +85,7 @@ export class TokenList implements BearerTokens {
     return found;
   }
 
-  /** A list stays as it is. */
+  /** A no-op, because the list is immutable. */
   onChange(): void {}
 
   #digest(token: string): Buffer {

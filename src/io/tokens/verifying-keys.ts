@@ -1,7 +1,7 @@
 import { compactVerify, createLocalJWKSet, decodeJwt, errors } from "jose";
 import type { SignatureFault, VerifyingKeys } from "../../ports/filter-dependencies.ts";
 
-/** Only those of public keys: with `none` or HMAC, the key set itself would be enough to sign. */
+/** Allows only public-key algorithms: with `none` or HMAC, anyone who has the key set could sign tokens. */
 const OPTIONS = {
   algorithms: [
     ...["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"],
@@ -9,7 +9,7 @@ const OPTIONS = {
   ],
 };
 
-/** Tried in turn for a token that names none. */
+/** The maximum number of keys to try for a token that has no key id. */
 const MAX_CANDIDATES = 8;
 
 /** See `TokenTools.keysOf`. */
@@ -27,7 +27,7 @@ export function keysOf(text: string): VerifyingKeys | undefined {
         const { protectedHeader } = await compactVerify(token, keys, OPTIONS).catch((error) =>
           withEach(token, error),
         );
-        // Such a signature is of other bytes than the claims. Source: RFC 7797, 7.
+        // With `b64: false`, the signature covers different bytes than the decoded claims. Source: RFC 7797, 7.
         return protectedHeader.b64 === false ? "malformed" : claims;
       } catch (error) {
         return faultOf(error);

@@ -20,13 +20,12 @@ const SPAN: FinishedSpan = {
   isError: false,
 };
 
-/** A log that keeps its warnings. */
 function warningsLog() {
   const warnings: object[] = [];
   return { warnings, log: { ...quietLog, warn: (fields: object) => void warnings.push(fields) } };
 }
 
-test("spans arrive with their times and with OpenTelemetry's own variables", async () => {
+test("exported spans have their timestamps and the service name from the OTEL variables", async () => {
   vi.stubEnv("OTEL_RESOURCE_ATTRIBUTES", "deployment.environment.name=prod");
   vi.stubEnv("OTEL_SERVICE_NAME", "edge");
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -48,13 +47,13 @@ test("spans arrive with their times and with OpenTelemetry's own variables", asy
   expect(spans[0]?.parentSpanId).toBeUndefined();
 });
 
-test("a collector that is away costs spans and one line", async () => {
+test("an unreachable collector causes one warning, without credentials", async () => {
   vi.stubEnv("OTEL_EXPORTER_OTLP_TIMEOUT", "200");
   onTestFinished(() => void vi.unstubAllEnvs());
   const { warnings, log } = warningsLog();
   const url = `http://user:secret@127.0.0.1:${await closedPort()}/v1/traces`;
   const writer = await openOtlpSpanWriter({ url, softwareVersion: "test", log });
-  // Three batches.
+  // Enough spans for three batches.
   for (let i = 0; i < 1_500; i++) writer?.write(SPAN);
   await writer?.stop();
   expect(warnings).toHaveLength(1);
@@ -62,14 +61,14 @@ test("a collector that is away costs spans and one line", async () => {
   expect(JSON.stringify(warnings)).not.toContain("secret");
 });
 
-test("a URL that cannot be used is logged, and the agent starts", async () => {
+test("an invalid collector URL logs a warning instead of throwing", async () => {
   const { warnings, log } = warningsLog();
   const options = { url: "nonsense", softwareVersion: "test", log };
   expect(await openOtlpSpanWriter(options)).toBeUndefined();
   expect(warnings).toHaveLength(1);
 });
 
-test("credentials in the URL are sent, and spans that are rejected behind status 200 are reported", async () => {
+test("credentials in the collector URL are sent, and spans rejected in a 200 response are logged", async () => {
   const logins: unknown[] = [];
   const { port } = await aServer((request, response) => {
     logins.push(request.headers.authorization);

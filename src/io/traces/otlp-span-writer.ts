@@ -5,25 +5,28 @@ import type { FinishedSpan, SpanWriter } from "../../ports/span-writer.ts";
 import { errorText } from "../error-text.ts";
 
 export interface OtlpOptions {
-  /** The complete URL that takes spans, `http://collector:4318/v1/traces`; `undefined` for none. */
+  /** The collector's full URL, such as `http://collector:4318/v1/traces`; `undefined` disables the export. */
   readonly url: string | undefined;
   readonly softwareVersion: string;
   readonly log: Log;
 }
 
-/** A program that stops waits no longer than this for a collector. */
+/** How long shutdown waits for the collector. */
 const STOP_TIMEOUT_MS = 2_000;
 
-/** Unless OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES say something else. */
+/** The default, which OTEL_SERVICE_NAME or OTEL_RESOURCE_ATTRIBUTES can override. */
 const SERVICE_NAME = "weir-agent";
 
-/** Numbers of `@opentelemetry/api`, whose types check them. */
+/** Enum values copied from `@opentelemetry/api`, and checked against its types. */
 const SAMPLED = 1;
 const KINDS = { server: 1, client: 2 } as const;
 const UNSET = 0;
 const ERROR = 2;
 
-/** @returns `undefined` if `url` is, or if it is invalid, which is logged: it may come from a variable for other programs. */
+/**
+ * @returns `undefined` if `url` is unset or invalid. An invalid URL is only logged, because it may come from a variable
+ * meant for other programs.
+ */
 export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWriter | undefined> {
   const { url, log } = options;
   if (url === undefined) return undefined;
@@ -37,8 +40,8 @@ export async function openOtlpSpanWriter(options: OtlpOptions): Promise<SpanWrit
 }
 
 /**
- * Sends spans as OTLP, in JSON over HTTP. OpenTelemetry's packages are loaded here, because most agents do without them, and they
- * take a fifth of a second and 20 MB.
+ * Sends spans as OTLP JSON over HTTP. Loads the OpenTelemetry packages lazily, because most agents do not need them and
+ * they cost 200 ms and 20 MB.
  */
 async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) {
   const [sdk, { OTLPTraceExporter }, sharedFields, takeRejection] = await Promise.all([
@@ -69,8 +72,8 @@ async function spanWriterTo(url: string, { softwareVersion, log }: OtlpOptions) 
 }
 
 /**
- * The exporter counts a partial success as a success, and mentions it only in its diagnostic log, just before the result.
- * @returns a function that takes the last rejection
+ * Captures partial rejections from the exporter's diagnostic log, because the exporter reports them as successes.
+ * @returns a function that returns and clears the last rejection
  */
 async function partialRejections(): Promise<() => Error | undefined> {
   const { diag, DiagLogLevel } = await import("@opentelemetry/api");
@@ -121,8 +124,8 @@ async function fieldsOfAllSpans(softwareVersion: string) {
 }
 
 /**
- * A span in the form of the SDK. Its own tracer does not make it, because that one wants to know at the start what becomes a span,
- * and creates its id.
+ * Converts a span to the SDK's format. The SDK's tracer is not used, because it must know at the start whether a span
+ * is needed, and generates the id itself.
  */
 function fieldsOf(span: FinishedSpan) {
   const { traceId, spanId, parentId, isParentRemote, startedAtWallMs, endedAtWallMs } = span;
@@ -142,7 +145,7 @@ function fieldsOf(span: FinishedSpan) {
   };
 }
 
-/** Seconds and nanoseconds. */
+/** Converts milliseconds to seconds and nanoseconds. */
 function hrTime(ms: number): HrTime {
   const seconds = Math.floor(ms / 1_000);
   return [seconds, Math.floor((ms - seconds * 1_000) * 1e6)];
@@ -150,7 +153,7 @@ function hrTime(ms: number): HrTime {
 
 /** Logs the first error of an outage, and its end. */
 function outageLog(url: string, log: Log): (error: Error | undefined) => void {
-  // Without user and password.
+  // Log only the host, because the URL may contain credentials.
   const collector = URL.parse(url)?.host;
   let isOut = false;
   return (error) => {
@@ -165,7 +168,7 @@ function outageLog(url: string, log: Log): (error: Error | undefined) => void {
   };
 }
 
-/** Resolves when `work` has ended in any way, or after `timeoutMs`. */
+/** Resolves when `work` settles, or after `timeoutMs`. */
 async function within(timeoutMs: number, work: Promise<void>): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const timer = setTimeout(resolve, timeoutMs);

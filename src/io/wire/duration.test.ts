@@ -13,11 +13,11 @@ test.each([
   expect(msToDuration(ms)).toEqual({ seconds, nanos });
 });
 
-test("a duration that is not set is undefined", () => {
+test("an unset duration converts to undefined", () => {
   expect(durationToMs(undefined)).toBeUndefined();
 });
 
-test("whole milliseconds survive the wire", () => {
+test("whole milliseconds round-trip through a protobuf Duration", () => {
   const anyMs = fc.integer({ min: -1_000_000_000_000, max: 1_000_000_000_000 });
   fc.assert(fc.property(anyMs, (ms) => durationToMs(msToDuration(ms)) === ms));
 });

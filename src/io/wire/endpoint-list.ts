@@ -1,4 +1,4 @@
-/** The messages of simple mode. */
+/** Encodes and decodes the messages of the Watch API's simple mode. */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import type { Metadata } from "../../core/model/instance.ts";
 import { MAX_POSITIONS, type OriginPosition } from "../../core/model/version-vector.ts";
@@ -19,7 +19,7 @@ const ENDPOINTS = 34;
 const BACKUPS = 42;
 const CURSOR = 50;
 
-/** The first byte of a cursor. Length-delimited positions follow. A replica that runs alone has none. */
+/** The first byte of a cursor. Length-delimited positions follow, except from a standalone replica. */
 const CURSOR_FORMAT = 1;
 
 const encoded = new WeakMap<ServiceList, Uint8Array>();

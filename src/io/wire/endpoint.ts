@@ -31,7 +31,7 @@ import {
  */
 const encoded = new WeakMap<Endpoint, Uint8Array>();
 
-/** `finish` returns a copy and begins anew. A writer for each endpoint would allocate its buffer several times. */
+/** Shared by all calls, since `finish` copies and resets it. A new writer would reallocate its buffer several times. */
 const writer = new BinaryWriter();
 
 /** The bytes of a `weir.v1.Endpoint`. They are shared and must not be changed. */
@@ -157,7 +157,7 @@ export function removalReasonToWire(reason: RemovalReason): ReasonCode {
   return REASON_CODES[reason];
 }
 
-/** Unknown reasons of newer servers become `expired`, which fences the least. */
+/** Maps unknown reasons from newer servers to `expired`, the reason that least restricts the instance's return. */
 export function removalReasonFromWire(code: ReasonCode): RemovalReason {
   switch (code) {
     case ReasonCode.REMOVAL_REASON_DEREGISTERED:

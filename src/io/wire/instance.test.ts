@@ -25,7 +25,7 @@ function errorOf(run: () => unknown): MeshError {
   throw new Error("expected a MeshError");
 }
 
-test("missing fields get their documented defaults", () => {
+test("missing instance fields get their documented defaults", () => {
   const instance = instanceFromWire(shortest(), "instance");
   expect(instance).toEqual({
     namespace: "default",
@@ -46,7 +46,7 @@ test("missing fields get their documented defaults", () => {
   expect(instance.locality).toBe(NO_LOCALITY);
 });
 
-test("an instance survives the wire", () => {
+test("an instance is unchanged by encoding and decoding", () => {
   const instance = instanceFromWire(
     shortest({
       namespace: "shop",
@@ -72,7 +72,7 @@ test("an instance survives the wire", () => {
   expect(instance).toMatchObject({ weight: 0, health: "unhealthy", leaseMs: 3_500 });
 });
 
-test("one refusal names every bad field with its path", () => {
+test("a single error lists every invalid instance field with its path", () => {
   const message = shortest({
     service: "__proto__",
     ports: [{ name: "", port: 70_000, protocol: 0 }],
@@ -90,7 +90,7 @@ test("one refusal names every bad field with its path", () => {
   expect(error.message).toContain('"__proto__"');
 });
 
-test("a very long name is cut in the error", () => {
+test("a very long instance id is truncated in the error message", () => {
   const error = errorOf(() =>
     instanceFromWire(shortest({ id: "\u001b".repeat(10_240) }), "instance"),
   );
@@ -102,7 +102,7 @@ test("a request without an instance is refused", () => {
   expect(errorOf(() => instanceFromWire(undefined, "instance")).message).toMatch(/^instance: /);
 });
 
-test("unknown codes count as missing", () => {
+test("unknown protocol and health codes fall back to the defaults", () => {
   const future = -1 as const;
   const ports = [{ name: "", port: 80, protocol: future }];
   const instance = instanceFromWire(shortest({ ports, health: future }), "instance");
@@ -110,7 +110,7 @@ test("unknown codes count as missing", () => {
   expect(instance.health).toBe("healthy");
 });
 
-test("empty defaults become undefined, others survive the wire", () => {
+test("empty service defaults decode to undefined, and other defaults round-trip", () => {
   expect(defaultsFromWire(undefined, "service_defaults")).toBeUndefined();
   expect(defaultsFromWire({ protocol: 0, policy: "" }, "service_defaults")).toBeUndefined();
   const defaults = { protocol: "grpc", policy: "policy_of_2030" } as const;

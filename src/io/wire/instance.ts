@@ -77,14 +77,14 @@ export function instanceFromWire(
   return instance as ValidInstance;
 }
 
-/** An instance from a Weir server, which validated it at its registration. */
+/** Converts an instance without validation, because a Weir server validated it at registration. */
 export function instanceUnchecked(message: InstanceMessage): Instance {
   const instance = claimedInstance(message);
   const { registeredBy } = message;
   return registeredBy ? { ...instance, registeredBy: sharedText(registeredBy) } : instance;
 }
 
-/** The fields that a client may set. */
+/** Converts only the fields that a client may set. */
 function claimedInstance(message: InstanceMessage): Instance {
   return {
     namespace: message.namespace === "" ? DEFAULT_NAMESPACE : sharedText(message.namespace),
@@ -132,7 +132,7 @@ export function decodeInstance(bytes: Uint8Array): Instance {
   return instanceUnchecked(InstanceMessage.decode(bytes));
 }
 
-/** Missing and unknown values mean healthy, so that only an explicit report takes an instance out. */
+/** Maps missing and unknown values to healthy, so that only an explicit report stops an instance's traffic. */
 export function healthFromWire(code: HealthCode): Health {
   return code === HealthCode.HEALTH_UNHEALTHY ? "unhealthy" : "healthy";
 }
@@ -160,7 +160,7 @@ export function defaultsFromWire(
   return { protocol: protocolFromWire(protocol), policy };
 }
 
-/** Defaults from a server or file. A policy that this program does not know is not an error. */
+/** Converts service defaults from a server or file without validation, so an unknown policy is not an error. */
 export function defaultsUnchecked(
   message: ServiceDefaultsMessage | undefined,
 ): ServiceDefaults | undefined {
@@ -177,7 +177,6 @@ export function encodeDefaults(defaults: ServiceDefaults | undefined): Uint8Arra
   return ServiceDefaultsMessage.encode(defaultsToWire(defaults)).finish();
 }
 
-/** The reverse of `encodeDefaults`. */
 export function decodeDefaults(bytes: Uint8Array): ServiceDefaults | undefined {
   return bytes.length === 0 ? undefined : defaultsUnchecked(ServiceDefaultsMessage.decode(bytes));
 }

@@ -8,7 +8,7 @@ const token = {
   firstRegisteredHlc: Number.MAX_SAFE_INTEGER,
 };
 
-test("a token decodes to its parts", () => {
+test("a lease token decodes to its registration id and time", () => {
   expect(decodeLeaseToken(aLeaseToken(token.registrationId, token.firstRegisteredHlc))).toEqual(
     token,
   );
@@ -23,6 +23,6 @@ test.each([
   { what: "an id that is none", bytes: Uint8Array.of(...issued, 0x2f) },
   { what: "10 KiB", bytes: new Uint8Array(10_240).fill(1) },
   { what: "a time beyond counting", bytes: Uint8Array.of(1, 255, ...issued.subarray(2)) },
-])("$what is refused by name", ({ bytes }) => {
+])("decoding $what fails with an error that names lease_token", ({ bytes }) => {
   expect(() => decodeLeaseToken(bytes)).toThrow(/^lease_token: /);
 });

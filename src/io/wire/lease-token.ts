@@ -2,10 +2,9 @@ import type { RegistrationId } from "../../core/model/names.ts";
 import { isRegistrationId } from "../../core/model/validate-names.ts";
 import { invalidArgument } from "../../core/model/violations.ts";
 
-/** Content of a lease token: the process, and when it first registered. */
 interface LeaseToken {
   readonly registrationId: RegistrationId;
-  /** Hybrid logical time of its first Register, which orders processes that claim the same id. */
+  /** The hybrid logical time of the process's first Register call. Orders processes that claim the same id. */
   readonly firstRegisteredHlc: number;
 }
 

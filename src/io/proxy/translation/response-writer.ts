@@ -16,7 +16,7 @@ const WEB_SOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /**
  * @param mayHaveBody `false` for interim responses, and where method, status or length exclude a body.
- * @param isEnd the stream ends with this head.
+ * @param isEnd whether the stream ends with this head.
  */
 export function translateHead(
   { status, contentLength, bytes, loadReport }: ResponseBlock,
@@ -34,7 +34,7 @@ export function translateHead(
   return { bytes: headOf(status, lines), isChunked };
 }
 
-/** The 101 for a WebSocket that the endpoint has accepted. */
+/** Builds the 101 response for a WebSocket that the endpoint has accepted. */
 export function switchingHead({ bytes }: ResponseBlock, key: string): Buffer {
   const accept = createHash("sha1").update(`${key}${WEB_SOCKET_GUID}`).digest("base64");
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${accept}\r\n`;

@@ -16,21 +16,18 @@ import { type TranslatedRequest, translateRequest } from "./request-writer.ts";
 import { switchingHead, translateHead } from "./response-writer.ts";
 
 /**
- * HTTP/2 cannot forward a half-close. A client that has left is noticed when it is written to, so the stream is
- * cancelled only when it is silent for this long.
+ * How long a stream may be idle after the client's half-close, which HTTP/2 cannot forward. An active stream needs no
+ * timeout, because a write detects a disconnected client.
  */
 const HALF_CLOSED_SILENCE_MS = 2_000;
 
 const NOTHING = Buffer.alloc(0);
 
-/**
- * Sends an HTTP/1.1 request to an HTTP/2 endpoint. To the HTTP/1.1 relay, the stream looks like a connection of the
- * endpoint.
- */
+/** Sends an HTTP/1.1 request to an HTTP/2 endpoint. Presents the stream to the HTTP/1.1 relay as an endpoint connection. */
 export class StreamCarrier implements RequestCarrier, AnswerUser {
   user: ConnectionUser | undefined;
   readonly answeredCount = 0;
-  /** An HTTP/1.1 connection has one stream at a time, which the largest window limits. */
+  /** No per-client budget is needed: an HTTP/1.1 connection has one stream at a time, bounded by the maximum window. */
   readonly budget = agentBudget;
   /** The HTTP/1.1 relay has timeouts of its own. */
   readonly maxSilenceMs = Number.POSITIVE_INFINITY;
@@ -46,8 +43,8 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   #isChunked = false;
   #isWebSocket = false;
   /**
-   * The last bytes of the response. They wait until the endpoint has ended the stream, because the relay stops
-   * watching it after a complete response.
+   * The last bytes of the response, held until the endpoint ends the stream, because the relay stops listening after a
+   * complete response.
    */
   #lastPiece: Buffer | undefined;
   #hasEnded = false;
@@ -116,7 +113,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
       this.#close(isRefused ? new NotBegun(detail, "refused") : new Error(detail));
       return;
     }
-    // The response is complete, and only the rest of the request is unwanted.
+    // The response is complete, so the reset only discards the rest of the request.
     this.user?.drained();
     this.#closeWebSocket();
   }
@@ -124,7 +121,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   sent(): void {
     if (this.#stream?.isHolding !== false) return;
     this.user?.drained();
-    // The stream closes after this call, if these were its last bytes.
+    // Deferred, because the stream closes only after this call if these were its last bytes.
     if (this.#isWebSocket && this.#hasEnded) queueMicrotask(() => this.#closeWebSocket());
   }
 
@@ -133,7 +130,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   #ask(request: TranslatedRequest): TranslatedRequest {
     const fault = this.#connection.headFault(request.block);
     if (fault === "") this.#stream = this.#connection.ask(request.block, request.body.isDone, this);
-    // Like a socket, it reports no failure during a write.
+    // Report the failure asynchronously, as a socket does for a write.
     else queueMicrotask(() => this.#close(new NotBegun(fault, "too-large")));
     return request;
   }
@@ -142,7 +139,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
     const runs: number[] = [];
     const end = body.take(bytes, 0, runs);
     if (body.kind !== "chunked") runs.push(0, end);
-    // gRPC servers take trailers of a request for a protocol error, and some close the connection.
+    // gRPC servers treat request trailers as a protocol error, and some close the connection.
     const hasTrailers = body.isDone && body.trailers !== "" && !isGrpc && !this.#isGrpcPort;
     const endsWithData = body.isDone && !hasTrailers;
     for (let i = 0; i < runs.length; i += 2) {
@@ -153,7 +150,7 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
     if (hasTrailers) this.#stream?.headers(responseBlock(fieldsOf(body.trailers)), true);
   }
 
-  /** @param fault of the latest part of the response; `""` without one. */
+  /** Closes the carrier and returns `false` on a `fault`, the protocol error in the latest response part (`""` if none). */
   #accepts(fault: string, isEnd: boolean): boolean {
     if (fault === "") this.#hasEnded = isEnd;
     else this.#close(new Error(fault));
@@ -185,14 +182,14 @@ export class StreamCarrier implements RequestCarrier, AnswerUser {
   #finish(trailers: Buffer | undefined): void {
     if (this.#lastPiece !== undefined) this.#pass(this.#lastPiece);
     if (this.#isChunked) this.#pass(lastChunk(trailers));
-    // A response has its own end, and the client's connection stays usable while the rest of its request arrives.
+    // Only a WebSocket ends the connection. Otherwise it stays usable while the rest of the request arrives.
     if (!this.#isWebSocket) return;
     this.user?.endpointEnded();
-    // The stream closes after this call, if the client has ended its side.
+    // Deferred, because the stream closes only after this call if the client has ended its side.
     queueMicrotask(() => this.#closeWebSocket());
   }
 
-  /** A WebSocket is over when both sides have ended it, and the client has all data. */
+  /** Closes a WebSocket once both sides have ended it and the client has received all data. */
   #closeWebSocket(): void {
     if (this.#isWebSocket && this.#stream?.isClosed === true && this.#backlog.isEmpty)
       this.#close(undefined);

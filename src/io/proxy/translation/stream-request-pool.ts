@@ -15,7 +15,7 @@ export class StreamRequestPool implements RequestPool, StreamWaiter {
   #http1: RequestPool | undefined;
   #waiting: { readonly waiter: ConnectionWaiter; readonly limits: AttemptLimits } | undefined;
 
-  /** @param fallback for a WebSocket: HTTP/1.1 on the same port, if the endpoint accepts none as a stream. */
+  /** @param fallback returns an HTTP/1.1 pool for the same port, used if the endpoint lacks WebSockets over HTTP/2. */
   constructor(pool: Http2Pool, fallback?: () => RequestPool) {
     this.#pool = pool;
     this.#fallback = fallback;

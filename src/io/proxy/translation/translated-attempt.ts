@@ -21,12 +21,12 @@ import { chunkOf, lastChunk } from "./http1-text.ts";
 
 const NOTHING = Buffer.alloc(0);
 
-/** Servers may refuse these without a length, even if they have no body. Source: RFC 9110, 8.6. */
+/** Methods for which servers may require a Content-Length even without a body. Source: RFC 9110, 8.6. */
 const WITH_CONTENT: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
 /**
- * One attempt to get a response for an HTTP/2 client from an HTTP/1.1 endpoint. To the HTTP/1.1 relay, the stream
- * looks like a client's connection.
+ * One attempt to relay an HTTP/2 client's request to an HTTP/1.1 endpoint. Presents the stream to the HTTP/1.1 relay as
+ * a client connection.
  */
 export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   /** Empty, because X-Forwarded-For already contains the client's address. */
@@ -115,7 +115,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
     this.#endUpload(block);
   }
 
-  /** The client has read more of the response. */
+  /** Called when the client has read more of the response. */
   credit(): void {
     if (!this.#wasBlocked || this.isBlocked) return;
     this.#wasBlocked = false;
@@ -182,7 +182,7 @@ export class TranslatedAttempt implements StreamAttempt, ExchangeClient {
   }
 }
 
-/** A copy of a stream's request, with its complete body. The HTTP/1.1 relay sends it, in either version. */
+/** Copies an HTTP/2 request with its complete body. The HTTP/1.1 relay sends the copy, to either kind of endpoint. */
 export function copyOfStream(
   exchange: StreamExchange,
   pools: EndpointPools,
@@ -216,7 +216,7 @@ function headText({ method, path, host, request, hasBody }: StreamExchange): str
   return `${lines}${framingLine(method, hasBody && (length === "" || hasTrailers), length)}\r\n`;
 }
 
-/** @param isChunked also for a known length if trailers are announced, because only a chunked body can have them. */
+/** @param isChunked true even for a known length if trailers are announced, because trailers need a chunked body. */
 function framingLine(method: string, isChunked: boolean, length: string): string {
   if (isChunked) return "transfer-encoding: chunked\r\n";
   if (length !== "") return `content-length: ${length}\r\n`;
