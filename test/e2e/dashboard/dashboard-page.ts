@@ -7,7 +7,7 @@ import type { Stage } from "../harness/stage.ts";
 const SCREEN = { width: 1_280, height: 760 };
 const NARROW = { width: 390, height: 760 };
 
-/** Patience with a busy machine. */
+/** A generous timeout, because the machine may be busy. */
 const PATIENCE_MS = 60_000;
 
 interface Traffic {
@@ -19,13 +19,13 @@ interface Traffic {
   }[];
 }
 
-/** The dashboard in a browser, as people see it. */
+/** A page object that drives the dashboard in a browser. */
 export class ShownDashboard {
   readonly errors: string[] = [];
   readonly violations: string[] = [];
   readonly #page: Page;
   readonly #origin: string;
-  /** The answer that the page shows, or is about to. */
+  /** The latest `/traffic` response, which the page shows or is about to show. */
   #traffic: Traffic = { services: [] };
 
   constructor(page: Page, origin: string) {
@@ -47,7 +47,7 @@ export class ShownDashboard {
     });
   }
 
-  /** Opens a view, and waits for what it asks for. */
+  /** Opens a view and waits until its data has loaded. */
   async open(view: string): Promise<void> {
     await this.#page.goto(`${this.#origin}/${view}`);
     await this.#page.locator("main h1").waitFor();
@@ -68,7 +68,7 @@ export class ShownDashboard {
     await this.#page.locator('td[data-label="Requests"]', { hasText: /\d/ }).first().waitFor();
   }
 
-  /** Looks for what people with disabilities could not use. */
+  /** Runs an axe accessibility scan and records the violations. */
   async check(where: string): Promise<void> {
     const { violations } = await new AxeBuilder({ page: this.#page }).analyze();
     for (const { id, nodes } of violations) {
@@ -76,7 +76,7 @@ export class ShownDashboard {
     }
   }
 
-  /** Compares the list of services with the answer that it was made of. @returns what differs */
+  /** Compares the service table with the latest `/traffic` response. @returns the differences */
   async differences(): Promise<string[]> {
     let found: string[] = [];
     const look = async (): Promise<boolean> => {
@@ -92,14 +92,14 @@ export class ShownDashboard {
       if (services.length !== rows.length) found.push(`${rows.length} of ${services.length} rows`);
       return found.length === 0 && services.length > 0;
     };
-    // The page may be about to show a new answer.
+    // Polls, because the page may not have rendered the latest response yet.
     await waitUntil("the page shows what the API says", look, { timeoutMs: PATIENCE_MS }).catch(
       () => undefined,
     );
     return found;
   }
 
-  /** Makes a change in the view of a service. @returns what the page says of it */
+  /** Drains or evicts an instance from the service view. @returns the dialog's status message */
   async change(verb: "Drain" | "Evict", instance: string, outcome: string): Promise<string> {
     const page = this.#page;
     await page.getByRole("button", { name: `${verb} ${instance}`, exact: true }).click();
@@ -136,7 +136,7 @@ export class ShownDashboard {
     });
   }
 
-  /** The newest ones: `INSTANCE EVENT`. */
+  /** Returns the newest events, each formatted as `INSTANCE EVENT`. */
   async events(count: number): Promise<string[]> {
     const rows = await this.#page.locator(".events tbody tr").allInnerTexts();
     return rows.slice(0, count).map((row) => {
@@ -145,9 +145,9 @@ export class ShownDashboard {
     });
   }
 
-  /** Writes a WebP, which is a third of a PNG. */
+  /** Saves a screenshot as WebP, which is a third of the size of a PNG. */
   async picture(path: string): Promise<void> {
-    // No row is to look as if it were special.
+    // Moves the mouse away so that no row is highlighted.
     await this.#page.mouse.move(0, 0);
     await this.#page.waitForTimeout(2_500);
     const session = await this.#page.context().newCDPSession(this.#page);
@@ -157,7 +157,7 @@ export class ShownDashboard {
   }
 }
 
-/** A figure in the page has three digits at least. */
+/** Whether the row shows the rate. Allows for rounding to three significant digits. */
 function isShown(row: readonly string[], perSecond: number | undefined): boolean {
   if (perSecond === undefined) return row.includes("–");
   return row.some(
@@ -165,7 +165,7 @@ function isShown(row: readonly string[], perSecond: number | undefined): boolean
   );
 }
 
-/** Opens the page in a browser of its own, which ends with the stage. */
+/** Opens the dashboard in a new browser, which is closed with the stage. */
 export async function openDashboard(
   stage: Stage,
   executablePath: string,
@@ -173,7 +173,7 @@ export async function openDashboard(
 ): Promise<ShownDashboard> {
   const browser = await chromium.launch({ executablePath });
   stage.onClose(() => browser.close());
-  // Contrasts during an animation mean nothing.
+  // Disables animations, which distort the contrast checks.
   const context: BrowserContext = await browser.newContext({
     viewport: SCREEN,
     reducedMotion: "reduce",

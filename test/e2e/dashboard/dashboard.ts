@@ -13,17 +13,17 @@ import { openDashboard, type ShownDashboard } from "./dashboard-page.ts";
 
 const SHOP = fileURLToPath(new URL("../harness/shop-worker.ts", import.meta.url));
 
-/** Two hundred registrations on a busy machine. */
+/** Long enough for 200 registrations on a busy machine. */
 const START_MS = 90_000;
 
-/** The charts of the pictures show two minutes. */
+/** The charts in the screenshots need two minutes of data. */
 const PICTURES_AFTER_MS = 125_000;
 
 const SERVICE = "catalog";
 
 /**
- * A browser shows a mesh that grows from nothing to 50 services. From the page, one instance is drained and one evicted;
- * a third one is killed. What the page shows is compared with what the API says.
+ * Compares the dashboard in a browser with the API while a mesh grows from 0 to 50 services. Drains one instance and
+ * evicts another from the page, and kills a third.
  */
 export function dashboard(
   { settleAfter, dashboard: scale }: Scale,
@@ -63,7 +63,7 @@ export function dashboard(
   });
 }
 
-/** Every view, in both themes and on a narrow screen. */
+/** Checks the accessibility of every view, in both themes and on a narrow screen. */
 async function checkViews(page: ShownDashboard): Promise<void> {
   const views = [
     "#/",
@@ -84,7 +84,7 @@ async function checkViews(page: ShownDashboard): Promise<void> {
   await page.look("light");
 }
 
-/** @returns what went wrong */
+/** @returns a description of each failed check */
 async function changeInstances(
   stage: Stage,
   plane: ControlPlane,
@@ -154,7 +154,7 @@ async function kill(program: Program): Promise<void> {
   await program.exited;
 }
 
-/** Resolves when a program prints a line. */
+/** Resolves when the program prints `line`. */
 function said({ child, exited }: Started, line: string): Promise<void> {
   return new Promise((resolve, reject) => {
     let text = "";

@@ -8,7 +8,7 @@ import { findChromium } from "../../support/third-party/chromium.ts";
 
 const executablePath = findChromium() ?? "";
 
-test.skipIf(executablePath === "")("a service's page leads to its live requests", async () => {
+test.skipIf(executablePath === "")("the dashboard's service page links to a live request view with working filters", async () => {
   const mesh = await aRoutedMesh();
   await mesh.instance("o-1");
   const [web, batch] = [

@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { deploy } from "./deploy.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "a rolling deploy without retries, each instance killed when its drain is SAFE, fails no request",
+  "a rolling deploy without retries fails no request if each instance is killed after a SAFE drain",
   async () => {
     const { result, shortfalls } = await deploy(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

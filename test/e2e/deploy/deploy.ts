@@ -26,12 +26,12 @@ import { Stage } from "../harness/stage.ts";
 
 const AGENTS = ["agent-a", "agent-b", "agent-c"];
 
-/** A replacement must not lower the rate below what the claim is about. */
+/** The minimum requests per second that the deploy must sustain for the zero-failure claim to count. */
 const CLAIMED_RATE = 1_000;
 
 /**
- * Replaces all instances one after another under load, without retries: each is killed the
- * instant that `weir drain` answers SAFE. No request may fail.
+ * Replaces all instances one by one under load, without retries. Each instance is killed as soon as `weir drain`
+ * reports SAFE. No request may fail.
  */
 export function deploy(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {

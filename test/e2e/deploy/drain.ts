@@ -33,22 +33,22 @@ import {
 import { waitUntilServed } from "../harness/served.ts";
 import { Stage } from "../harness/stage.ts";
 
-/** Long enough for every agent that can to let go: who is named then holds the drain up. */
+/** Long enough for every responsive agent to acknowledge a drain, so only blocking agents remain pending. */
 const HELD_SECONDS = 3n;
 
-/** Longer than agents of a replica that died count. */
+/** A drain deadline longer than the time for which drains wait for the agents of a dead replica. */
 const PATIENT_SECONDS = 60n;
 
-/** How long a frozen agent sleeps on while its drain waits. */
+/** How long a suspended agent stays suspended after a drain starts waiting for it. */
 const STILL_FROZEN_MS = 500;
 
-/** By then all replicas have heard that all are settled, and send nobody from one to another any more. */
+/** The time until all replicas know that their peers are settled and stop redirecting agents. */
 const REBALANCED_MS = 2_500;
 
-/** What is broken while an instance is replaced. */
+/** The fault that is injected while an instance is replaced. */
 type Situation = "calm" | "frozen" | "reconnecting" | "replica dies";
 
-/** A loaded agent, and the way to the replica that it was given. */
+/** An agent under load, and the TCP relay to its configured replica. */
 interface RelayedAgent {
   readonly agent: Agent;
   readonly relay: TcpRelay;
@@ -56,7 +56,7 @@ interface RelayedAgent {
 
 interface Tally {
   drains: number;
-  /** DEADLINE answers that named who holds the drain up, of those that should. */
+  /** The number of DEADLINE responses that reported the expected blocker. */
   named: number;
   held: number;
   calmMsMax: number;
@@ -67,22 +67,22 @@ interface Tally {
 interface Setting {
   readonly stage: Stage;
   readonly cluster: Cluster;
-  /** Replicas that answer. */
+  /** The replicas that are still running. */
   readonly live: Replica[];
   readonly random: () => number;
   readonly registrar: Registrar;
   readonly load: Load;
-  /** Those under load, one at each replica. */
+  /** The agents under load, one per replica. */
   readonly relayed: readonly RelayedAgent[];
-  /** One that gets no requests, so that it can sleep. */
+  /** An agent that receives no requests, so it can be suspended without failing any. */
   readonly sleeper: Agent;
   readonly tally: Tally;
 }
 
 /**
- * Replaces instances under load, without retries, through drains at any of three replicas, while an
- * agent sleeps, an agent loses its replica, or a replica dies. Who holds a drain up has to be named,
- * and each instance is killed the instant that its drain is SAFE. No request may fail.
+ * Replaces instances under load, without retries, by draining at any of three replicas while an agent is suspended, an
+ * agent is disconnected, or a replica dies. A blocked drain must report its blocker. Each instance is killed as soon as
+ * its drain is SAFE. No request may fail.
  */
 export function drain(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -114,7 +114,7 @@ async function populate(stage: Stage, cluster: Cluster, scale: Scale): Promise<S
   const live = [...cluster.replicas];
   const random = seededRandom(7);
   const plane = {
-    // Each call goes to any replica, as behind a load balancer: also renewals of what another one keeps.
+    // Each call goes to a random replica, as behind a load balancer. This includes lease renewals.
     get registry() {
       return anyOf(live, random).registry;
     },
@@ -165,7 +165,7 @@ async function replace(setting: Setting, old: Nginx, situation: Situation): Prom
   await registrar.deregister(old);
 }
 
-/** An agent that hears nothing may send by what it last knew, should it wake up. */
+/** A suspended agent must block the drain, because it could resume and use its stale endpoints. */
 async function whileFrozen(setting: Setting, old: Nginx): Promise<void> {
   const program = setting.sleeper.program();
   program.signal("SIGSTOP");
@@ -180,7 +180,7 @@ async function whileFrozen(setting: Setting, old: Nginx): Promise<void> {
   }
 }
 
-/** The network to its replica fails without a word; then the connection breaks, and it goes to another one. */
+/** Drains while an agent's connection silently drops packets, then closes, so the agent switches replicas. */
 async function whileReconnecting(setting: Setting, old: Nginx): Promise<void> {
   const next = setting.relayed.find(({ agent }) => !broken.has(agent));
   if (next === undefined) {
@@ -198,10 +198,10 @@ async function whileReconnecting(setting: Setting, old: Nginx): Promise<void> {
   await answered;
 }
 
-/** Agents whose way to the replica that they were given is gone. */
+/** Agents whose relay to their configured replica has been cut. */
 const broken = new WeakSet<Agent>();
 
-/** Who was connected to it is connected elsewhere soon, but nobody can say who that was. */
+/** Drains after killing a replica. The drain must wait, because the dead replica's agents are unknown. */
 async function whileReplicaDies(setting: Setting, old: Nginx): Promise<void> {
   const { live, random } = setting;
   const victim = anyOf(live, random);
@@ -211,7 +211,7 @@ async function whileReplicaDies(setting: Setting, old: Nginx): Promise<void> {
   await safe(setting, old, "replica dies");
 }
 
-/** A drain that cannot be safe, because of `holder`. */
+/** Runs a drain that must reach its deadline and report `holder` as a blocker. */
 async function held(
   { stage, live, random, tally }: Setting,
   old: Nginx,
@@ -229,7 +229,7 @@ async function held(
   stage.note(`${old.name}: ${replica.id} waits for ${namesOf(pending)}`);
 }
 
-/** Kills on the answer itself: that is the earliest that a script could. @returns how long the server waited */
+/** Drains the instance and kills it immediately on SAFE. @returns how long the server waited, in ms */
 async function safe(
   { stage, live, random, tally }: Setting,
   old: Nginx,

@@ -4,9 +4,9 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { headless } from "./headless.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "agents serve without a control plane, also one that is restarted meanwhile, and fail no request",
+  "agents fail no request while the control plane is down, even if one agent restarts",
   async () => {
-    // Longer than the instances' renewals: a server that settles before they return lists none of them.
+    // Longer than the lease renewal interval: a server that settles earlier would list no instances.
     const scale = { ...SMALL_SCALE, settleAfter: "15s" };
     const { result, shortfalls } = await headless(scale, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -24,15 +24,15 @@ const AGENTS = ["agent-a", "agent-b"];
 /** Long enough for every agent to write its last-known-good file before the server dies. */
 const WARM_UP_MS = 3_000;
 
-/** After the server has settled: more than a renew interval. */
+/** How long the load continues after the server has settled. Longer than the lease renewal interval. */
 const RECOVERY_MS = 6_000;
 
-/** A graceful end waits for open connections to be used once more. */
+/** The timeout for a graceful shutdown, which waits for one more request on each open connection. */
 const END_TIMEOUT_MS = 20_000;
 
 /**
- * The control plane dies and stays dead under keep-alive load; one of two agents is restarted
- * meanwhile, from its last-known-good file. No request may fail, also not when the server is back.
+ * Kills the control plane under keep-alive load, and restarts one of two agents from its last-known-good file during
+ * the outage. No request may fail, even after the server returns.
  */
 export function headless(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -68,7 +68,7 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
     await waitUntil("the agents are back", async () => {
       return (await status(plane)).watchCount >= AGENTS.length;
     });
-    // From then on absence counts: what the server did not learn again would go now.
+    // Once the server is settled, agents remove any instance that has not registered again.
     await waitUntilSettled(plane);
     stage.note("the control plane is settled");
     await delay(RECOVERY_MS);
@@ -92,8 +92,8 @@ export function headless(scale: Scale, say: (line: string) => void): Promise<Run
 }
 
 /**
- * Its load goes on for a while, so that its open connections meet their `connection: close`. It ends before the
- * agent closes the idle ones, since a request that crosses that close fails with any HTTP/1.1 server.
+ * Restarts an agent. The load continues briefly so that open connections receive `connection: close`. It stops before
+ * the agent closes idle connections, because a request racing that close fails with any HTTP/1.1 server.
  */
 async function restartUnderLoad(stage: Stage, load: Load, agent: Agent): Promise<void> {
   const program = agent.program();

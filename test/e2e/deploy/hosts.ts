@@ -10,10 +10,10 @@ export interface Host {
   readonly instances: readonly Nginx[];
 }
 
-/** Dead in 3 probes of a second: well within every lease. */
+/** Detects a dead instance in 3 probes at 1 s intervals, well before any lease expires. */
 const PROBE = { http: "/healthz", interval: "1s", timeout: "500ms", rise: 1, fall: 3 };
 
-/** Starts the instances, and then the agent that tells the control plane of them. */
+/** Starts the instances, and then the agent that registers them with the control plane. */
 export async function startHost(
   stage: Stage,
   plane: ControlPlane,

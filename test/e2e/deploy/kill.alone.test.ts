@@ -4,7 +4,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { kill } from "./kill.ts";
 
 test.skipIf(findNginx() === undefined)(
-  "instances and hosts killed without warning fail no GET, are forgotten with their lease, and freeze nothing",
+  "killing instances and hosts fails no GET, stops their traffic within the lease, and does not freeze expiry",
   async () => {
     const { result, shortfalls } = await kill(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -22,10 +22,10 @@ import { PickWatch } from "./pick-watch.ts";
 
 const AGENTS = ["agent-a", "agent-b", "agent-c"];
 
-/** How much later than the end of its lease a dead instance may be picked: rounds of expiry, and the way to the agents. */
+/** How long a dead instance may be picked after its lease ends: the expiry interval plus propagation time. */
 const LEASE_SLACK_MS = 2_000;
 
-/** Long enough for the probes to find one death before the next. */
+/** Long enough for the probes to detect one killed instance before the next is killed. */
 const BETWEEN_DEATHS_MS = 1_500;
 
 const FREEZE_SAMPLE_MS = 250;
@@ -36,9 +36,9 @@ interface Death {
 }
 
 /**
- * Kills instances without warning under load, with retries: one after another, each after its
- * replacement is served; then whole hosts, agent included, so that leases have to run out. No
- * GET may fail, and nobody may pick the dead for longer than their lease.
+ * Kills instances one by one under load, with retries, each after its replacement serves traffic. Then kills whole
+ * hosts, including the agent, so that leases must expire. No GET may fail, and no agent may pick a dead instance for
+ * longer than its lease.
  */
 export function kill(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -96,7 +96,7 @@ async function die(stage: Stage, instance: Nginx): Promise<Death> {
   return { name: instance.name, atMs };
 }
 
-/** Every scope that was ever seen frozen. */
+/** Polls the server, and adds each scope whose lease expiry is frozen to the returned set. */
 function watchFreezes(stage: Stage, plane: ControlPlane): Set<string> {
   const scopes = new Set<string>();
   const timer = setInterval(() => {

@@ -2,16 +2,16 @@ import { type Agent, metrics } from "../harness/agents.ts";
 import { startPeriodicTask } from "../harness/periodic-task.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** How exactly the time of a last pick is known. */
+/** The metrics polling interval, which limits the precision of pick times. */
 const SAMPLE_MS = 100;
 
-/** Attempts begun, per endpoint, as every agent counts them: retries included, probes not. */
+/** The agents' counter of attempts per endpoint. Includes retries, but not probes. */
 const COUNTER = "weir_agent_endpoint_attempts_total";
 
-/** Sees in the agents' metrics when an endpoint was sent a request last. */
+/** Polls the agents' metrics to find when each endpoint was last sent a request. */
 export class PickWatch {
   readonly #agents: readonly Agent[];
-  /** By agent and labels: the count, and when it last grew. */
+  /** The counter's value and the time of its last increase, keyed by agent and labels. */
   readonly #counts = new Map<string, { endpoint: string; value: number; grewAtMs: number }>();
 
   constructor(stage: Stage, agents: readonly Agent[]) {
@@ -19,7 +19,7 @@ export class PickWatch {
     stage.onClose(startPeriodicTask(SAMPLE_MS, () => this.#sample()));
   }
 
-  /** Wall time in ms when a pick of the endpoint was last noticed; `undefined` when none ever was. */
+  /** The wall time at which the endpoint was last seen to be picked, or `undefined` if never. */
   lastPickMs(endpoint: string): number | undefined {
     let lastMs: number | undefined;
     for (const count of this.#counts.values()) {

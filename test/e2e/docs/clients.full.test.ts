@@ -4,8 +4,8 @@ import { CLIENTS, resultOf } from "../../clients/clients.ts";
 
 const hasPip = spawnSync("python3", ["-m", "pip", "--version"]).status === 0;
 
-describe.skipIf(!hasPip)("programs that were written for another registry (needs pip)", () => {
-  test.each(CLIENTS.filter(({ isSmall }) => isSmall))("$name works as it is", async (client) => {
+describe.skipIf(!hasPip)("third-party clients of other registries (needs pip)", () => {
+  test.each(CLIENTS.filter(({ isSmall }) => isSmall))("the third-party client $name works unmodified with Weir", async (client) => {
     expect(await resultOf(client)).toBe("ok");
   });
 });

@@ -16,7 +16,7 @@ test.each([
   ['{ "upserts": [{ "weight": 100 }] }', false],
   ['{ "version": "1" }', false],
   ["ERROR:", false],
-])("the comparison with %s gives %s", (documented, matches) => {
+])("matching printed output against the documented output %s returns %s", (documented, matches) => {
   const printed = JSON.stringify({ upserts: [{ id: "a", weight: 50 }] }, undefined, 2);
   expect(shows(printed, documented)).toBe(matches);
 });

@@ -6,7 +6,7 @@ import { terminalEnvironment } from "../../support/programs/npm.ts";
 
 /** The README as a newcomer follows it: in a fresh clone, by copy and paste, on the ports that it names. */
 
-/** Installs all packages, on a busy machine. */
+/** Long enough to install all packages on a busy machine. */
 const START_TIMEOUT_MS = 600_000;
 const TIMEOUT_MS = 2 * START_TIMEOUT_MS;
 

@@ -14,7 +14,7 @@ import {
 } from "./site.ts";
 import { Visitors } from "./visitors.ts";
 
-/** Renewal begins after two thirds of it, and takes about ten seconds. */
+/** The certificate lifetime. Renewal begins after two thirds of it, and takes about ten seconds. */
 const LIFE_SECONDS = 90;
 
 const [SHOP, BLOG, ADDED, LAST] = [
@@ -24,7 +24,10 @@ const [SHOP, BLOG, ADDED, LAST] = [
   "last.example.com",
 ] as const;
 
-/** Two gateways behind HAProxy, each at another replica, get and renew certificates from Pebble while parts are replaced and lost. */
+/**
+ * Checks that two gateways behind HAProxy, each on a different replica, obtain and renew certificates from Pebble while
+ * processes restart and fail.
+ */
 export async function certificateChecks(stage: Stage) {
   const httpPort = await freePort();
   const pebble = await startPebble(stage, httpPort, LIFE_SECONDS);
@@ -81,7 +84,10 @@ class Judge {
     [this.#stage, this.#pebble, this.#gateways] = [stage, pebble, gateways];
   }
 
-  /** All processes show the same valid certificate for each host, and none of `former`. @returns their serials */
+  /**
+   * Checks that all gateways serve the same valid certificate per host, with a serial that is not in `former`. @returns
+   * the serials
+   */
   async shared(when: string, hosts: readonly string[], withinMs = STEP_MS, former: string[] = []) {
     const serials: string[] = [];
     for (const host of hosts) {
@@ -101,7 +107,7 @@ class Judge {
     return serials;
   }
 
-  /** By the authority's records, no certificate followed another before that was due. */
+  /** Checks in the CA's records that no certificate was renewed before it was due. */
   async orderedOnce(hosts: readonly string[]): Promise<void> {
     const issued = await this.#pebble.issued();
     for (const host of hosts) {
@@ -128,7 +134,7 @@ class Judge {
     }
   }
 
-  /** Kills the gateway that begins to order `LAST`. */
+  /** Kills the gateway that starts the order for `LAST`, and checks that exactly one certificate is issued. */
   async survivesDeath(addHost: () => Promise<void>): Promise<void> {
     const all = this.#gateways;
     const [victim] = await Promise.all([
@@ -150,7 +156,7 @@ class Judge {
   async keysStayed(): Promise<void> {
     const { directory } = this.#stage;
     const saved = await readFile(join(directory, "a/acme", SHOP), "utf8");
-    // The second line of the PEM holds a part of the secret number.
+    // The second line of the PEM contains part of the private key.
     const secret = /PRIVATE KEY-----\\n[^\\]+\\n([^\\]+)/.exec(saved)?.[1] ?? "";
     const holders: string[] = [];
     for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
@@ -162,7 +168,7 @@ class Judge {
     this.#check(isKept, `only gateways have a key on disk: ${holders.slice(0, 3).join(", ")}`);
   }
 
-  /** The gateway of each order that was begun for a host. */
+  /** Returns the ordering gateway for each certificate order that was started for `host`. */
   async #orders(host: string): Promise<Gateway[]> {
     const lists = this.#gateways.map(async (one) => {
       const lines = (await readFile(one.logPath, "utf8")).split("\n");

@@ -1,4 +1,4 @@
-/** `npm run e2e -- edge`: gateways that stand on the internet alone. Needs Pebble, HAProxy, NATS and Chromium. */
+/** `npm run e2e -- edge`: tests internet-facing gateways. Needs Pebble, HAProxy, NATS and Chromium. */
 import { type Run, runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { certificateChecks } from "./certificate-checks.ts";

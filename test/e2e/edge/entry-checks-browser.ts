@@ -11,7 +11,7 @@ interface Init {
   readonly body?: string;
 }
 
-/** What a page's script gets of a response. Runs in the browser. */
+/** Runs in the browser. Returns the status and the header names that CORS exposes, or `blocked`. */
 async function fetched([url, init]: readonly [string, Init]): Promise<string> {
   const response = await fetch(url, init).catch(() => undefined);
   if (response === undefined) return "blocked";
@@ -19,7 +19,7 @@ async function fetched([url, init]: readonly [string, Init]): Promise<string> {
   return [response.status, ...visible].join(" ");
 }
 
-/** Chromium judges the gateway's CORS. @param guarded a rule that needs `token` */
+/** Tests the gateway's CORS handling in Chromium. @param guarded a route rule that requires `token` */
 export async function browserChecks(
   stage: Stage,
   site: EntrySite,

@@ -15,7 +15,7 @@ const PATIENCE_MS = 60_000;
 
 export type EntrySite = Awaited<ReturnType<typeof startEntrySite>>;
 
-/** A server on this machine that ends with the run. */
+/** Starts a local HTTP server that is closed with the stage. */
 export async function serve(stage: Stage, listener: RequestListener) {
   const server = createServer(listener);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -24,7 +24,7 @@ export async function serve(stage: Stage, listener: RequestListener) {
   return { server, stop, port: (server.address() as AddressInfo).port };
 }
 
-/** A control plane, a gateway, and the service `shop`, which responds with its request's `x-user`. */
+/** Starts a control plane, a gateway, and the service `shop`, which echoes the `x-user` request header. */
 export async function startEntrySite(stage: Stage) {
   const plane = await startControlPlane(stage, { settleAfter: "1s", name: "entry-server" });
   await waitUntilSettled(plane);
@@ -78,7 +78,7 @@ export function verdicts(stage: Stage) {
       result.wrong.push(`${what}: ${JSON.stringify(got)}, not ${JSON.stringify(expected)}`);
     stage.note(`${isRight ? "right" : "WRONG"}: ${what}`);
   };
-  /** For what takes the time of a download or of a timeout. */
+  /** Polls until the value matches, for results that depend on a download or a timeout. */
   const checkSoon = async (what: string, get: () => Promise<unknown>, expected: unknown) => {
     const isSo = async () => isDeepStrictEqual(await get(), expected);
     await waitUntil(what, isSo, { timeoutMs: PATIENCE_MS }).catch(() => undefined);

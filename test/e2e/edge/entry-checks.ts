@@ -20,7 +20,7 @@ type KeyServer = Awaited<ReturnType<typeof aKeyServer>>;
 const TO_SHOP = { backends: [{ service: "shop" }] };
 const CLAIM_HEADERS = { "x-user": "sub" };
 
-/** Which clients a gateway lets in: by tokens, by a service, and as a browser judges CORS. Needs Chromium. */
+/** Tests a gateway's access control: JWTs, external authentication and CORS. Needs Chromium. */
 export async function entryChecks(stage: Stage): Promise<{ checks: number; wrong: string[] }> {
   const site = await startEntrySite(stage);
   const key = await aSigningKey("first", "RS256");
@@ -36,7 +36,7 @@ export async function entryChecks(stage: Stage): Promise<{ checks: number; wrong
   return site.result;
 }
 
-/** The status, and the user that the service saw. */
+/** Sends a request. Returns the status and, for a 200, the user that the service received. */
 async function outcome({ ask }: EntrySite, headers: Record<string, string>, client = askHttp1) {
   const { status, body } = await ask("/", { headers }, client);
   return status === 200 ? `200 ${body}` : String(status);

@@ -14,7 +14,7 @@ const [SHOP, BLOG] = ["shop.example.com", "blog.example.com"];
 
 type Verdicts = ReturnType<typeof verdicts>;
 
-/** Without an email address, a gateway orders from Pebble before and after a restart. */
+/** Checks that a gateway without an email address obtains Pebble certificates before and after a restart. */
 export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
   const { check, result } = verdicts(stage);
   const httpPort = await freePort();
@@ -33,7 +33,7 @@ export async function pebbleChecks(stage: Stage): Promise<Verdicts["result"]> {
   return result;
 }
 
-/** For each step of an order, a gateway is killed after the authority has acted and before the response arrives. */
+/** For each step of an ACME order, kills a gateway after the CA has acted and before the response arrives. */
 export async function crashChecks(stage: Stage): Promise<Verdicts["result"]> {
   const { check, result } = verdicts(stage);
   const address = await startServer(stage, "crash-server");
@@ -103,7 +103,7 @@ function routeFor(...hosts: readonly string[]): object {
 }
 
 function serves(gateway: Gateway, host: string, ca: string): Promise<boolean> {
-  // The pause keeps the failing handshakes from taking a core.
+  // The pause prevents failing handshakes from saturating a CPU core.
   const serial = async (): Promise<string | undefined> =>
     (await gateway.serialFor(host, ca)) ?? setTimeout(500, undefined);
   return waitUntil(host, serial, { timeoutMs: STEP_MS }).then(Boolean, () => false);

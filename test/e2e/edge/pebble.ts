@@ -12,7 +12,7 @@ export const MISDIRECTED = "misdirected.example.com";
 
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
-/** Let's Encrypt's test authority, with a DNS server of its own that sends every other name to 127.0.0.1. */
+/** Starts Let's Encrypt's test CA, with a DNS server that resolves all names but `MISDIRECTED` to 127.0.0.1. */
 export async function startPebble(
   stage: Stage,
   httpPort: number,
@@ -28,7 +28,7 @@ export async function startPebble(
     ...{ tlsPort: await freePort(), certificateValidityPeriod: lifeSeconds },
   };
   await writeFile(join(stage.directory, `${name}.json`), JSON.stringify({ pebble: settings }));
-  // Without reuse, every renewal is validated again.
+  // Disables authorization reuse, so that every renewal is validated again.
   const env = ["PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0"];
   const command = ["pebble", "-strict", "-config", `${name}.json`, "-dnsserver", dns];
   const program = stage.foreign(name, ["env", ...env, ...command]);
@@ -38,10 +38,10 @@ export async function startPebble(
     (await request(`https://${managementListenAddress}${path}`, { dispatcher })).body.text();
   return {
     program,
-    /** Of a gateway. */
+    /** The settings that point a gateway at this CA. */
     settings: { acme: `https://${listenAddress}/dir`, acmeCa: ca.path },
     root: await waitUntil("Pebble answers", () => page("/roots/0")),
-    /** All that it has issued, the earliest first. */
+    /** Returns all certificates that Pebble has issued, oldest first. */
     async issued(): Promise<X509Certificate[]> {
       const log = await readFile(program.logPath, "utf8");
       const serials = Array.from(

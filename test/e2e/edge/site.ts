@@ -14,12 +14,12 @@ import type { Program, Stage } from "../harness/stage.ts";
 
 export const STEP_MS = 90_000;
 
-/** The balancer connects from here, so that a client at 127.0.0.1 needs no PROXY header. */
+/** The load balancer's source address. It is not 127.0.0.1, so that direct clients need no PROXY header. */
 const BALANCER = "127.0.0.2";
 
 const anyAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 
-/** Two replicas in strict mode, and the service `shop`, which answers with its `X-Forwarded-For`. */
+/** Starts two replicas in strict mode, and the service `shop`, which echoes `X-Forwarded-For`. */
 export async function startMesh(stage: Stage) {
   const nats = await NatsServerProcess.start({ hasJetStream: true });
   stage.onClose(() => nats.stop());
