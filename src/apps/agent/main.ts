@@ -7,7 +7,6 @@ import { finishStart } from "./runtime/io/process-limits.ts";
 import { openRuntime } from "./runtime/main.ts";
 import { type AgentStartOptions, startStandalone } from "./standalone/main.ts";
 
-/** A standalone agent or a sidecar that has started. */
 export type RunningAgent = Running;
 
 /** Starts a standalone agent or a sidecar. The code of the other roles is loaded only when needed. @throws MeshError */
@@ -31,7 +30,7 @@ export function runAgent(
   });
 }
 
-/** Sets the rules of `--capture` for an agent that runs without privileges. @throws MeshError */
+/** Installs the nftables rules of `--capture` for an agent that runs without privileges. @throws MeshError */
 export async function runCapture(config: AgentConfig): Promise<void> {
   const { captureFor } = await import("./upstreams/main.ts");
   for (const one of config.role === "machine" ? config.programs : [config])

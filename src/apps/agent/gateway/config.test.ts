@@ -9,7 +9,7 @@ test.each([
   ["letsencrypt", "https://acme-v02.api.letsencrypt.org/directory"],
   ["https://ca.example.com/acme", "https://ca.example.com/acme"],
   ["http://[::1]:14000/dir", "http://[::1]:14000/dir"],
-])("--acme %s takes the place of a certificate", (acme, directory) => {
+])("with --acme %s, a gateway needs no certificate file", (acme, directory) => {
   expect(gatewaySettings(read({ acme })).acme?.directory).toBe(directory);
 });
 
@@ -22,11 +22,11 @@ test.each([
   [{ https: undefined, acmeEmail: "ops@example.com" }, /only with --acme/],
   [{ https: undefined, acmeCa: "ca.pem" }, /only with --acme/],
   [{ https: undefined, proxyProtocol: "true" }, /is not a network/],
-])("the settings %j are refused", (flags, why) => {
+])("the gateway settings %j are rejected", (flags, why) => {
   expect(() => read(flags)).toThrow(why);
 });
 
-test("a gateway waits for long polls, unless its timeout is set", () => {
+test("a gateway's default request timeout allows long polls, and can be overridden", () => {
   const timeoutWith = (fileText: string): number =>
     gatewayConfigFrom({ flags: { ...PORTS, https: undefined }, env: {}, fileText }).timeouts
       .request;
@@ -35,7 +35,7 @@ test("a gateway waits for long polls, unless its timeout is set", () => {
   ]);
 });
 
-test("the time that a stopping gateway waits for open requests is a setting", () => {
+test("a gateway's closeTimeout defaults to 20 s and is configurable", () => {
   expect(read({ https: undefined }).closeTimeout).toBe(20_000);
   expect(read({ https: undefined, closeTimeout: "2m" }).closeTimeout).toBe(120_000);
 });

@@ -15,7 +15,7 @@ import { agentSchema, proxyShape } from "../config/schema.ts";
 import { spansTarget } from "../config/traces.ts";
 import type { ProxyConfig } from "../runtime/settings.ts";
 
-// Chosen by the name that a client asks for; the first is for all others.
+// Certificates are selected by the client's SNI name; the first is the default.
 const certificateList = z
   .array(
     z.strictObject({ cert: filePath, key: filePath, host: hostPattern.toLowerCase().optional() }),
@@ -48,7 +48,7 @@ export const gatewaySchema = z.strictObject({
     z.string().min(1).default(".weir/gateway"),
     "<dir> directory in which the gateway caches the last known routes and endpoints",
   ),
-  // Nothing, because clients of a public port may claim any address.
+  // Empty by default, because clients of a public port may claim any address.
   trustForwardedFor: setting(
     proxyShape.trustForwardedFor.unwrap().default([]),
     "<networks> networks of the load balancers whose X-Forwarded-* headers are trusted",
@@ -232,7 +232,7 @@ export function gatewayViolations(settings: Settings): SettingViolation[] {
   );
 }
 
-/** @param settings without violations */
+/** Derives the public ports, ACME options and limits. @param settings must have no `gatewayViolations` */
 export function gatewaySettings(settings: Settings): GatewaySettings {
   const { route = "", http, https, httpsCert: cert, httpsKey: key, redirectPort } = settings;
   const certificates = [...(cert && key ? [{ cert, key }] : []), ...settings.certificates];

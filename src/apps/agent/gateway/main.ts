@@ -21,7 +21,6 @@ import { type GatewayConfig, gatewaySettings } from "./config.ts";
 import { PublicListeners, type PublicListenersOptions } from "./io/public-listeners.ts";
 import { planGatewayReload } from "./reload-plan.ts";
 
-/** A gateway that has started. */
 export interface RunningGateway {
   /** The public ports as bound, in the order `--https`, `--http`, `listeners`. */
   readonly publicUrls: readonly string[];
@@ -136,7 +135,7 @@ async function startGateway(
   };
 }
 
-/** The public listeners of the primary process or of a worker. */
+/** Creates the public listeners of the primary process or of a worker. */
 export function publicListenersOf(
   config: GatewayConfig,
   proxy: MeshProxy,
@@ -160,7 +159,7 @@ function probesListeners({ probes }: GatewaySettings, pages: AdminRoutes): Liste
   return probes === undefined ? [] : [{ key: "probes", address: probes, open }];
 }
 
-/** A gateway without any of its Routes responds to every request with 404. It stays ready while one of several is missing. */
+/** Returns readiness errors if all of the gateway's Routes are missing, because every request would then get 404. */
 function whyNoRoute({ plane }: MeshProxy, settings: GatewaySettings): string[] {
   const keys = [...new Set(routesOf(settings))];
   const entries = keys.map((key) => plane.table.entry(key));

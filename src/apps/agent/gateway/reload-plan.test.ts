@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { gatewayConfigFrom, gatewaySettings } from "./config.ts";
 import { planGatewayReload } from "./reload-plan.ts";
 
-test("a gateway names its own settings that need a restart", () => {
+test("a gateway reload reports the changed settings that need a restart", () => {
   const of = (more: string) =>
     gatewayConfigFrom({ flags: {}, env: {}, fileText: `route: edge\nhttp: 127.0.0.1:80\n${more}` });
   const plan = planGatewayReload(of(""), of("headTimeout: 3s\naccessLog: all"));
@@ -26,7 +26,7 @@ test.each([
     ["proxyProtocol", "listeners"],
     "b a",
   ],
-])("a gateway's open ports take other certificates: %j", (text, applied, needRestart, files) => {
+])("a gateway reload changes the certificates of open ports: %j", (text, applied, needRestart, files) => {
   const ports = "route: edge\nhttp: 127.0.0.1:80\nhttps: 127.0.0.1:443\n";
   const of = (more: string) => gatewayConfigFrom({ flags: {}, env: {}, fileText: ports + more });
   const running = of(`certificates: ${PAIR}\n${listener("127.0.0.1:1", PAIR)}`);

@@ -11,8 +11,8 @@ const CERTIFICATES = ["httpsCert", "httpsKey", "certificates"];
 const DEPENDENTS: Dependents = { namespace: PORTS, route: PORTS, proxyProtocol: PORTS };
 
 /**
- * Decides which of the wanted settings a running gateway takes. Ports, and then certificates, wait for a restart if they do
- * not work together with the settings that cannot change.
+ * Decides which new settings a running gateway can apply. Port changes, and then certificate changes, are deferred to a
+ * restart if they conflict with the settings that cannot be reloaded.
  */
 export function planGatewayReload(
   running: GatewayConfig,
@@ -25,7 +25,7 @@ export function planGatewayReload(
       LIVE.filter((name) => !held.includes(name)),
       DEPENDENTS,
     );
-  // The gateway reports its traffic and certificates under the name of its first Route.
+  // The first Route must not change, because the gateway reports its traffic and certificates under that name.
   const firstRoute = (config: GatewayConfig): unknown => gatewaySettings(config).ports[0]?.route;
   const works = ({ settings }: ReloadPlan<GatewayConfig>): boolean =>
     gatewayViolations(settings).length === 0 &&

@@ -11,7 +11,7 @@ function programsOf(fileText: string) {
 
 const WEB = "service: web, listen: '127.0.0.1:15011'";
 
-test("a program has the machine's settings, and a namespace, a folder and an id of its own", () => {
+test("a programs entry inherits the machine's settings, and has its own namespace, state folder and id", () => {
   const programs = programsOf(
     `id: m1\nstateDir: /s\ntimeouts: { request: 3s }\nprograms:\n` +
       `  - { ${WEB}, port: 8080, upstream: [orders:8080] }\n` +
@@ -28,7 +28,7 @@ test("a program has the machine's settings, and a namespace, a folder and an id 
   expect(programs.map(({ timeouts }) => timeouts.request)).toEqual([3_000, 3_000]);
 });
 
-test("nested instances take the service and metadata of their entry, which needs no listen", () => {
+test("nested instances inherit their entry's service and metadata, and listen is optional", () => {
   const [web] = programsOf(`programs:
   - service: shop/web
     port: 8080
@@ -69,6 +69,6 @@ test.each([
   ],
   [`programs: [{ service: web, listen: '127.0.0.1:15000' }]`, "the agent's admin port"],
   [`programs: [{ service: web, listen: '0.0.0.0:15011' }]`, "--insecure"],
-])("%s is refused", (text, why) => {
+])("the machine settings %s are rejected", (text, why) => {
   expect(() => read(text)).toThrow(why);
 });

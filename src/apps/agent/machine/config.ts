@@ -20,7 +20,7 @@ import { type ApplicationConfig, applicationConfig, type Origin } from "../appli
 import { type AgentSettings, agentSchema, defaultId } from "../config/schema.ts";
 import { joinedInstance, joinSchema } from "../config/service-flags.ts";
 
-/** Each has two streams to the control plane, and some ten sockets. */
+/** Each program uses two streams to the control plane, and about ten sockets. */
 const MAX_PROGRAMS = 64;
 
 const { upstream, tcp, routes, instances, metrics } = agentSchema.shape;
@@ -40,7 +40,7 @@ const entrySchema = z.strictObject({
   join: identityShape.join,
 });
 
-/** Nested instances belong to the entry's service unless they name one. */
+/** An entry of `programs`. Nested instances default to the entry's service. */
 const programSchema = z.preprocess((entry) => {
   const { service, instances: nested } = Object(entry);
   if (!serviceField.safeParse(service).success || !Array.isArray(nested)) return entry;
@@ -51,11 +51,11 @@ const programSchema = z.preprocess((entry) => {
 
 /** One entry of `programs`, with the settings of its machine. */
 export interface ProgramConfig extends ApplicationConfig {
-  /** The service that the application calls others as. */
+  /** The service identity with which the application calls other services. */
   readonly program: ServiceKey;
 }
 
-/** The configuration of the agent for all applications of a machine. Its other fields are the defaults for the entries. */
+/** The configuration of an agent shared by a machine's applications. Inherited fields are defaults for `programs`. */
 export interface MachineConfig extends ApplicationConfig {
   readonly role: "machine";
   readonly programs: readonly ProgramConfig[];
@@ -63,7 +63,7 @@ export interface MachineConfig extends ApplicationConfig {
 
 type ProgramEntry = z.infer<typeof programSchema>;
 
-/** All that `weir agent` reads. */
+/** The complete settings schema of `weir agent`. */
 export const machineSchema = agentSchema.extend({
   programs: setting(
     z
@@ -75,7 +75,7 @@ export const machineSchema = agentSchema.extend({
   ),
 });
 
-/** Settings that say nothing of a whole machine. */
+/** Settings that apply to a single program, and are invalid at the machine level. */
 const OF_ONE_PROGRAM = ["listen", "instances", "upstream", "tcp", "routes"] as const;
 
 /** @throws MeshError INVALID_ARGUMENT that lists every problem with its location and its fix */
@@ -130,7 +130,7 @@ function programConfig(
   return { ...applicationConfig(settings, { ...origin, placeOf, sources, errorOf }), program };
 }
 
-/** The agent id of an entry that has no request port of its own to derive one from. */
+/** Returns the agent id of a `programs` entry that has no request port from which to derive an id. */
 export function idOfProgram(program: ServiceKey): string {
   const id = defaultId(directoryOf(program), "agent");
   return isInstanceId(id) ? id : defaultId(hash64(program).toString(16), "agent");
@@ -164,7 +164,7 @@ function machineViolations(
   return violations.map(([name = "", description = ""]) => ({ path: [name], description }));
 }
 
-/** What one entry changes in the settings of its machine. */
+/** Returns an entry's service key, and the settings in which the entry overrides the machine's. */
 function programSettings(entry: ProgramEntry, machine: AgentSettings) {
   const { service: name, listen = "", metadata, upstream, tcp, routes, admin, join: token } = entry;
   const { namespace, service } = splitServiceName(name, machine.namespace);
@@ -231,7 +231,7 @@ function entryViolations(entry: ProgramEntry, machine: AgentSettings): SettingVi
   ];
 }
 
-/** The addresses that its settings name. */
+/** Returns the listen addresses of an entry that have a fixed (non-zero) port. */
 function fixedAddresses(of: ProgramConfig): string[] {
   const local = of.upstream.filter(({ names }) => names.length === 0);
   return [
@@ -242,7 +242,7 @@ function fixedAddresses(of: ProgramConfig): string[] {
   ].filter((one) => /:[1-9]\d*$/.test(one));
 }
 
-/** A port that two entries shared would give one application's requests the identity of the other. */
+/** Reports duplicate entries and ports. A shared port would give one application the identity of another. */
 function clashes(programs: readonly ProgramConfig[], admin: string): SettingViolation[] {
   const owners = new Map([[admin, "the agent's admin port"]]);
   return programs.flatMap((one, i) => {

@@ -27,7 +27,7 @@ import { machinePages, type ProgramView, programView } from "./pages.ts";
 import { type OpenProgram, Programs } from "./programs.ts";
 import { requireSvid, ServiceIdentity } from "./service-identity.ts";
 
-/** The process reads these settings once. An entry that was added with other values would not fit the running process. */
+/** Settings that the process reads only at startup. If one changes, a reload applies no entry changes. */
 const FIXED_FOR_ALL: readonly string[] = [
   "controlPlane",
   "stateDir",
@@ -37,17 +37,16 @@ const FIXED_FOR_ALL: readonly string[] = [
   "logFormat",
 ];
 
-/** A machine agent that has started. */
 export interface RunningMachine {
   readonly adminAddress: string;
   readonly isTls: boolean;
   programs(): ProgramView[];
-  /** What the running entries wait for. An entry that failed to start needs a reload, so waiting would not help. */
+  /** Returns why running entries are not ready. Entries that failed to start are excluded: waiting would not fix them. */
   whyNotReady(): string[];
   /**
-   * Resolves when removed instances have drained.
-   * @param read reads the settings, so that the metrics also report an invalid file
-   * @throws MeshError if an entry cannot take its settings; no entry has changed then
+   * Applies new settings. Resolves when removed instances have drained.
+   * @param read reads the settings; a callback, so that the metrics also report an invalid file
+   * @throws MeshError if an entry cannot apply its settings; all entries then stay unchanged
    */
   reload(read: () => AgentConfig): Promise<Reloaded>;
   stop(): Promise<void>;
@@ -202,7 +201,7 @@ async function openProgram(
   };
 }
 
-/** Adds the entry's name to every log line. The access log names the caller by itself. */
+/** Adds the entry's name to every log line, except in the access log, which already names the caller. */
 function logOf(program: ServiceKey, log: Log): Log {
   const at =
     (level: "debug" | "info" | "warn" | "error"): Log["info"] =>

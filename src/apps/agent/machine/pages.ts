@@ -14,14 +14,14 @@ export interface MachinePagesInput {
   readonly version: string;
   readonly config: () => unknown;
   readonly programs: () => readonly Program[];
-  /** False after a reload that failed, or that needs a restart. */
+  /** Whether the settings file is fully applied. False after a reload that failed or needs a restart. */
   readonly isFileInForce: () => boolean;
 }
 
 /** One entry of `/programs`. */
 export interface ProgramView {
   readonly service: string;
-  /** `""` for an entry without a request port. */
+  /** The address of the entry's request port; `""` if it has none. */
   readonly listen: string;
   readonly admin?: string;
   readonly problem?: string;

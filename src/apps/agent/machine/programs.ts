@@ -27,7 +27,7 @@ export interface Program {
   attempt: Promise<void>;
 }
 
-/** The proxy of an entry. */
+/** The proxy of one entry of `programs`. */
 export interface OpenProgram {
   readonly application: Application;
   /** Prepares new settings, including a new join token. */
@@ -40,7 +40,6 @@ interface RunningProgram extends OpenProgram {
   readonly firstListen: string;
 }
 
-/** The outside world of `Programs`. */
 export interface ProgramsDependencies {
   readonly clock: Clock;
   readonly random: Random;
@@ -51,8 +50,8 @@ export interface ProgramsDependencies {
 }
 
 /**
- * The entries of a machine. A reload changes all of them together or none. An entry that fails at the start of the process
- * does not hold up the others: it is retried in the background, and takes no part in reloads until it runs.
+ * Manages the entries of `programs`. A reload changes all entries or none. An entry that fails at startup does not
+ * block the others: it is retried in the background, and is excluded from reloads until it runs.
  */
 export class Programs {
   readonly #deps: ProgramsDependencies;
@@ -69,12 +68,12 @@ export class Programs {
     this.#programs = configs.map((config) => newProgram(config, config.takeOver));
   }
 
-  /** In the order of the settings. */
+  /** All entries, in the order of the settings. */
   get all(): readonly Program[] {
     return this.#programs;
   }
 
-  /** Starts every entry that can start. @throws MeshError if all entries fail for a lasting cause */
+  /** Starts every entry that can start. @throws MeshError if all entries fail with non-transient errors */
   async start(signal: AbortSignal | undefined): Promise<void> {
     await this.startWaiting(signal);
     const hasHope = ({ running, problem }: Program): boolean =>
@@ -169,14 +168,17 @@ export class Programs {
     }
     if (program.running === undefined) return { applied: [], needRestart: [] };
     const { application, reload } = program.running;
-    // An id that was derived at the start stays, even if `listen` is added or removed.
+    // An id derived at startup is kept, even if `listen` is added or removed.
     const isDerived = ({ id }: { readonly id: string }): boolean =>
       id === "" || id === idOfProgram(config.program);
     const { id } = isDerived(config) && isDerived(application.config) ? application.config : config;
     return reload({ ...config, id }, withEntryErrors(change));
   }
 
-  /** Joins outside the change queue, so that a slow control plane delays neither other entries nor reloads. Never rejects. */
+  /**
+   * Starts an entry; never rejects. The join runs outside the change queue, so a slow control plane blocks nothing
+   * else.
+   */
   async #tryStart(program: Program, signal: AbortSignal | undefined): Promise<void> {
     const { config, takeOver } = program;
     // A reload may change or remove the entry during the attempt.
@@ -209,7 +211,7 @@ export class Programs {
   }
 
   async #open(config: ProgramConfig, cleanup: CleanupStack): Promise<RunningProgram> {
-    // An entry that has given up this port still uses the id and the upstream addresses that were derived from it.
+    // Avoids a duplicate id: an entry that started on this port keeps the id and upstream addresses derived from it.
     const isTaken = this.#programs.some(({ running }) => running?.firstListen === config.listen);
     const id = config.id === "" && isTaken ? idOfProgram(config.program) : config.id;
     return {
@@ -267,7 +269,7 @@ function newProgram(config: ProgramConfig, takeOver: boolean): Program {
   };
 }
 
-/** An entry has no flags, so its errors point to the file. */
+/** Makes bind errors refer to the `programs` entry, because an entry has no command-line flags. */
 function withEntryErrors(change: Change): Change {
   return {
     ...change,

@@ -4,7 +4,7 @@ import { MeshError } from "../../../core/model/mesh-error.ts";
 import type { ServiceKey } from "../../../core/model/names.ts";
 import type { MeshIdentity, Svid } from "../../../ports/mesh-identity.ts";
 
-/** The identity of one service, taken from a join that may cover several. A new join can replace the source. */
+/** One service's view of an identity that may cover several services. A new join can replace the source identity. */
 export class ServiceIdentity implements MeshIdentity {
   readonly #service: ServiceKey;
   readonly #listeners = new Set<() => void>();
@@ -45,7 +45,7 @@ export class ServiceIdentity implements MeshIdentity {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Switches to another source, which the listeners see as a renewal. */
+  /** Switches to another source identity, and notifies listeners as for a renewal. */
   use(source: MeshIdentity): void {
     const notify = (): void => {
       for (const listener of [...this.#listeners]) listener();

@@ -7,7 +7,7 @@ import type { Change, PortOffer } from "./ports/change.ts";
 
 /** Options for a change that starts a proxy. */
 export interface StartingChange {
-  /** Shares the ports with the process that holds them. */
+  /** Whether to share the ports with the running process that has bound them. */
   readonly takeOver: boolean;
   /** Interrupts the change before its commit. */
   readonly signal?: AbortSignal | undefined;
@@ -20,9 +20,9 @@ export class ChangeQueue {
   #isClosed = false;
 
   /**
-   * Prepares and commits a change, and resolves when its removed parts have retired.
+   * Prepares and commits a change, and resolves when the components that it removed have shut down.
    * @param plan registers the steps of the change
-   * @param start left out for a reload
+   * @param start omitted for a reload
    * @throws the error of a preparation, after all preparations were undone
    */
   apply<Result>(
@@ -97,12 +97,12 @@ export class ChangeQueue {
   }
 }
 
-/** Drops the result, which would keep everything that the last change removed in memory. */
+/** Awaits `work` but drops its result, which would keep the last change's removed objects in memory. */
 async function settled(work: Promise<unknown>): Promise<void> {
   await work.catch(() => undefined);
 }
 
-/** An inherited port is bound without a test, so the kernel would not report these conflicts. @throws MeshError */
+/** Rejects address conflicts of an inherited port, which the kernel would not report. @throws MeshError */
 function checkInheritance(
   { address, inboundOf }: ListenerSpec,
   offers: readonly PortOffer[],

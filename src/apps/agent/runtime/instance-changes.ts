@@ -5,9 +5,9 @@ import type { InboundInstance } from "../../../data-plane/inbound-address.ts";
 
 /** The differences between two lists of local instances. Instances that appear in no list are unchanged. */
 export interface InstanceChanges {
-  /** Instances that need a new registration, because they are new or have moved. */
+  /** Instances that need a new registration, because they are new or their address changed. */
   readonly started: readonly InboundInstance[];
-  /** Instances that keep their registration, and have other labels or another health check. */
+  /** Instances that keep their registration, but whose labels or health check changed. */
   readonly updated: readonly InboundInstance[];
   readonly removed: readonly InboundInstance[];
 }
@@ -36,7 +36,7 @@ export function instanceChanges(
   };
 }
 
-/** The fields that a registration cannot change. The mutual TLS label is one of them, because it decides on an inbound listener. */
+/** Returns the fields whose change needs a new registration. The mutual TLS label affects the inbound listener. */
 function processOf(local: InboundInstance): unknown {
   return {
     ...withLabelsOf(local, NO_LABELS),

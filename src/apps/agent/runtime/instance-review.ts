@@ -4,23 +4,22 @@ import { type InboundInstance, inboundLabels } from "../../../data-plane/inbound
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 
-/** By then the access rules are known, and a service with traffic has shown that it speaks HTTP. */
+/** The delay before the first check. By then the access rules are known, and an HTTP service with traffic has responded. */
 const FIRST_AFTER_MS = 3_000;
 
-/** A finding is checked again, because a server that is starting may close connections without an answer. */
+/** The delay before a non-HTTP port is rechecked, because a starting server may close connections without a response. */
 const AGAIN_AFTER_MS = 30_000;
 
-/** The outside world of `InstanceReview`. */
 export interface ReviewDependencies {
   readonly clock: Clock;
   readonly log: Log;
-  /** See `io/probe/http-detector.ts`. */
+  /** Returns why the port does not appear to speak HTTP, or `undefined`. See `io/probe/http-detector.ts`. */
   whyNotHttp(address: HostPort, maySend: boolean, signal: AbortSignal): Promise<string | undefined>;
 }
 
 /** What a review needs to know about a running instance. */
 export interface ReviewedInstance {
-  /** With the ports on which the application itself listens. */
+  /** The instance, with the ports on which the application itself listens. */
   readonly placed: InboundInstance;
   enforcesRules(): boolean;
   /** Whether the inbound listener of the port with this index has relayed a successful response. */
@@ -29,9 +28,9 @@ export interface ReviewedInstance {
   changed(): void;
 }
 
-/** Warns about the two mistakes with TCP services that no error reveals: callers that look local, and a port that is registered as HTTP. */
+/** Warns about two silent TCP misconfigurations: remote callers that appear local, and a TCP port registered as HTTP. */
 export class InstanceReview {
-  /** Where the health check has found the application. */
+  /** The address at which the health check reached the application. */
   located: Pick<InboundInstance, "probe" | "programHost"> | undefined;
   #notHttp: string | undefined;
   readonly #instance: ReviewedInstance;
@@ -44,7 +43,7 @@ export class InstanceReview {
     this.#deps = deps;
   }
 
-  /** The labels that tell callers and `weir check` about the application. */
+  /** The instance labels that describe the application to callers and to `weir check`. */
   get labels(): Record<string, string | undefined> {
     const { programHost } = this.located ?? {};
     const placed = { ...this.#instance.placed, ...(programHost !== undefined && { programHost }) };
@@ -95,7 +94,8 @@ export class InstanceReview {
     const host = this.located?.probe?.target.host;
     // An HTTP health check proves the protocol, and `probe: none` asks the agent to make no connections of its own.
     if (host === undefined || placed.probe?.target.kind !== "tcp") return undefined;
-    // Without an inbound listener, a protocol in which the client speaks first works, and its server might act on stray bytes.
+    // Test bytes are sent only behind an inbound listener. Otherwise any client-first protocol works, and its server
+    // might act on them.
     const maySend = placed.inbound !== undefined;
     for (const [index, { port, protocol }] of placed.instance.ports.entries()) {
       if (protocol !== "http1" || hasServed(index)) continue;

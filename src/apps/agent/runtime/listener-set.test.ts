@@ -41,7 +41,7 @@ test("a change that fails closes only what it has opened", async () => {
   expect([...one.addresses.keys()]).toEqual(["a"]);
 });
 
-test("two sets exchange their ports in one change", async () => {
+test("two listener sets can swap their ports in one change", async () => {
   const { events, spec, apply } = fixture();
   await apply([spec("a", 1)], [spec("b", 2)]);
   await apply([spec("a", 2)], [spec("b", 1)]);

@@ -2,10 +2,10 @@ import { isPortMoved, portOf, withoutPort } from "../../../core/model/host-port.
 import type { ListenerSpec, OpenListener } from "../../../ports/listener.ts";
 import type { Change } from "./ports/change.ts";
 
-/** Idle connections of a closed listener end soon, so that their clients notice when no other process takes over the port. */
+/** The grace period for a closed listener's idle connections; short, so that clients notice if the port stays closed. */
 export const IDLE_GRACE_MS = 1_000;
 
-/** A group of listeners that follows the configuration. A listener and its connections stay while its key and address are configured. */
+/** A group of listeners kept in sync with the configuration. A listener is kept while its key and address are unchanged. */
 export class ListenerSet {
   readonly #graceMs: () => number;
   #open = new Map<string, OpenListener>();
@@ -62,7 +62,10 @@ export class ListenerSet {
     await Promise.all(this.#closing);
   }
 
-  /** A listener that had to use another port is replaced once its configured port becomes mandatory. */
+  /**
+   * Returns the open listener if it matches the spec. A listener on a fallback port matches only while `mayMove` is
+   * set.
+   */
   #reusable({ key, address, mayMove }: ListenerSpec): OpenListener | undefined {
     const listener = this.#open.get(key);
     if (listener === undefined || this.#specs.get(key)?.address !== address) return undefined;

@@ -36,10 +36,9 @@ const HANDOVER = { maxMs: 5_000, checkMs: 50 };
 /** Time for callers to learn that an instance has moved, after its new registration was accepted. */
 const MOVED_AFTER_MS = 1_000;
 
-/** The outside world of `LocalInstances`. */
 export interface InstanceDependencies extends DrainDependencies, ReviewDependencies {
   readonly log: Log;
-  /** Chooses the inbound address that the settings leave open. */
+  /** Resolves an inbound address that the settings leave automatic. */
   placeInstance(local: InboundInstance): Promise<InboundInstance>;
   openInbound(spec: InboundListenerSpec, bind: BindOptions): Promise<OpenListener>;
 }
@@ -62,7 +61,7 @@ export class LocalInstances {
   readonly #current = new Map<string, ServedInstance>();
   /** Includes the removed and moved instances whose connections are still open. */
   readonly #served = new Set<ServedInstance>();
-  /** The requests of instances that are gone, so that no counter decreases. */
+  /** The request counts of removed instances, kept so that no counter decreases. */
   readonly #formerTotals = new Map<ServiceKey, OutcomeCounts>();
   readonly #removals = new Set<Promise<void>>();
   readonly #timers = new Set<() => void>();

@@ -4,7 +4,7 @@ import { type Note, type Peer, peerOf } from "./note.ts";
 import type { Challenge } from "./ports/acme.ts";
 import type { Site, SiteDependencies } from "./site.ts";
 
-/** Of one note, in characters: a third of its limit, or some twenty certificates. */
+/** The limit on certificates per note, in characters: a third of the note limit, or about twenty certificates. */
 const MAX_PARCELS_SIZE = 80_000;
 
 /** The other gateways of a Route, as of the last round. */
@@ -13,9 +13,9 @@ export class Peers {
   readonly #deps: SiteDependencies;
   #all: readonly Peer[] = [];
   #byHost = new Map<string, Situation["others"]>();
-  /** By run: hosts whose certificate from there was unusable. No gateway waits for those. */
+  /** The unusable certificates received, by peer run id and host. This gateway ignores those offers. */
   readonly #refused = new Map<string, Map<string, number>>();
-  /** Monotonic; `undefined` while all are known. */
+  /** The monotonic time since which the peer list may be incomplete; `undefined` while it is complete. */
   #unsureSinceMs: number | undefined;
 
   constructor(runId: string, deps: SiteDependencies) {
@@ -29,7 +29,7 @@ export class Peers {
       : this.#deps.clock.nowMs() - this.#unsureSinceMs;
   }
 
-  /** Also of those with another authority, since its requests reach every gateway. */
+  /** The challenges of all peers, including peers with another CA, because validation may reach any gateway. */
   get challenges(): Challenge[] {
     return this.#all.flatMap(({ challenges }) => challenges);
   }
@@ -38,16 +38,17 @@ export class Peers {
     return this.#all.every(({ serves }) => serves.includes(token));
   }
 
-  /** What those with the same authority say. */
+  /** Returns the states of a host as reported by the peers that use the same CA. */
   of(host: string): Situation["others"] {
     return this.#byHost.get(host) ?? [];
   }
 
-  /** Takes their notes, and the certificates that they sent. @param answer `undefined` without a control plane */
+  /** Stores the peers' notes, and imports the certificates in them. @param answer `undefined` without a control plane */
   heard(answer: GatewayNotes | undefined, sites: ReadonlyMap<string, Site>): void {
     if (answer?.complete) this.#unsureSinceMs = undefined;
     else this.#unsureSinceMs ??= this.#deps.clock.nowMs();
-    // Their orders go on, so their challenges stay; their claims and waits would never end.
+    // Without a response, peers' challenges are kept, but their claims and backoffs are dropped as they could never
+    // end.
     if (answer !== undefined) this.#all = answer.notes.flatMap((note) => peerOf(note) ?? []);
     const alike = answer === undefined ? [] : this.#alike();
     for (const runId of this.#refused.keys())
@@ -62,7 +63,7 @@ export class Peers {
     this.#byHost = Map.groupBy(said, ({ host }) => host);
   }
 
-  /** The certificates that others lack. */
+  /** Returns the certificates that peers lack, each encrypted for its recipient. */
   parcels(sites: ReadonlyMap<string, Site>): Note["parcels"] {
     const lacking = this.#alike().flatMap((peer) =>
       peer.hosts.flatMap(({ host, validFromMs }) => {
@@ -70,7 +71,7 @@ export class Peers {
         return pair && ownLife && ownLife.validFromMs > validFromMs ? { peer, host, pair } : [];
       }),
     );
-    // Each second begins elsewhere, so that one gateway which takes nothing holds up no other.
+    // The starting point rotates every second, so that a peer that accepts no certificates cannot starve the others.
     const first = Math.floor(this.#deps.clock.nowMs() / 1_000) % Math.max(1, lacking.length);
     const parcels: Note["parcels"] = [];
     let size = 0;

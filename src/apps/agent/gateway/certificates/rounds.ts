@@ -9,16 +9,16 @@ import type { Clock } from "../../../../ports/clock.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { CertificateManager } from "./certificate-manager.ts";
 
-/** An order takes some six rounds. */
+/** The interval between coordination rounds. An order takes about six rounds. */
 const ROUND_MS = 1_000;
 
-/** Without ACME only the alarms read a report, and one may be lost. */
+/** The report interval without ACME, when only alarms use the reports. It tolerates one lost report. */
 const REPORT_MS = REPORT_LIFE_MS / 3;
 
 export interface RoundsDependencies {
   readonly manager: Pick<CertificateManager, "note" | "heard" | "isAhead"> | undefined;
   readonly states: () => CertificateState[];
-  /** @returns `undefined` while there is no control plane to ask. @throws MeshError */
+  /** Sends a report. @returns the peers' notes, or `undefined` without a control plane connection. @throws MeshError */
   readonly report: (
     certificates: CertificateState[],
     note: string,
@@ -27,7 +27,7 @@ export interface RoundsDependencies {
   readonly log: Log;
 }
 
-/** Reports to the control plane again and again. @returns stops that */
+/** Reports the certificates to the control plane periodically. @returns a function that stops the reports */
 export function startRounds({
   manager,
   states,
@@ -60,7 +60,7 @@ export function startRounds({
   return async () => {
     isStopped = true;
     cancel();
-    // A report that is not withdrawn holds the others back for the time of a restart.
+    // Withdraws the report, unless other gateways should wait for this gateway's restart instead of ordering.
     if (hasReported && !manager?.isAhead) await report([], "").catch(() => undefined);
   };
 }

@@ -24,15 +24,15 @@ export interface SiteDependencies {
 export class Site {
   readonly host: string;
   readonly file: RetriedSave;
-  /** For how many rounds the others were told of a claim; `undefined` without one. */
+  /** The number of rounds in which this gateway has announced its claim; `undefined` without a claim. */
   claimedRounds: number | undefined;
   isOrdering = false;
   isHurried = false;
-  /** Of the certificate, whichever authority issued it. */
+  /** The validity period of the certificate, regardless of which CA issued it. */
   life: Life | undefined;
   readonly #deps: SiteDependencies;
   #saved: SavedHost;
-  /** Monotonic. */
+  /** The monotonic time at which the backoff ends. */
   #waitsUntilMs = 0;
 
   constructor(host: string, deps: SiteDependencies) {
@@ -50,7 +50,7 @@ export class Site {
     return this.#saved.certificate;
   }
 
-  /** A certificate of another authority is served until it is replaced, and counts as none. */
+  /** The certificate's validity period; `undefined` if a previous CA issued it, although it is still served. */
   get ownLife(): Life | undefined {
     return this.#own(this.#saved.certificate) && this.life;
   }
@@ -69,7 +69,7 @@ export class Site {
     return failure && { kind: failure.kind, count: failure.count, waitMs };
   }
 
-  /** Takes what an earlier process has saved, unless this one knows better. */
+  /** Loads the saved state, unless the state in memory is unsaved or has a newer certificate. */
   load(): void {
     const { store, keys, clock, log } = this.#deps;
     const saved = store.read(this.host);
@@ -79,13 +79,13 @@ export class Site {
     if (saved === undefined || typeof life === "string" || !this.file.isSaved) return;
     if ((life?.validFromMs ?? 0) < (this.life?.validFromMs ?? 0)) return;
     const { atWallMs = 0, waitMs = 0 } = saved.failure ?? {};
-    // After a jump of the clock, the wait is no longer than it was at first.
+    // The remaining backoff is capped at its original length, in case the clock has jumped.
     const leftMs = Math.min(atWallMs + waitMs - clock.wallMs(), waitMs, MAX_WAIT_MS);
     if (atWallMs !== this.#saved.failure?.atWallMs) this.#waitsUntilMs = clock.nowMs() + leftMs;
     [this.#saved, this.life] = [saved, life];
   }
 
-  /** @returns why it was not taken */
+  /** Adopts and saves a certificate. @returns the reason if the certificate is rejected */
   take(pair: Pair): string | undefined {
     const { keys, directory } = this.#deps;
     const life = keys.lifeOf(pair, this.host);
@@ -100,20 +100,20 @@ export class Site {
     return undefined;
   }
 
-  /** Resolves when it is on disk, or cannot be saved. */
+  /** Resolves when the order is on disk, or the write has failed. */
   saveOrder(order: SavedOrder | undefined): Promise<void> {
     const { directory } = this.#deps;
     return this.#save({ ...this.#saved, order: order && { ...order, directory } });
   }
 
-  /** @param count of failures in a row, at any gateway. @returns the wait */
+  /** Records a failed order. @param count consecutive failures across all gateways. @returns the backoff in ms */
   failed({ kind, problem, retryAfterMs }: AuthorityFailure, count: number): number {
     const waitMs = waitAfter(kind, count, retryAfterMs);
     this.#wait({ kind, count, waitMs }, problem);
     return waitMs;
   }
 
-  /** Keeps another gateway's later failure, so that the wait outlasts that gateway. */
+  /** Copies a peer's more recent failure, so that the backoff persists if that peer exits. */
   learn({ validFromMs, failure }: HostNote): void {
     if (failure === undefined || validFromMs !== (this.ownLife?.validFromMs ?? 0)) return;
     if (failure.count > (this.failure?.count ?? 0))

@@ -44,7 +44,7 @@ test.each([
   ["X25519:P-256:P-384", "X25519"],
   ["P-256:X25519:P-384", "prime256v1"],
   ["P-521", "secp521r1"],
-])("a client that offers %s keeps its key share for %s", async (offered, name) => {
+])("a TLS client that offers the groups %s negotiates %s", async (offered, name) => {
   const visit = await aPublicPort();
   expect(await visit(offered)).toMatchObject({ name });
 });

@@ -14,11 +14,11 @@ export interface AcceptorOptions {
   /** Whether a peer begins its connections with a PROXY header. */
   readonly isBalancer: (address: string) => boolean;
   readonly refused: (why: string) => void;
-  /** Left out for plaintext. */
+  /** Selects the certificates for an SNI name. Omitted for a plaintext port. */
   readonly certificatesFor?: ((name: string) => readonly NamedCertificate[]) | undefined;
 }
 
-/** What precedes HTTP on a public port: a balancer's PROXY header, and TLS. */
+/** Creates the acceptor that handles a public port's PROXY header and TLS handshake, before HTTP. */
 export function publicAcceptor({
   admission,
   isBalancer,
@@ -26,7 +26,7 @@ export function publicAcceptor({
   certificatesFor,
 }: AcceptorOptions): Acceptor {
   return (accept) => {
-    // By connection, since a TLS socket does not name the one beneath it.
+    // Client addresses from PROXY headers, keyed by connection because a TLS socket hides its underlying socket.
     const clients = new Map<string, { readonly address: string | undefined }>();
     const accepted = (socket: Socket): void => {
       const announced = clients.size === 0 ? undefined : clients.get(connectionOf(socket))?.address;
@@ -47,7 +47,7 @@ export function publicAcceptor({
       if (socket.listenerCount("data") > 0) socket.resume();
     };
     const refuse = (socket: Socket, why: string): void => {
-      // A balancer's health check may only connect.
+      // Empty connections are not reported, because a load balancer's health check may send no data.
       if (socket.bytesRead > 0) refused(why);
       socket.destroy();
     };
@@ -65,8 +65,8 @@ function connectionOf({ remoteAddress, remotePort, localAddress }: Socket): stri
 }
 
 /**
- * Each choice of certificates has a server of its own. Node's `SNICallback` takes only one certificate of a pair, and in Node 22
- * also offers the default certificate if that has another type of key.
+ * Performs TLS handshakes with one server per set of certificates. Node's `SNICallback` accepts only one certificate of
+ * a pair, and in Node 22 also offers the default certificate if its key type differs.
  */
 function handshakes(
   admission: Admission,
@@ -91,7 +91,7 @@ function handshakes(
     );
 }
 
-/** A tree of weak maps, so that a server goes with any of its certificates. */
+/** A cache of TLS servers as a tree of weak maps, so that a server is collected with any of its certificates. */
 interface Choice {
   server?: Server;
   readonly with: WeakMap<NamedCertificate, Choice>;

@@ -17,7 +17,6 @@ import { GatewayCertificates, type NeededFiles } from "./served-certificates.ts"
 
 const HTTPS_PORT = 443;
 
-/** What the public listeners of one process use. */
 export interface PublicListenersOptions {
   readonly edge: Edge;
   readonly pools: EndpointPools;
@@ -114,7 +113,7 @@ export class PublicListeners {
   }
 }
 
-/** Answers an authority before any rule can refuse it. Other tokens go to the Route, since a service may order certificates too. */
+/** Answers ACME challenges before any rule applies. Unknown tokens go to the Route, as a service may use ACME too. */
 function withChallenges(handler: ExchangeHandler, known: GatewayCertificates): ExchangeHandler {
   return {
     ...handler,

@@ -15,7 +15,7 @@ import type { Change } from "../../runtime/ports/change.ts";
 /** Which certificate files must be usable. */
 export type NeededFiles = "some" | "new" | "none";
 
-/** The certificates of all public ports of one process. A port is known by its place in the settings. */
+/** The certificates of all public ports of one process. Ports are identified by their index in the settings. */
 export class GatewayCertificates implements PublicCertificates {
   readonly #clock: Clock;
   readonly #log: Log;
@@ -29,7 +29,7 @@ export class GatewayCertificates implements PublicCertificates {
   }
 
   /**
-   * Reads the files that are new in `ports`, and serves them from the commit on.
+   * Reads the certificate files that are new in `ports`, and serves them after the commit.
    * @param needed the files that must be usable: `some` of them, all that are `new`, or `none`
    * @throws MeshError INVALID_ARGUMENT
    */

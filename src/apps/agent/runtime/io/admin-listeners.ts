@@ -7,7 +7,6 @@ import type { ListenerSpec } from "../../../../ports/listener.ts";
 import type { ListenerSecurity } from "../../../../ports/listener-security.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 
-/** Options of an admin port. */
 export interface AdminPortOptions {
   readonly security: ListenerSecurity;
   readonly mayMove: boolean;

@@ -21,7 +21,7 @@ import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 
 export const PROBERS = { http: httpProber, tcp: tcpProber, grpc: grpcProber };
 
-/** What each process of an agent needs to send requests. @throws MeshError */
+/** Creates the I/O dependencies with which an agent process sends requests. @throws MeshError */
 export async function requestDependencies(
   settings: {
     readonly sessionKeyFile?: string | undefined;

@@ -15,7 +15,7 @@ export interface CacheDirectory {
   mayWrite(): boolean;
 }
 
-/** Tells an agent without an id from the others in its state directory. */
+/** Distinguishes an agent without an id from other agents that share its state directory. */
 export interface AgentName {
   /** The agent's main port, as configured. */
   readonly address: string;
@@ -23,7 +23,7 @@ export interface AgentName {
   readonly program?: string | undefined;
 }
 
-/** A directory that this process has claimed. */
+/** A state directory that this process has locked until `release`. */
 export interface ClaimedDirectory extends CacheDirectory {
   release(): void;
 }
@@ -51,7 +51,8 @@ export function claimStateDirectory(
       if (!releases.has(file)) releases.set(file, lockFolder(stateDir, file));
       return true;
     } catch (error) {
-      // An agent also runs with a read-only directory, and the writes that fail report the cause.
+      // Only a lock held by another process counts. A read-only directory is allowed, and later writes report the
+      // error.
       return !isHeldByAnother(error);
     }
   };
@@ -97,7 +98,7 @@ export function hasHostsFile(cache: CacheDirectory): boolean {
   return existsSync(hostsPathIn(cache));
 }
 
-/** A start that failed must not move the agent to a subdirectory for good. */
+/** Removes an unused subdirectory, so that a failed start does not move the agent there permanently. */
 function removeIfEmpty(folder: string): void {
   try {
     rmdirSync(folder);

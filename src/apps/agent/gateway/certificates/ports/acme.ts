@@ -1,17 +1,17 @@
 import type { FailureKind, Life } from "../core/turns.ts";
 
-/** In PEM. */
+/** A certificate and its private key, in PEM. */
 export interface Pair {
   readonly cert: string;
   readonly key: string;
 }
 
-/** The outcome of a call that failed. */
+/** A failed call to the certificate authority. */
 export interface AuthorityFailure {
   readonly kind: FailureKind;
   readonly problem: string;
   readonly retryAfterMs?: number | undefined;
-  /** The request had no effect, probably because it reached a database replica that lags. It may be repeated soon. */
+  /** Whether the request had no effect, probably due to replica lag at the CA, and may be retried soon. */
   readonly isPremature?: boolean | undefined;
 }
 
@@ -19,16 +19,16 @@ export type Answer<Value> = Promise<{ readonly value: Value } | AuthorityFailure
 
 export interface Challenge {
   readonly token: string;
-  /** What a request for the token gets. */
+  /** The response body for the CA's HTTP request for the token. */
   readonly answer: string;
 }
 
-/** Source: RFC 8555, 7.1.6. `retryAfterMs` is the polling interval that the authority asks for. */
+/** The state of an ACME order (RFC 8555, 7.1.6). `retryAfterMs` is the polling interval that the CA requests. */
 export type OrderState = { readonly retryAfterMs?: number | undefined } & (
   | {
       readonly status: "pending";
       readonly challenge: Challenge;
-      /** Left out if the authority reports a validation in progress, which Let's Encrypt never does. */
+      /** Requests validation. Absent if the CA reports a validation in progress, which Let's Encrypt never does. */
       readonly validate?: () => Answer<unknown>;
     }
   | { readonly status: "ready"; finalize(host: string, key: string): Answer<unknown> }
@@ -39,10 +39,9 @@ export type OrderState = { readonly retryAfterMs?: number | undefined } & (
   | { readonly status: "unknown"; readonly problem: string }
 );
 
-/** An order that the authority has created. */
 export interface OpenedOrder {
   readonly url: string;
-  /** By the authority's clock, in milliseconds since 1970. */
+  /** The expiry time by the CA's clock, in milliseconds since 1970. */
   readonly expiresAtMs?: number | undefined;
 }
 
@@ -50,11 +49,11 @@ export interface OpenedOrder {
 export interface SavedOrder extends OpenedOrder {
   /** The private key of the certificate. */
   readonly key: string;
-  /** The gateway serves it until the validation has ended, also after a restart. */
+  /** The challenge that the gateway serves until the validation ends, even across a restart. */
   readonly challenge?: Challenge | undefined;
   /** The last step that may have reached the authority. It is saved before the request is sent. */
   readonly requested?: "validation" | "finalization" | undefined;
-  /** The authority rejected a request of the last attempt or never ended the validation, although the order is still open. */
+  /** Whether the order is still open, but the CA rejected a request of the last attempt or never finished validating. */
   readonly isRejected?: boolean | undefined;
 }
 
@@ -74,13 +73,13 @@ export interface AccountStore {
 
 /** An ACME server, with this gateway's account. */
 export interface Authority {
-  /** Its own time, in milliseconds since 1970; `undefined` if it does not tell. */
+  /** Fetches the CA's time, in milliseconds since 1970; `undefined` if the CA does not send it. */
   wallMs(): Answer<number | undefined>;
   open(host: string): Answer<OpenedOrder>;
   stateOf(url: string): Answer<OrderState>;
 }
 
-/** What is kept of one host. */
+/** The persisted certificate, open order and last failure of one host. */
 export interface SavedHost {
   readonly host: string;
   readonly certificate?: (Pair & { readonly directory: string }) | undefined;
@@ -99,7 +98,7 @@ export interface SavedHost {
 
 export interface HostStore {
   hosts(): string[];
-  /** `undefined` for a missing file, and for an unusable one, which is logged. */
+  /** Returns `undefined` if the host's file is missing or unusable. An unusable file is logged. */
   read(host: string): SavedHost | undefined;
   /** @throws MeshError */
   write(saved: SavedHost): Promise<void>;
@@ -107,15 +106,15 @@ export interface HostStore {
 }
 
 export interface Keys {
-  /** Of this run; others seal for it. */
+  /** This process's public key, with which other gateways encrypt certificates for it. */
   readonly publicKey: string;
   newKey(): string;
   /** Puts the chain into the order that TLS needs. An unusable pair is returned unchanged. */
   normalized(pair: Pair): Pair;
-  /** @returns a sentence if they do not belong together, or are not for that host */
+  /** @returns the validity period, or an error message if the certificate does not match the key or the host */
   lifeOf(pair: Pair, host: string): Life | string;
-  /** @returns `undefined` for a key that is none */
+  /** Encrypts a certificate and key for a peer. @returns `undefined` if `publicKey` is invalid */
   seal(pair: Pair, publicKey: string): string | undefined;
-  /** @returns `undefined` for what was not sealed for this run */
+  /** Decrypts a certificate and key. @returns `undefined` if they were not encrypted for this process */
   open(sealed: string): Pair | undefined;
 }
