@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { MAX_FACTOR, MIN_FACTOR } from "./core/load-factors.ts";
 
-/** An entry takes at most 400 bytes, and a message of NATS a megabyte. */
+/** An entry is at most 400 bytes, and a NATS message is limited to 1 MB. */
 const MAX_ENTRIES = 2_000;
 
 const entry = z.object({
@@ -11,21 +11,21 @@ const entry = z.object({
   level: z.number().min(-3).max(3),
   error: z.number(),
   factor: z.number().min(MIN_FACTOR).max(MAX_FACTOR),
-  /** Since its last measurement. */
+  /** The time since the instance was last measured. */
   ageMs: z.number().min(0),
 });
 
 export const factorSchema = z.object({
   format: z.literal(1),
   replica: z.string(),
-  /** Of the whole round, which may take several messages. */
+  /** The total number of entries in the round, which may span several messages. */
   count: z.number(),
   entries: z.array(entry),
 });
 
 export type FactorEntry = z.infer<typeof entry>;
 
-/** The state of the controller, as the replica that runs it sends it to the others. */
+/** The load controller's state, which the computing replica sends to the other replicas. */
 export type FactorMessage = z.infer<typeof factorSchema>;
 
 export function* factorMessages(

@@ -3,7 +3,7 @@ import type { Delivery } from "../resources/delivery.ts";
 import type { Weights } from "./weights.ts";
 import { WEIGHTS } from "./weights-kind.ts";
 
-/** Gives `weights` the operators' settings, now and after every change. */
+/** Applies the `Weights` and `Policy` resources to `weights`, initially and after every change. */
 export function followResources(delivery: Delivery, weights: Weights): void {
   delivery.follow(WEIGHTS, (service, spec) =>
     weights.configure(service, { instances: spec?.instances, labels: spec?.labels }),

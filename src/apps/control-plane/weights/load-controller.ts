@@ -16,17 +16,17 @@ import {
   factorSchema,
 } from "./factor-messages.ts";
 
-/** Figures take up to two seconds to arrive: a faster controller would not see what it did. */
+/** Load reports take up to 2 s to arrive, so a faster controller would not see the effect of its last round. */
 const ROUND_MS = 2_000;
 
-/** After two lost messages, another replica continues. */
+/** Another replica takes over the computation after two missed rounds. */
 const TAKE_OVER_MS = 2.5 * ROUND_MS;
 
 export interface LoadControllerOptions {
   readonly replicaId: string;
   readonly clock: Clock;
   readonly registry: Pick<Registry, "services">;
-  /** None for a replica that runs alone. */
+  /** `undefined` for a standalone replica. */
   readonly peers: { readonly bus: Bus; readonly subjects: ClusterSubjects } | undefined;
   readonly isAuto: (key: ServiceKey) => boolean;
   readonly changed: (key: ServiceKey) => void;
@@ -38,15 +38,15 @@ interface Kept extends LoadFactor {
 }
 
 /**
- * The factors of `weights: auto`. Every replica measures; one computes and sends its whole state each round, so that all
- * serve the same weights and any of them can continue.
+ * Computes the load factors for `weights: auto`. Every replica measures load, but only one computes and broadcasts its
+ * full state each round. So all replicas serve the same weights, and any can take over.
  */
 export class LoadController {
   readonly #options: LoadControllerOptions;
   readonly #topic: Topic<FactorMessage>;
   readonly #costs = new Map<ServiceKey, RequestCosts>();
   readonly #factors = new Map<ServiceKey, Map<string, Kept>>();
-  /** When another replica last computed. A replica that starts listens first. */
+  /** When this replica last accepted a peer's factors. Initially the start time, so a new replica listens first. */
   #yieldedAtMs: number;
   #computedBy = "";
   #sentCount = 0;
@@ -57,12 +57,12 @@ export class LoadController {
     this.#yieldedAtMs = options.peers ? options.clock.nowMs() : Number.NEGATIVE_INFINITY;
   }
 
-  /** The replica that computed last. */
+  /** The id of the replica that last computed the factors. */
   get computedBy(): string {
     return this.#computedBy;
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the controller */
   start(): () => void {
     const cancel = repeat(this.#options.clock, ROUND_MS, () => this.#round());
     const unsubscribe = this.#topic.subscribe((message) => this.#received(message));
@@ -72,7 +72,7 @@ export class LoadController {
     };
   }
 
-  /** @returns `undefined` without a current measurement */
+  /** @returns `undefined` if the endpoint has no recent load measurement */
   factorOf(key: ServiceKey, { id, registrationId }: Endpoint): number | undefined {
     const kept = this.#factors.get(key)?.get(id);
     return kept?.registrationId === registrationId ? kept.factor : undefined;
@@ -146,7 +146,7 @@ export class LoadController {
   }
 
   #received({ replica, count, entries }: FactorMessage): void {
-    // Two compute after a failure or a partition: the one that knows more instances continues.
+    // After a failure or partition, two replicas may both compute. The replica with more entries continues.
     const isOursBetter =
       this.#sentCount > count || (this.#sentCount === count && this.#options.replicaId < replica);
     if (isOursBetter) return;

@@ -12,7 +12,7 @@ import type { Guard } from "../rights/guard.ts";
 import { baseWeight, hasLabels } from "./core/effective-weight.ts";
 import { WEIGHTS, type WeightsSpec } from "./weights-kind.ts";
 
-/** `weir weight`: changes one entry of a `Weights` resource, with the right that the whole resource needs. */
+/** Implements `weir weight`: edits one entry of a `Weights` resource. Requires the `policy` permission. */
 export function weightAccess(
   guard: Guard,
   resources: Resources,
@@ -60,7 +60,7 @@ function violationsOf({ instanceId, labels, weight = 0 }: WeightChange): Violati
   if ((instanceId === "") === (labels.size === 0))
     found = violation(found, "instance_id", "give either an instance or labels");
   if (instanceId !== "") found = checkInstanceId(found, "instance_id", instanceId);
-  // Schemas drop this key of a map without a word.
+  // Schema parsing silently drops a `__proto__` key from a record.
   if (instanceId === "__proto__" || labels.has("__proto__"))
     found = violation(found, "instance_id", "__proto__ cannot be given a weight");
   const isWeight = Number.isInteger(weight) && weight >= 0 && weight <= MAX_WEIGHT;
@@ -69,7 +69,7 @@ function violationsOf({ instanceId, labels, weight = 0 }: WeightChange): Violati
     : violation(found, "weight", `must be a whole number of 0..${MAX_WEIGHT}`);
 }
 
-/** @returns `undefined` when no entry is left */
+/** @returns the spec with the change applied, or `undefined` if no entry is left */
 function edited(
   spec: WeightsSpec,
   { instanceId, labels: wanted, weight }: WeightChange,

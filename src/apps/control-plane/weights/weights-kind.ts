@@ -4,7 +4,7 @@ import { MAX_WEIGHT } from "../../../core/model/validate-instance.ts";
 import { checkMetadata } from "../../../core/model/validate-metadata.ts";
 import type { ResourceKind } from "../resources/kind.ts";
 
-/** Each instance is compared with every rule. */
+/** Limited because each instance is matched against every rule. */
 const MAX_LABEL_RULES = 64;
 
 const NO_WEIGHT = { error: `must be a whole number of 0..${MAX_WEIGHT}` };

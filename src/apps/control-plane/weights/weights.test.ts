@@ -33,7 +33,7 @@ function whyAt(plane: ControlPlane): string[] {
   return endpoints.map((endpoint) => plane.weights.explain(ORDERS, endpoint).why);
 }
 
-/** One second of 50 requests at each instance. */
+/** Reports one second of traffic, with 50 requests per instance. */
 function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): void {
   const endpoints = Object.entries(latencyMs).map(([id, ms]) => ({
     ...{ id, succeeded: 50, failed: 0, cancelled: 0, inFlight: 0, ejectedBy: 0 },
@@ -46,7 +46,7 @@ function report({ traffic }: ControlPlane, latencyMs: Record<string, number>): v
 const V2 = { metadata: new Map([["version", "v2"]]) };
 const LOAD = { a: 299, b: 99, c: 99 };
 
-test("an id precedes a label, a later label an earlier one, and a label covers later instances", () => {
+test("a weight set by id overrides label rules, the last matching rule wins, and rules cover new instances", () => {
   const plane = aControlPlane(new FakeClock());
   register(plane, "a", V2);
   register(plane, "constructor");
@@ -57,7 +57,7 @@ test("an id precedes a label, a later label an earlier one, and a label covers l
   expect(whyAt(plane)).toEqual(["0 set by an operator", "5 set for version=v2", "100 registered"]);
 });
 
-test("agents get a delta, and after a reset the digest of the registered weights", () => {
+test("a weight override reaches agents as a delta, and a reset restores the original digest", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   for (const id of ["a", "b"]) register(plane, id);
@@ -74,7 +74,7 @@ test("agents get a delta, and after a reset the digest of the registered weights
   expect(third).toEqual(first);
 });
 
-test("a weight survives a drain and a new process of the instance", () => {
+test("a weight override survives a drain and a restart of the instance", () => {
   const plane = aControlPlane(new FakeClock());
   register(plane, "a");
   const lease = { service: ORDERS, instanceId: "a" as InstanceId, registrationId: "" as const };
@@ -126,7 +126,7 @@ test("slow start ramps an instance with the weight 1, and then restores the weig
   expect(weightsAt(plane)).toEqual({ old: 1, new: 1 });
 });
 
-test("weights follow load with at most one update a second, and are static without recent figures", () => {
+test("auto weights follow load with at most one update a second, and revert when reports stop", () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
   for (const id of Object.keys(LOAD)) register(plane, id);
@@ -147,7 +147,7 @@ test("weights follow load with at most one update a second, and are static witho
   expect(whyAt(plane)[0]).toBe("100 registered, no recent load figures");
 });
 
-test("replicas serve the same weights, which neither the loss of the computing one nor a new one changes", async () => {
+test("replicas serve the same auto weights, also after the computing replica fails or a replica joins", async () => {
   const pair = new ReplicaPair();
   const start = (id: string): ControlPlane => {
     const plane = pair.start(id);
@@ -177,7 +177,7 @@ test("replicas serve the same weights, which neither the loss of the computing o
   expect(four.replica.resolve(ORDERS).digest).toEqual(two.replica.resolve(ORDERS).digest);
 });
 
-test("concurrent changes of one service all count, and the last reset deletes the resource", async () => {
+test("concurrent weight changes to a service all apply, and the last reset deletes the resource", async () => {
   const plane = aControlPlane(new FakeClock());
   for (const id of ["a", "b", "c"]) register(plane, id, V2);
   const operator = { name: "operator", peer: "" };

@@ -20,7 +20,7 @@ import {
 import { MIN_REQUESTS, STALE_AFTER_MS } from "./core/request-costs.ts";
 import { LoadController, type LoadControllerOptions } from "./load-controller.ts";
 
-/** Clocks that merely drift differ by less. */
+/** The largest clock difference between replicas that counts as normal drift. */
 const MAX_SKEW_MS = 60_000;
 
 /** Load and slow start change the weights of a service at most this often. */
@@ -33,16 +33,16 @@ export interface WeightsOptions extends Omit<LoadControllerOptions, "isAuto" | "
   readonly traffic: Pick<Traffic, "listen">;
 }
 
-/** Decides the weight that clients get for each endpoint. `clock` has the cluster's wall time. */
+/** Computes the effective weight of each endpoint. `clock` must provide the cluster's wall time. */
 export class Weights implements RegistryObserver {
   readonly #options: WeightsOptions;
   readonly #settings = new Map<ServiceKey, WeightSettings>();
   readonly #controller: LoadController;
-  /** Services with a new factor, or with an instance in its slow start. */
+  /** The services to reweigh at the next update, because of a new load factor or a slow start. */
   #due = new Set<ServiceKey>();
-  /** The services whose weights are multiplied now. */
+  /** The multiplier of each service whose weights are scaled up for a slow start. */
   readonly #scales = new Map<ServiceKey, number>();
-  /** When an instance last became healthy after it was not, as wall time. */
+  /** The wall time at which each instance last changed from unhealthy to healthy. */
   readonly #recoveredAtMs = new WeakMap<InstanceRecord, number>();
 
   constructor(options: WeightsOptions) {
@@ -56,7 +56,7 @@ export class Weights implements RegistryObserver {
     options.discovery.weighWith((key, endpoint) => this.#weigh(key, endpoint));
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the periodic updates */
   start(): () => void {
     const ends = [
       this.#controller.start(),
@@ -84,7 +84,7 @@ export class Weights implements RegistryObserver {
     const settings = this.#settings.get(key);
     if (settings === undefined || this.#scales.has(key)) return;
     if (scaleFor([this.#partsOf(key, record.endpoint, settings)]) === 1) return;
-    // Without the other instances' new weights, this one would get its full share at first.
+    // Rescale all instances immediately, or the new instance would get its full share until the next update.
     if (!this.#rescale(key)) return;
     this.#options.discovery.reweigh(key);
     this.#options.discovery.publish();
@@ -99,7 +99,7 @@ export class Weights implements RegistryObserver {
     return explainWeight(this.#partsOf(key, asRegistered(endpoint), settings), settings.isAuto);
   }
 
-  /** How the weights of a service follow load, for people; `""` when they are not meant to. */
+  /** Returns a human-readable status of a service's automatic weights, or `""` if they are disabled. */
   describe(key: ServiceKey): string {
     if (this.#settings.get(key)?.isAuto !== true) return "";
     const records = this.#options.registry.services.get(key)?.records.values() ?? [];
@@ -130,7 +130,7 @@ export class Weights implements RegistryObserver {
     };
   }
 
-  /** @returns whether the weights of the service are multiplied from now on */
+  /** @returns whether the service's new weight multiplier is above 1 */
   #rescale(key: ServiceKey): boolean {
     const settings = this.#settings.get(key) ?? PLAIN;
     const service =
@@ -142,13 +142,13 @@ export class Weights implements RegistryObserver {
     return scale > 1;
   }
 
-  /** From its first registration, which all replicas know alike, or from its recovery. */
+  /** The time since the instance's last recovery, or else its first registration, on which all replicas agree. */
   #ageMs(key: ServiceKey, { id, firstRegistered = 0 }: Endpoint): number {
     const { registry, clock } = this.#options;
     const record = registry.services.get(key)?.records.get(id);
     const recoveredAtMs = record && this.#recoveredAtMs.get(record);
     const ageMs = clock.wallMs() - (recoveredAtMs ?? hlcWallMs(firstRegistered));
-    // A wrong clock dated it: it would stay at the start of its ramp until that time.
+    // A start time far in the future comes from a wrong clock. Skip the ramp, which would stall until then.
     return ageMs < -MAX_SKEW_MS ? Number.POSITIVE_INFINITY : ageMs;
   }
 

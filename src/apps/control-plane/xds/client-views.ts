@@ -3,10 +3,10 @@ import type { XdsSubscription } from "./subscription.ts";
 import type { TypeStream } from "./type-stream.ts";
 import type { XdsStream } from "./xds-stream.ts";
 
-/** A proxy asks for all that there are. */
+/** The most clusters listed per client. A proxy subscribes to every cluster. */
 const MAX_LISTED = 10;
 
-/** Clients of xDS as operators see them: some open a stream for each service, on one connection. */
+/** Groups xDS streams into one view per client. Some clients open a stream per service on one connection. */
 export function clientViews(streams: Iterable<XdsStream>, nowMs: number): AgentView[] {
   const clients = new Map<string, XdsStream[]>();
   for (const stream of streams) {
@@ -50,7 +50,7 @@ function viewOf(first: XdsStream, streams: readonly XdsStream[], nowMs: number):
   };
 }
 
-/** Listed first, because `weir check` judges them: unknown services, and policies with parameters. */
+/** Whether the service is unknown or has policy parameters. `weir check` inspects these, so they list first. */
 function isNotable({ topic: { view } }: XdsSubscription): boolean {
   return view?.exists !== true || view.defaults?.policy.includes("?") === true;
 }

@@ -7,7 +7,6 @@ import { type MemberChanges, MemberLog } from "./core/member-log.ts";
 import type { XdsResource } from "./core/resource.ts";
 import type { Answering, Topic, TopicUpdate, XdsAnswer, XdsForm } from "./topic.ts";
 
-/** The members of a collection as they are now. */
 export interface CollectionContent {
   readonly members: readonly GroupMember[];
   readonly keepsDraining: boolean;
@@ -23,7 +22,7 @@ export interface CollectionTopicOptions {
   readonly answering: Answering;
 }
 
-/** A collection of endpoints, of which only changes are sent: they cost the same however many there are. */
+/** An xDS endpoint collection. Only changed members are sent, so update size is independent of its size. */
 export class CollectionTopic<Subscription> implements Topic<Subscription> {
   readonly type = "member";
   readonly name: string;
@@ -32,7 +31,7 @@ export class CollectionTopic<Subscription> implements Topic<Subscription> {
   readonly subscriptions = new Set<Subscription>();
   readonly #options: CollectionTopicOptions;
   readonly #log = new MemberLog();
-  /** What each member was encoded from. */
+  /** The inputs of each member's encoding, by member name. Used to skip encoding unchanged members. */
   #encodedFrom = new Map<string, string>();
   #drains: Omit<CollectionContent, "members"> = { keepsDraining: false, sessionsAt: [] };
   #isMade = false;

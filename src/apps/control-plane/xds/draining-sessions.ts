@@ -15,7 +15,7 @@ interface Replacement {
   readonly cancel: (() => void) | undefined;
 }
 
-/** Counts `sessionDrain` for clients that cannot: from when this replica first listed the endpoint as draining. */
+/** Enforces `sessionDrain` for xDS clients, timed from when this replica first lists an endpoint as draining. */
 export class DrainingSessions {
   readonly #clock: Clock;
   readonly #ended: (service: ServiceKey) => void;
@@ -28,7 +28,7 @@ export class DrainingSessions {
     this.#ended = ended;
   }
 
-  /** @returns whether sessions may stay at an endpoint of the service */
+  /** @returns a predicate for whether sessions may stay at an endpoint of the service */
   follow(view: ServiceView, sessionDrainMs: number): (endpoint: Endpoint) => boolean {
     const before = this.#drains.get(view.key);
     const now = new Map<RegistrationId, Drain>();
@@ -43,7 +43,7 @@ export class DrainingSessions {
       state !== "draining" || now.get(registrationId)?.isOver === false;
   }
 
-  /** @returns whether sessions may stay at an endpoint whose version the rollout has replaced */
+  /** @returns a predicate for whether sessions may stay at an endpoint whose version the rollout has replaced */
   followRollout(
     view: ServiceView,
     rollout: RolloutTraffic | undefined,

@@ -2,10 +2,10 @@ import type { Endpoint } from "../../../../core/model/endpoint.ts";
 import { MAX_WEIGHT } from "../../../../core/model/validate-instance.ts";
 import type { ExplainedWeight, WeightSource } from "../../../../core/model/weight-source.ts";
 
-/** Each step of a slow start is an update for every client. */
+/** The number of steps is small, because each step sends an update to every client. */
 const SLOW_START_STEPS = 10;
 
-/** From this weight on, rounding changes a step of a slow start by at most a tenth. */
+/** At or above this weight, rounding changes a slow start step by at most 10 %. */
 const SMALL_WEIGHT = 50;
 
 /** The weight of the instances that have all of these labels. */
@@ -14,7 +14,7 @@ export interface LabelWeight {
   readonly weight: number;
 }
 
-/** What operators set for one service. An id takes precedence over labels, and a later rule over an earlier one. */
+/** A service's weight overrides. An instance id takes precedence over labels, and later label rules win. */
 export interface OperatorWeights {
   readonly instances?: Readonly<Record<string, number>> | undefined;
   readonly labels?: readonly LabelWeight[] | undefined;
@@ -23,16 +23,16 @@ export interface OperatorWeights {
 /** Everything that changes the weights of one service. */
 export interface WeightSettings extends OperatorWeights {
   readonly isAuto: boolean;
-  /** 0 for none. */
+  /** 0 disables slow start. */
   readonly slowStartMs: number;
 }
 
-/** What an instance's weight is made of. */
+/** The inputs from which an instance's effective weight is computed. */
 export interface WeightParts {
   readonly base: number;
   readonly source: WeightSource;
   readonly rule?: LabelWeight;
-  /** `undefined` without a current measurement. */
+  /** `undefined` if the instance has no recent load measurement. */
   readonly loadFactor: number | undefined;
   readonly startFactor: number;
   /** Multiplies all weights of the service. Default: 1. */
@@ -54,17 +54,16 @@ export function hasLabels(metadata: Endpoint["metadata"], match: LabelWeight["ma
   return Object.entries(match).every(([key, value]) => metadata.get(key) === value);
 }
 
-/** From a tenth at the start to 1 at the end of the slow start. */
+/** The slow start multiplier, which rises in steps from 0.1 to 1. */
 export function startFactor(ageMs: number, slowStartMs: number): number {
   if (ageMs >= slowStartMs || slowStartMs === 0) return 1;
   return Math.max(1, Math.floor((SLOW_START_STEPS * ageMs) / slowStartMs)) / SLOW_START_STEPS;
 }
 
 /**
- * Weights are integers, so a small one has no room for the steps of a slow start. Multiplying all weights of the service
- * makes room and keeps their proportions.
- *
- * @param parts of all instances of the service
+ * Returns a multiplier for all weights of a service. Weights are integers, so a small weight cannot be divided into
+ * slow start steps. Scaling all weights allows the steps and keeps the proportions.
+ * @param parts the weight inputs of every instance of the service
  */
 export function scaleFor(parts: readonly WeightParts[]): number {
   const isTooCoarse = ({ base, startFactor }: WeightParts): boolean =>
@@ -77,7 +76,7 @@ export function scaleFor(parts: readonly WeightParts[]): number {
   return Math.max(1, Math.min(SLOW_START_STEPS, Math.floor(MAX_WEIGHT / largest)));
 }
 
-/** Only a registration or an operator makes a weight 0, which takes an instance out. */
+/** Returns the effective weight. The result is 0, which excludes the instance, only if the base weight is 0. */
 export function weightOf({ base, loadFactor = 1, startFactor, scale = 1 }: WeightParts): number {
   if (base === 0) return 0;
   return Math.min(MAX_WEIGHT, Math.max(1, Math.round(base * scale * loadFactor * startFactor)));

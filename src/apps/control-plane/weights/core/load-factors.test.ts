@@ -8,18 +8,18 @@ import { type LoadFactor, MAX_FACTOR, MIN_FACTOR, nextFactors } from "./load-fac
 import { RequestCosts } from "./request-costs.ts";
 
 interface Fleet {
-  /** Of each instance: its mean time for a request. */
+  /** The mean request duration of each instance. */
   readonly ms: readonly number[];
   readonly slots?: number;
   readonly perSecond: number;
   /** Standard deviation of the logarithm of request sizes. */
   readonly sigma?: number;
-  /** Of the first instance, at once. */
+  /** The share of requests that the first instance fails immediately, and their outcome. */
   readonly error?: { readonly share: number; readonly outcome: AttemptOutcome };
   readonly ignoresWeights?: boolean;
 }
 
-/** Queues under an open-loop load, whose figures arrive a second late. @returns the factors of each second */
+/** Simulates queues under open-loop load, with reports delayed by 1 s. @returns the factors for each second */
 function run(fleet: Fleet, seconds: number, seed: number): number[][] {
   const { slots = 8, sigma = 0.3, error } = fleet;
   const random = seededRandom(seed);
@@ -81,10 +81,10 @@ function swingOf(history: readonly number[][]): number {
 
 const SEEDS = [1, 2, 3, 4, 5];
 
-/** One of five instances is three times slower, at 70 % of their capacity. */
+/** Five instances at 70 % of their total capacity. The first is three times slower than the others. */
 const UNEQUAL = { ms: [300, 100, 100, 100, 100], perSecond: 243 };
 
-test.each(SEEDS)("a slow instance gets a third within 30 s, and keeps it: seed %i", (seed) => {
+test.each(SEEDS)("the load factor of a 3x slower instance settles near 1/3 within 30 s: seed %i", (seed) => {
   const settled = run(UNEQUAL, 90, seed).slice(30);
   for (const [slow = 0, ...others] of settled) {
     expect(slow).toBeGreaterThan(0.25);
@@ -99,7 +99,7 @@ test.each([
   ["with one slot each", { ms: Array(5).fill(20), slots: 1, perSecond: 175 }],
   ["nearly idle", { ms: Array(3).fill(50), perSecond: 4, sigma: 1 }],
   ["with very unequal requests", { ms: Array(5).fill(20), perSecond: 200, sigma: 1.5 }],
-])("equal instances keep their shares within a fifth: %s", (_name, fleet) => {
+])("the mean load factors of equal instances stay within 20 percent of 1: %s", (_name, fleet) => {
   for (const seed of SEEDS) {
     const history = run(fleet, 120, seed);
     for (const i of fleet.ms.keys()) {
@@ -114,13 +114,13 @@ test.each([
   [0.5, "client_error", 0.75],
   [1, "failure", 0.13],
   [1, "client_error", 0.13],
-] as const)("quick errors are not rewarded: a share of %d is %s", (share, outcome, atMost) => {
+] as const)("fast errors never raise an instance's load factor: error share %d, outcome %s", (share, outcome, atMost) => {
   const history = run({ ms: [100, 100, 100], perSecond: 100, error: { share, outcome } }, 40, 1);
   expect(Math.max(...history.map(([first = 0]) => first))).toBe(1);
   expect(history.at(-1)?.[0]).toBeLessThan(atMost);
 });
 
-test("factors stay within their bounds", () => {
+test("load factors stay between MIN_FACTOR and MAX_FACTOR", () => {
   const factors = run({ ms: [1, 100, 100, 100, 5_000], slots: 99, perSecond: 100 }, 60, 1).flat();
   expect(Math.min(...factors)).toBeGreaterThanOrEqual(MIN_FACTOR);
   expect(Math.min(...factors)).toBeLessThan(0.13);
@@ -128,11 +128,11 @@ test("factors stay within their bounds", () => {
   expect(Math.max(...factors)).toBeGreaterThan(2.5);
 });
 
-test("nothing winds up while clients ignore weights", () => {
+test("load factors do not drift while clients ignore weights", () => {
   const fleet = { ms: [200, 100, 100], perSecond: 30, ignoresWeights: true };
   expect(run(fleet, 300, 1).at(-1)?.[0]).toBeCloseTo(0.5, 0.8);
 });
 
-test("one instance alone has no factor", () => {
+test("the load factor of a service's only instance stays 1", () => {
   expect(run({ ms: [100], perSecond: 50 }, 10, 1).flat()).toEqual(Array(10).fill(1));
 });

@@ -2,41 +2,40 @@ import type { Cost } from "./request-costs.ts";
 
 /** A slow instance keeps enough requests to show that it has recovered. */
 export const MIN_FACTOR = 0.1;
-/** An instance that only seems fast, for example because it answers with empty pages, gets no more than this. */
+/** Limits the traffic to an instance that only seems fast, for example because it returns empty pages. */
 export const MAX_FACTOR = 3;
 
-/** The part of its error that a factor moves in one round: more for an error that chance cannot explain. */
+/** The largest fraction of its error that a factor corrects per round, reached when noise is negligible. */
 const MAX_GAIN = 0.6;
 const MIN_GAIN = 0.04;
 
 /** An error of this many standard deviations gets half of the gain. */
 const SIGNIFICANT = 2;
 
-/** Pauses and bursts that the spread of latencies does not show, as a variance of the logarithm. */
+/** Extra variance of the log cost, for pauses and bursts that the latency distribution does not show. */
 const BASE_VARIANCE = 0.1 ** 2;
 
-/** Clients get a new factor only when it is off by more than this. */
+/** A new factor is published only if its logarithm differs from the current factor's by more than this. */
 const DEADBAND = Math.log(1.12);
 
-/** What multiplies the static weight of one instance. */
+/** The load-based multiplier of one instance's static weight. */
 export interface LoadFactor {
-  /** The controller's state: the logarithm of the factor that it wants. */
+  /** The controller's state: the logarithm of the desired factor. */
   readonly level: number;
   /** How far `level` was from its target in the last round. */
   readonly error: number;
-  /** What clients get. */
+  /** The published multiplier, which changes only when `level` leaves the deadband. */
   readonly factor: number;
 }
 
 const NEUTRAL: LoadFactor = { level: 0, error: 0, factor: 1 };
 
 /**
- * One round of the controller. It aims at equal requests in flight for each unit of static weight, which a factor inverse
- * to the cost of a request gives. The median instance keeps its static weight.
- * Source: Dropbox's Robinhood, with in-flight requests as the signal. The target comes from costs and not from shares, so
- * that nothing winds up while clients ignore weights.
- *
- * @returns the next factors of the instances that were measured at `nowMs`; none with fewer than two costs
+ * Runs one controller round. The goal is an equal number of in-flight requests per unit of static weight, so each
+ * target factor is inverse to the request cost. The median instance keeps its static weight. Targets derive from costs,
+ * not traffic shares, to avoid integral windup while clients ignore weights.
+ * Source: Dropbox's Robinhood, with in-flight requests as the signal.
+ * @returns the next factors of the instances measured at `nowMs`; empty if there are fewer than two costs
  */
 export function nextFactors(
   costs: ReadonlyMap<string, Cost>,
@@ -51,9 +50,9 @@ export function nextFactors(
     if (atMs !== nowMs) continue;
     const { level: former, error: formerError, factor } = present(id) ?? NEUTRAL;
     const error = bounded(usualLogMs - logMs) - former;
-    // A sample that missed the rare long requests looks both fast and certain.
+    // Use at least the median variance: a sample that missed the rare slow requests understates its own.
     const noise = Math.max(variance, usualVariance) + usualVariance / costs.size + BASE_VARIANCE;
-    // One bad round, such as a burst or a pause, moves little: only what two rounds agree on counts.
+    // Only an error that persists for two rounds raises the gain, so a single burst or pause has little effect.
     const lasting = error * formerError > 0 ? Math.min(error ** 2, formerError ** 2) : 0;
     const gain = (MAX_GAIN * lasting) / (lasting + SIGNIFICANT ** 2 * noise);
     const level = former + Math.max(MIN_GAIN, gain) * error;

@@ -2,26 +2,26 @@ import { AttemptCounter } from "../../../../core/telemetry/attempt-counter.ts";
 import { bucketsOf, LATENCY_BOUNDS_MS } from "../../../../core/telemetry/latency-histogram.ts";
 import type { ServiceTraffic } from "../../../../core/telemetry/traffic-report.ts";
 
-/** Older figures say nothing about an instance. */
+/** An instance's load measurement expires after this time. */
 export const STALE_AFTER_MS = 30_000;
 
-/** A measurement lasts until it has this many requests. */
+/** The minimum number of requests in one cost measurement. */
 export const MIN_REQUESTS = 10;
 
-/** Added to every latency: differences below it are those of networks and schedulers. */
+/** Added to every latency, so that smaller differences (network and scheduler noise) have little effect. */
 const LATENCY_FLOOR_MS = 1;
 
-/** Requests that wait in one queue are not independent samples. */
+/** Inflates the variance, because requests that wait in the same queue are not independent samples. */
 const CORRELATION = 4;
 
-/** An instance that fails everything still has a finite cost. */
+/** Keeps the cost finite for an instance that fails every request. */
 const MIN_SUCCESS_SHARE = 0.01;
 
 /** How long an instance is busy for one successful request: its mean requests in flight, divided by its rate. */
 export interface Cost {
   /** Natural logarithm of milliseconds. */
   readonly logMs: number;
-  /** Of `logMs`, as an estimate. */
+  /** The estimated variance of `logMs`. */
   readonly variance: number;
   readonly atMs: number;
 }
@@ -32,7 +32,7 @@ interface Meter {
   cost: Cost | undefined;
 }
 
-/** Measures the instances of one service, by their own figures and by those of their callers. */
+/** Measures the request cost of each instance of a service, from server-side and client-side reports. */
 export class RequestCosts {
   readonly #served = new Map<string, Meter>();
   readonly #sent = new Map<string, Meter>();
@@ -54,13 +54,16 @@ export class RequestCosts {
     }
   }
 
-  /** The figures of a process say nothing about the next one. */
+  /** Discards an instance's measurements, which would not apply to its next process. */
   forget(id: string): void {
     this.#served.delete(id);
     this.#sent.delete(id);
   }
 
-  /** Ends a round. Callers' times include the network, so all costs are of one side: the one that knows more instances. */
+  /**
+   * Ends a round and returns the server-side or the client-side costs, whichever cover more instances. The two are
+   * never mixed, because client-side latencies include the network.
+   */
   measure(nowMs: number): ReadonlyMap<string, Cost> {
     const [served, sent] = [costsOf(this.#served, nowMs), costsOf(this.#sent, nowMs)];
     return served.size >= sent.size ? served : sent;
@@ -81,15 +84,15 @@ function costsOf(meters: Map<string, Meter>, nowMs: number): Map<string, Cost> {
   return costs;
 }
 
-/** Errors are never rewarded: a quick one lowers the mean latency by at most the share of successes, which counts twice. */
+/** Divides the mean latency by the squared success rate, so that fast errors never lower the cost. */
 function costOf(sum: AttemptCounter, atMs: number): Cost | undefined {
   const { succeeded, clientErrors, failed, ended, latencySumMs } = sum;
   const meanMs = latencySumMs / Math.max(1, succeeded + failed);
   const successShare = Math.max(MIN_SUCCESS_SHARE, Math.max(0, succeeded - clientErrors) / ended);
-  // Without one success, the latency is that of errors, and may be far below that of real work.
+  // If nearly all requests fail, the latency measures errors and may be far below that of real work.
   const isFailing = successShare === MIN_SUCCESS_SHARE;
   const logMs = Math.log((meanMs + LATENCY_FLOOR_MS) / successShare ** (isFailing ? 4 : 2));
-  // Figures come from other programs.
+  // Reports come from other programs and may contain invalid numbers.
   if (!Number.isFinite(logMs)) return undefined;
   const ofErrors = isFailing ? 0 : (4 * (1 - successShare)) / successShare;
   return {
@@ -99,7 +102,7 @@ function costOf(sum: AttemptCounter, atMs: number): Cost | undefined {
   };
 }
 
-/** Of single latencies: their variance divided by the square of their mean. */
+/** Returns the variance of a latency histogram divided by the square of its mean. */
 function relativeVariance(counts: readonly number[]): number {
   let [count, sum, squares] = [0, 0, 0];
   for (const [i, inBucket] of counts.entries()) {

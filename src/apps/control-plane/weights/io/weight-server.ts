@@ -4,7 +4,6 @@ import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import { serviceNameFromWire } from "../../../../io/grpc/services/lease-keys.ts";
 import type { WeightService } from "../../../../ports/weight-service.ts";
 
-/** `weir.v1.WeightService`. */
 export function weightService(weights: WeightService): GrpcService {
   const handlers: WeightServiceServer = {
     setWeight: unary(async (request, { principal }) => {

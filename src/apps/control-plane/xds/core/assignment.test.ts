@@ -11,7 +11,7 @@ const RULES: AssignmentRules = {
   addressOf: (address) => (address.kind === "ip" ? address : undefined),
 };
 
-/** `IP[:PORT][*WEIGHT][@PRIORITY][=STATE]` */
+/** Parses an endpoint from `IP[:PORT][*WEIGHT][@PRIORITY][=STATE]`. */
 function endpoint(text: string): Endpoint {
   const [, value = "", port = "80", weight = "100", priority = "0", state = "healthy"] =
     /^([^:*@=]+)(?::(\d+))?(?:\*(\d+))?(?:@(\d+))?(?:=(\w+))?$/.exec(text) ?? [];
@@ -62,18 +62,18 @@ test.each([
   ["10.0.0.1*0", "0 (1) 10.0.0.1:80", "unless nothing else is there"],
   ["10.0.0.1=unhealthy", "", "an empty list"],
   ["host", "", "a name that is not known yet"],
-])("%s becomes: %s (%s)", (texts, expected) => {
+])("the endpoints %s are grouped as %s (%s)", (texts, expected) => {
   expect(inWords(assign(texts))).toBe(expected);
 });
 
-test("each priority and weight has a locality of its own, which stays when another priority goes", () => {
+test("each priority and weight gets its own locality, whose name is stable when another priority is removed", () => {
   const both = assign("10.0.0.1 10.0.0.2@1 10.0.0.3*7@1").map(({ locality }) => locality.subZone);
   expect(new Set(both).size).toBe(3);
   const rest = assign("10.0.0.2@1 10.0.0.3*7@1").map(({ locality }) => locality.subZone);
   expect(rest).toEqual(both.slice(1));
 });
 
-test("for clients that honour them, weights stay with the endpoints", () => {
+test("clients that support endpoint weights get one locality with per-endpoint weights", () => {
   const [group, ...others] = assign("10.0.0.1 10.0.0.2*300", { weighsLocalities: false });
   expect(others).toEqual([]);
   expect(group?.weight).toBe(1);

@@ -12,50 +12,50 @@ import { speaksMeshTls } from "../../../../core/model/mesh-tls.ts";
 import type { InstanceId, RegistrationId } from "../../../../core/model/names.ts";
 import { choosePort, type Traffic } from "../../../../core/routing/port-choice.ts";
 
-/** Endpoints that clients treat alike. */
+/** The endpoints that share one xDS locality and priority. */
 export interface EndpointGroup {
-  /** Without gaps: clients refuse a list with gaps. */
+  /** Priorities are consecutive from 0, because clients reject a list with gaps. */
   readonly priority: number;
-  /** Unique: some clients drop a priority whose localities occur in another one too. */
+  /** Unique across groups: some clients drop a priority whose localities also occur in another priority. */
   readonly locality: Locality;
-  /** At least 1: clients of gRPC skip a locality without a weight. */
+  /** At least 1, because gRPC clients skip a locality without a weight. */
   readonly weight: number;
   readonly members: readonly GroupMember[];
 }
 
 export interface GroupMember {
   readonly id: InstanceId;
-  /** Never a host name: most clients refuse the whole list. */
+  /** Never a host name, which would make most clients reject the whole endpoint list. */
   readonly address: Address;
   readonly port: number;
   /** At least 1. */
   readonly weight: number;
-  /** It gets only the requests of sessions that it has already. */
+  /** Whether the endpoint receives only requests of its existing sessions. */
   readonly isForSessions?: boolean;
-  /** It takes mutual TLS. */
+  /** Whether the endpoint accepts mutual TLS. */
   readonly isMarked?: boolean;
 }
 
 export interface AssignmentRules {
   readonly traffic: Traffic;
-  /** The port's name; `undefined` leaves it to the traffic. */
+  /** The port's name. If `undefined`, the port is chosen by the kind of traffic. */
   readonly port: string | undefined;
   /**
-   * Clients that know only round robin ignore the weights of endpoints, and honour those of localities: then endpoints
-   * of one weight form a locality.
+   * Whether endpoints of equal weight are grouped into weighted localities. Clients that support only round robin
+   * ignore endpoint weights, but honour locality weights.
    */
   readonly weighsLocalities: boolean;
   /** Whether sessions stay at an endpoint that gets no new requests. Default: the client keeps no sessions. */
   readonly keepsSessions?: ((endpoint: Endpoint) => boolean) | undefined;
-  /** Whether an endpoint has lost its part in the split to a rollout, and stays listed for its sessions. */
+  /** Whether a rollout has removed the endpoint from the split. It may stay listed for its existing sessions. */
   readonly isReplaced?: (endpoint: Endpoint) => boolean;
-  /** The parts that endpoints have in a split. Default: all take part, with their own weights. */
+  /** Returns each endpoint's share of a traffic split. Default: all endpoints are used with their own weights. */
   readonly sharesOf?: (usable: readonly Endpoint[]) => ReadonlyMap<Endpoint, Share> | undefined;
-  /** The address to connect to; `undefined` for one that this client cannot use, or that is not known yet. */
+  /** The address to connect to, or `undefined` if it is unusable for this client or not resolved yet. */
   addressOf(address: Address): Address | undefined;
 }
 
-/** Whether clients know two endpoints of one priority. gRPC's libraries fail calls rather than use an ejected one. */
+/** Whether two serving endpoints share a priority. gRPC clients fail calls if every endpoint is ejected. */
 export function hasSpare(endpoints: readonly Endpoint[]): boolean {
   const priorities = endpoints
     .filter((one) => endpointClass(one) === ORDINARY)
@@ -65,15 +65,15 @@ export function hasSpare(endpoints: readonly Endpoint[]): boolean {
 
 export interface Assignment {
   readonly groups: readonly EndpointGroup[];
-  /** Nothing but draining endpoints is left, so clients go on calling them. */
+  /** Whether only draining endpoints are left, so that clients keep calling them. */
   readonly keepsDraining: boolean;
-  /** Processes that drain, and are listed for their sessions. */
+  /** The draining processes that are still listed for their existing sessions. */
   readonly sessionsAt: readonly RegistrationId[];
 }
 
 /**
- * The endpoints that clients should use, in the form that all of them accept: only those of the best class, because clients
- * of gRPC choose among all that they are given, and no address twice. Others are listed only for their sessions.
+ * Builds an endpoint list that all xDS clients accept. The list has no duplicate address, and only endpoints of the
+ * best class, because gRPC clients use every listed endpoint. Other endpoints appear only for sessions.
  */
 export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRules): Assignment {
   const usable = usableOf(endpoints, rules);
@@ -86,7 +86,7 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
       ({ endpoint, rank }) => rank > best && rank < UNUSABLE && rules.keepsSessions?.(endpoint),
     )
     .map((one) => ({ ...one, member: { ...one.member, isForSessions: true } }));
-  // A doubled address counts where it serves first.
+  // A duplicate address is listed once, at its most preferred priority.
   for (const { endpoint, member, backend, priority } of [...serving.sort(byPriority), ...staying]) {
     const place = `${member.address.value}:${member.port}`;
     if (seen.has(place)) continue;
@@ -100,7 +100,7 @@ export function assignmentOf(endpoints: readonly Endpoint[], rules: AssignmentRu
       members: [],
     };
     group.members.push(member);
-    // Those for sessions come last, and add no weight to a group that has one.
+    // Session-only members come last, and add no weight to a group that already has a weight.
     if (member.isForSessions) group.weight ||= 1;
     else if (rules.weighsLocalities) group.weight += member.weight;
     groups.set(key, group);
@@ -150,7 +150,7 @@ function memberOf(endpoint: Endpoint, rules: AssignmentRules): GroupMember | und
   return speaksMeshTls(endpoint) ? { ...member, isMarked: true } : member;
 }
 
-/** Named by the registered priority and not by its place, so that clients keep their connections when another one is empty. */
+/** Names the locality by registered priority, not rank, so connections survive when another priority empties. */
 function localityOf(
   { locality, weight }: Endpoint,
   priority: number,
@@ -161,7 +161,7 @@ function localityOf(
     locality.subZone,
     `priority-${priority}`,
     weighsLocalities ? `weight-${Math.max(1, weight)}` : "",
-    // Some libraries put the name into JSON as it is.
+    // Hashed, because some libraries insert the name into JSON without escaping.
     weighsLocalities && backend !== "" ? `backend-${hash32(backend).toString(36)}` : "",
   ];
   return { ...locality, subZone: parts.filter((part) => part !== "").join(" ") };
@@ -173,8 +173,8 @@ function withoutGaps(groups: readonly EndpointGroup[]): EndpointGroup[] {
 }
 
 /**
- * Stands for "no endpoint" where a client ignores an empty list: connections to this port of its own machine are refused
- * at once.
+ * A placeholder for clients that ignore an empty endpoint list. It points to a closed port on the client's own machine,
+ * so connections fail immediately.
  */
 export const NOWHERE: readonly EndpointGroup[] = [
   {

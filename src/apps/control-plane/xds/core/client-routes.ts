@@ -5,12 +5,12 @@ import type { Rule, ServiceRules } from "../../../../core/routing/service-rules.
 import { isEnvoy, type XdsClientKind } from "../../../../core/xds/client-kind.ts";
 import { clusterName, type NamedPort } from "../../../../core/xds/resource-name.ts";
 
-/** Which parts of a service's rules a kind of client follows. The clients acknowledge what they ignore. */
+/** Decides which routing rules each kind of xDS client supports. Clients ACK even the settings they ignore. */
 
-/** grpcio 1.86 fails calls at once with a `max_stream_duration` of 2 s and less. */
+/** grpcio 1.86 fails calls immediately if `max_stream_duration` is 2 s or less. */
 const MIN_C_CORE_TIMEOUT_MS = 5_000;
 
-/** The codes that gRPC retries, by the statuses that stand for them. Source: gRFC A44. */
+/** The retryable gRPC status codes, by equivalent HTTP status. Source: gRFC A44. */
 export const GRPC_RETRY_NAMES: Readonly<Record<number, string>> = {
   429: "resource-exhausted",
   499: "cancelled",
@@ -22,7 +22,7 @@ export const GRPC_RETRY_NAMES: Readonly<Record<number, string>> = {
 export interface RoutedClient {
   readonly id: string;
   readonly kind: XdsClientKind;
-  /** It asks for the service's routes. A proxy with routes of its own does not. */
+  /** Whether the client subscribes to the service's routes. False for a proxy with its own routes. */
   readonly takesRoutes: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface WeightedName {
   readonly weight: number;
 }
 
-/** The cluster of a rule's own backends, and those of the other services that it names. */
+/** Returns a rule's weighted clusters: one for the service's own backends, and one per other service. */
 export function clustersOf({ split }: Rule, named: NamedPort): WeightedName[] {
   const total = split.backends.reduce((sum, { weight }) => sum + weight, 0);
   return [...Map.groupBy(split.backends, ({ service }) => service)].map(([key, backends]) => {
@@ -41,7 +41,7 @@ export function clustersOf({ split }: Rule, named: NamedPort): WeightedName[] {
   });
 }
 
-/** The clusters of a service besides its plain one. */
+/** Returns the names of the clusters that a service's splits need in addition to its default cluster. */
 export function splitClusters({ service: key, rules, fallback }: ServiceRules): string[] {
   const splits = new Set(rules.map(({ split }) => split));
   splits.delete(fallback.split);
@@ -50,7 +50,7 @@ export function splitClusters({ service: key, rules, fallback }: ServiceRules): 
     .map(({ name }) => clusterName({ key, port: undefined, split: name }));
 }
 
-/** Envoy compares paths as sent, so these could lead past a closed rule. */
+/** Matches non-normalized paths. Envoy compares paths as sent, so these could bypass an access-restricted rule. */
 const UNUSUAL_PATHS = {
   host: "*",
   pathKind: "regex",
@@ -58,14 +58,17 @@ const UNUSUAL_PATHS = {
   conditions: [],
 } as const;
 
-/** A closed rule loses the conditions that a client cannot test: were it skipped, a wider rule would get its requests. */
+/**
+ * Drops the conditions that a client cannot test from an access-restricted rule. Skipping the rule instead would send
+ * its requests to a broader rule.
+ */
 function widened(client: XdsClientKind, match: Match<Rule>): Match<Rule> {
   const host = isEnvoy(client) ? match.host : "*";
   const isTested = (one: Condition) => !whySkipped(client, { ...match, host, conditions: [one] });
   return { ...match, host, conditions: match.conditions.filter(isTested) };
 }
 
-/** The matches that a client is sent, in their precedence, with the conditions that it has to test. */
+/** Returns the matches to send to a client, in order of precedence, with the conditions that it must test. */
 export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Match<Rule>[] {
   const closed = index.matches.find(({ target }) => isClosed(target.spec));
   const first = closed && isEnvoy(client) ? [{ ...closed, ...UNUSUAL_PATHS }] : [];
@@ -73,7 +76,7 @@ export function matchesFor(client: XdsClientKind, { index }: ServiceRules): Matc
     const match = isClosed(given.target.spec) ? widened(client, given) : given;
     if (whySkipped(client, match) !== undefined) return [];
     if (isEnvoy(client)) return [match];
-    // A call is a POST without a query. Node's library would ignore a condition on the query, and match.
+    // A gRPC call is a POST without a query, so evaluate these conditions here. grpc-js ignores query conditions.
     const isMet = ({ source, holds }: Condition): boolean =>
       source === "header" || holds(source === "method" ? "POST" : "");
     const conditions = match.conditions.filter(({ source }) => source === "header");
@@ -87,7 +90,7 @@ function whySkipped(client: XdsClientKind, match: Match<Rule>): string | undefin
     const isAbsence = ({ source, text }: Condition) => source === "query" && text.present === false;
     return match.conditions.some(isAbsence) ? "a match by an absent query parameter" : undefined;
   }
-  // Node's library refuses all routes if one of them is a redirect.
+  // Node's gRPC library rejects all routes if any route is a redirect.
   if (match.target.spec.redirect !== undefined) return "the whole rule, which redirects";
   return match.host === "*" ? undefined : "a match by host";
 }
@@ -97,7 +100,7 @@ export function timeoutFor(client: XdsClientKind, { handling }: Rule): number | 
   return client === "c-core" && (timeoutMs ?? 0) < MIN_C_CORE_TIMEOUT_MS ? undefined : timeoutMs;
 }
 
-/** What a client ignores, by the name of the rule, for people. */
+/** Returns human-readable descriptions of the settings that a client ignores, by rule name. */
 export function ignoredBy(
   { kind: client, takesRoutes }: RoutedClient,
   rules: ServiceRules,
@@ -139,7 +142,7 @@ function ofSplit({ split }: Rule, { service: own }: ServiceRules): string[] {
 
 function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): string[] {
   const { spec, handling } = rule;
-  // `sticky` matters only for a split, which `ofSplit` judges.
+  // `sticky` applies only to splits, so `ignoredSplitSettings` reports it.
   const whole = ignoredFields(isEnvoy(client) ? "envoy" : "xdsGrpc", {
     ...(rule === rules.fallback ? rules.spec : spec),
     sticky: undefined,
@@ -164,7 +167,7 @@ function ofHandling(client: XdsClientKind, rule: Rule, rules: ServiceRules): str
   });
 }
 
-/** Whether the copies go to a cluster that every proxy has. */
+/** Whether the rule mirrors to another service's default cluster, which every proxy has. */
 export function hasPlainMirror({ handling }: Rule, { service }: ServiceRules): boolean {
   const { backend } = handling.mirror ?? {};
   return backend !== undefined && backend.service !== service && backend.subset === undefined;

@@ -3,10 +3,9 @@ import type { Protocol } from "../../../../core/model/instance.ts";
 import { choosePort } from "../../../../core/routing/port-choice.ts";
 
 /**
- * What a proxy speaks to a service. Envoy has one answer for all endpoints: what all of their ports speak, and without
- * endpoints, or when they differ, what the service registered.
- *
- * @param port the port's name; `undefined` for the one that fits best
+ * Returns the protocol that a proxy uses for a service. Envoy needs one protocol per cluster: the protocol that all
+ * endpoints share, or `registered` if they differ or there are no endpoints.
+ * @param port the port's name; `undefined` selects the best-fitting port
  */
 export function clusterProtocol(
   endpoints: readonly Endpoint[],

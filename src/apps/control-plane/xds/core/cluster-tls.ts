@@ -8,19 +8,19 @@ import type { DeliveredResource } from "../../../../core/resources/resource.ts";
 
 /** TLS to endpoints outside the mesh. */
 export interface BackendTls {
-  /** The certificate must have one of them. */
+  /** The server certificate must contain one of these names. */
   readonly names: readonly string[];
-  /** PEM; `undefined` for the system's. */
+  /** The CA certificates as PEM; `undefined` uses the system's trust store. */
   readonly ca: string | undefined;
 }
 
 /** How clients connect to the endpoints of a cluster. */
 export interface ClusterTls {
-  /** The SPIFFE ID that marked endpoints must prove; `undefined` sends them plaintext. */
+  /** The SPIFFE ID that mTLS-capable endpoints must present. If `undefined`, clients use plaintext. */
   readonly serverId: string | undefined;
-  /** No endpoint gets anything but mutual TLS. */
+  /** Whether clients use mutual TLS for every endpoint. */
   readonly isMutualOnly: boolean;
-  /** For unmarked endpoints. */
+  /** The TLS settings for endpoints that do not accept the mesh's mutual TLS. */
   readonly backend: BackendTls | undefined;
 }
 
@@ -41,7 +41,7 @@ export function clusterTlsOf(service: SecuredService, trust: Trust | undefined):
   return { serverId: serviceId(trust.trustDomain, service.key), isMutualOnly, backend };
 }
 
-/** The endpoints that a client may be told of. */
+/** Returns the endpoints to send to a client, which excludes plaintext endpoints if mutual TLS is required. */
 export function reachableEndpoints(
   service: SecuredService,
   trust: Trust | undefined,
@@ -50,7 +50,7 @@ export function reachableEndpoints(
   return trust && needsMark(service, trust) ? endpoints.filter(speaksMeshTls) : endpoints;
 }
 
-/** In strict mode, a caller with an identity sends no plaintext. */
+/** In strict mode, a caller with an identity must use mutual TLS, unless the service has a `BackendTls`. */
 function needsMark(service: SecuredService, trust: Trust): boolean {
   const mode = specOf<{ mode?: string }>(service, "Access")?.mode ?? trust.mode;
   return mode === "strict" && specOf(service, "BackendTls") === undefined;

@@ -3,16 +3,16 @@ import { serviceKey, splitServiceKey } from "../../../../core/model/names.ts";
 import type { NamedPort } from "../../../../core/xds/resource-name.ts";
 import type { EndpointGroup } from "./assignment.ts";
 
-/** Source: xDS, where `*` at the end stands for all members. */
+/** The prefix of collection names. Source: xDS, where a trailing `*` stands for all members. */
 const PREFIX = "xdstp://weir/envoy.config.endpoint.v3.LbEndpoint/";
 
-/** Envoy encodes names anew: only these parts come back as they were. */
+/** Envoy re-encodes names, so the pattern allows only characters that Envoy returns unchanged. */
 const COLLECTION = /^([-a-z0-9]+)\/([-a-z0-9]+)\/([-a-z0-9]+)(?:\/([-a-z0-9]+))?\/([a-z0-9]+)\/\*$/;
 
-/** Stands for "no port's name", which no port can be called. */
+/** The placeholder for an unspecified port name. It is not a valid port name. */
 const ANY_PORT = "-";
 
-/** The name of a group's collection; its members are named alike, with their id instead of the star. */
+/** Returns the name of a group's collection. A member's name has its id in place of the trailing `*`. */
 export function collectionName(
   { key, port = ANY_PORT, split }: NamedPort,
   group: EndpointGroup,
@@ -22,7 +22,7 @@ export function collectionName(
   return `${PREFIX}${namespace}/${service}/${port}${ofSplit}/${groupId(group)}/*`;
 }
 
-/** @returns `undefined` for any other name */
+/** @returns `undefined` if `name` is not a collection name */
 export function parseCollectionName(
   name: string,
 ): (NamedPort & { readonly groupId: string }) | undefined {
@@ -33,22 +33,22 @@ export function parseCollectionName(
   return { key, port: port === ANY_PORT ? undefined : port, split, groupId: id };
 }
 
-/** The same for as long as its place is. */
+/** Returns an id that is stable as long as the group's locality is unchanged. */
 export function groupId({ locality: { region, zone, subZone } }: EndpointGroup): string {
   return hash32(`${region}/${zone}/${subZone}`).toString(36);
 }
 
-/** `.../ID` for `.../*`. */
+/** Replaces the trailing `*` of a collection name with a member id. */
 export function memberName(collection: string, id: string): string {
   return `${collection.slice(0, -1)}${id}`;
 }
 
-/** `.../*` for `.../ID`. */
+/** Converts a member name (`.../ID`) to its collection's name (`.../*`). */
 function collectionOfMember(member: string): string {
   return `${member.slice(0, member.lastIndexOf("/"))}/*`;
 }
 
-/** Versions of members by their names, grouped by collection. */
+/** Groups a map from member name to version by collection name. */
 export function byCollection(held: ReadonlyMap<string, string>): Map<string, Map<string, string>> {
   const collections = new Map<string, Map<string, string>>();
   for (const [name, version] of held) {

@@ -11,7 +11,7 @@ const member = (name: string, version: string): XdsResource => ({
   body: new Uint8Array(),
 });
 
-test("a client that applies what it is told has the members, whenever it asks", () => {
+test("a client that applies the member log's changes has the current members, however rarely it polls", () => {
   const change = fc.record({
     name: fc.constantFrom("a", "b", "c", "d"),
     version: fc.option(fc.constantFrom("1", "2")),
@@ -40,7 +40,7 @@ test("a client that applies what it is told has the members, whenever it asks", 
   fc.assert(law);
 });
 
-test("what changed long ago is forgotten", () => {
+test("the member log discards old changes", () => {
   const log = new MemberLog();
   for (let i = 0; i < 2_000; i++) log.update(new Map([["a", member("a", String(i))]]));
   expect(log.since(0)).toBeUndefined();

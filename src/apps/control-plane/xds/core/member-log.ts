@@ -1,6 +1,6 @@
 import type { XdsResource } from "./resource.ts";
 
-/** Changes that are remembered at least; of a large collection, twice as many as it has members. */
+/** The minimum number of changes to retain. A large collection retains twice its member count. */
 const MIN_CHANGES = 256;
 
 export interface MemberChanges {
@@ -8,19 +8,19 @@ export interface MemberChanges {
   readonly removed: readonly string[];
 }
 
-/** The members of a collection, with enough history to tell each client only what changed since its cursor. */
+/** The members of a collection, with enough history to send each client only the changes since its version. */
 export class MemberLog {
   #members: ReadonlyMap<string, XdsResource> = new Map();
-  /** Changed names, oldest first; the last one is of `version`. */
+  /** The names of changed members, oldest first. The last entry corresponds to `version`. */
   #names: string[] = [];
-  /** Counts changes from the start. */
+  /** The total number of changes so far. */
   version = 0;
 
   get(name: string): XdsResource | undefined {
     return this.#members.get(name);
   }
 
-  /** Replaces the members. What is the same object is the same. */
+  /** Replaces the members. Changes are detected by object identity. */
   update(members: ReadonlyMap<string, XdsResource>): void {
     const before = this.#members;
     const known = this.#names.length;
@@ -33,7 +33,7 @@ export class MemberLog {
     if (this.#names.length > 2 * limit) this.#names = this.#names.slice(-limit);
   }
 
-  /** What changed after that version; `undefined` when it is forgotten. */
+  /** Returns the changes after `version`, or `undefined` if the log does not reach back that far. */
   since(version: number): MemberChanges | undefined {
     const count = this.version - version;
     if (count < 0 || count > this.#names.length) return undefined;
@@ -41,7 +41,7 @@ export class MemberLog {
     return this.#split(names);
   }
 
-  /** What a client needs that holds these versions by name. */
+  /** Returns the changes for a client that holds the given member versions, keyed by name. */
   comparedWith(held: ReadonlyMap<string, string>): MemberChanges {
     const members = [...this.#members.values()];
     return {

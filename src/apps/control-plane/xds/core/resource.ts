@@ -8,28 +8,28 @@ import type { EndpointGroup, GroupMember } from "./assignment.ts";
 import type { ClusterTls } from "./cluster-tls.ts";
 
 /**
- * `listener` names a route, `route` a cluster, and `cluster` its `endpoints`; these may name collections of one `member` for
- * each endpoint. `filter` is the session filter of a cluster, for listeners that Envoy reads from a file. Source: xDS, where
- * they are LDS, RDS, CDS, EDS, LEDS and ECDS.
+ * The xDS resource types: LDS, RDS, CDS, EDS, LEDS and ECDS. A `listener` references a route, a `route` a cluster, and
+ * a `cluster` its `endpoints`, which may reference collections with one `member` per endpoint. `filter` is a cluster's
+ * session filter, for listeners that Envoy reads from a file.
  */
 export const XDS_TYPES = ["listener", "route", "cluster", "endpoints", "member", "filter"] as const;
 
 export type XdsType = (typeof XDS_TYPES)[number];
 
-/** Where the clients of a service keep their sessions. */
+/** The cookie or header in which a service's clients carry their session. */
 export interface ServiceSession {
   readonly service: ServiceKey;
   /** `cookie:NAME` or `header:NAME`. */
   readonly field: string;
 }
 
-/** What a resource says, before it is encoded. */
+/** The content of an xDS resource before encoding. */
 export type XdsContent =
   | {
       readonly type: "listener" | "filter";
       readonly name: string;
       readonly session?: ServiceSession | undefined;
-      /** A rule injects faults, which needs a filter. */
+      /** Whether a rule injects faults, which requires the fault filter. */
       readonly hasFaults?: boolean;
     }
   | {
@@ -49,9 +49,9 @@ export type XdsContent =
       readonly type: "cluster";
       readonly name: string;
       readonly protocol: Protocol;
-      /** Only what the client follows. */
+      /** Contains only the balancing settings that the client supports. */
       readonly balancing: Balancing;
-      /** Another endpoint can take the requests of one that is ejected. */
+      /** Whether another endpoint can receive the requests of an ejected endpoint. */
       readonly hasSpare: boolean;
       readonly client: XdsClientKind;
       readonly tls?: ClusterTls;
@@ -60,7 +60,7 @@ export type XdsContent =
       readonly type: "endpoints";
       readonly name: string;
       readonly groups: readonly EndpointGroup[];
-      /** The collection of a group's members; left out when the list has them itself. */
+      /** Returns the name of a group's member collection. Omitted if the members are listed inline. */
       readonly collectionOf?: ((group: EndpointGroup) => string) | undefined;
     }
   | { readonly type: "member"; readonly name: string; readonly member: GroupMember };
@@ -69,19 +69,19 @@ export type XdsContent =
 export interface XdsResource {
   readonly type: XdsType;
   readonly name: string;
-  /** Equal when the content is, at every replica. */
+  /** Derived from the content, so equal content has the same version at every replica. */
   readonly version: string;
-  /** The same as a number. */
+  /** `version` as a number. */
   readonly hash: bigint;
   readonly body: Uint8Array;
 }
 
-/** One answer on a stream. */
+/** One response on an xDS stream. */
 export interface XdsUpdate {
   readonly type: XdsType;
-  /** Names the answer in its acknowledgement; unique on a stream. */
+  /** Identifies the response in the client's acknowledgement. Unique within a stream. */
   readonly nonce: string;
   readonly resources: readonly XdsResource[];
-  /** Names of resources that do not exist; said only to clients that receive changes. */
+  /** The names of resources that do not exist. Sent only to delta xDS clients. */
   readonly removed: readonly string[];
 }

@@ -4,7 +4,7 @@ import { asBuffer } from "../../../../io/wire/update.ts";
 
 const EMPTY = Buffer.alloc(0);
 
-/** A message with its type. @param typeName without a package only under `envoy` */
+/** Wraps a message in a protobuf `Any`. @param typeName the full type name without the `envoy.` prefix */
 export function any(typeName: string, message?: BinaryWriter): Any {
   const value = message === undefined ? EMPTY : asBuffer(message.finish());
   return { typeUrl: `type.googleapis.com/envoy.${typeName}`, value };

@@ -23,7 +23,7 @@ const CONNECT_TIMEOUT = { seconds: 5n, nanos: 0 };
 
 type ClusterContent = Extract<XdsContent, { type: "cluster" }>;
 
-/** `envoy.config.cluster.v3.Cluster`. */
+/** Encodes an `envoy.config.cluster.v3.Cluster`. */
 export function encodeCluster(content: ClusterContent): Uint8Array {
   const { name, protocol, balancing, client } = content;
   const { policy } = balancing;
@@ -40,7 +40,7 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
     circuitBreakers: CIRCUIT_BREAKERS,
     outlierDetection: outliersOf(content),
     commonLbConfig: commonConfig(balancing),
-    // gRPC's libraries always speak HTTP/2.
+    // Only proxies need protocol options, because gRPC libraries always use HTTP/2.
     typedExtensionProtocolOptions: isProxy
       ? new Map([[HTTP_OPTIONS, httpOptions(protocol, balancing)]])
       : new Map(),
@@ -52,11 +52,14 @@ export function encodeCluster(content: ClusterContent): Uint8Array {
 function outliersOf({ client, hasSpare }: ClusterContent): Cluster["outlierDetection"] {
   if (isEnvoy(client)) return ENVOY_OUTLIERS;
   if (!detectsOutliers(client)) return undefined;
-  // Turned off rather than left out: Node's library does not notice an update that only adds fields.
+  // Disabled rather than omitted, because Node's gRPC library ignores an update that only adds fields.
   return hasSpare ? GRPC_OUTLIERS : { ...GRPC_OUTLIERS, enforcingFailurePercentage: 0 };
 }
 
-/** Unhealthy endpoints are never listed, so `UNHEALTHY` means ejected: one user's errors move no other user's session. */
+/**
+ * The statuses at which sessions stay. `UNHEALTHY` can only mean ejected, as unhealthy endpoints are never listed. It
+ * is included so that one user's errors do not move other users' sessions.
+ */
 const SESSIONS_STAY = {
   statuses: [
     HealthStatus.UNKNOWN,
@@ -68,7 +71,7 @@ const SESSIONS_STAY = {
 
 function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"] {
   return {
-    // In percent: Envoy uses ejected endpoints only when no other is left.
+    // At 1 %, Envoy uses ejected endpoints only when no other endpoint is left.
     healthyPanicThreshold: { value: 1 },
     consistentHashingLbConfig:
       maxLoad === undefined ? undefined : { hashBalanceFactor: Math.round(maxLoad * 100) },
@@ -76,13 +79,13 @@ function commonConfig({ maxLoad, session }: Balancing): Cluster["commonLbConfig"
   };
 }
 
-/** Where weights differ, Envoy would otherwise send too little to the endpoints with the larger ones. */
+/** Disables the active request bias, with which Envoy would send too little to endpoints with large weights. */
 const BY_WEIGHT: Cluster["lbConfig"] = {
   $case: "leastRequestLbConfig",
   value: { activeRequestBias: { defaultValue: 0, runtimeKey: "weir.active_request_bias" } },
 };
 
-/** In turn, by weight: Envoy's random choice knows no weights. */
+/** The policies that map to Envoy's weighted round robin. Envoy's random policy ignores weights. */
 const IN_TURN = ["random", "round_robin", "weighted_round_robin"];
 
 function envoyPolicy(policy: string): LbPolicy {
