@@ -3,7 +3,7 @@
  * cannot differ.
  */
 export class CleanupStack {
-  /** Interrupts the start. */
+  /** Aborting this signal interrupts startup. */
   readonly signal: AbortSignal | undefined;
   readonly #cleanups: (() => unknown)[] = [];
   #closed: Promise<void> | undefined;

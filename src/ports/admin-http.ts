@@ -6,7 +6,7 @@ export interface AdminRequest {
   readonly path: string;
   readonly query: ReadonlyMap<string, string>;
   readonly caller: Principal;
-  /** Aborts when the caller waits no longer. */
+  /** Aborts when the caller stops waiting for the response. */
   readonly signal: AbortSignal;
 }
 
@@ -15,18 +15,18 @@ export interface AdminChange extends AdminRequest {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** What can be changed, by path. A MeshError becomes its status and text. */
+/** The handlers of POST requests, by path. A thrown MeshError determines the response's status and text. */
 export type AdminChanges = Readonly<Record<string, (change: AdminChange) => Promise<HttpAnswer>>>;
 
-/** Files that a browser loads. They say nothing of the mesh, so they need no token. `undefined`: there is no such file. */
+/** Serves static files, which contain no mesh data and need no token. Returns `undefined` for an unknown path. */
 export type AdminFiles = (path: string, acceptsGzip: boolean) => Promise<HttpAnswer> | undefined;
 
-/** Answers by path; other paths are answered with the list of these. A MeshError becomes its status and text. */
+/** Request handlers by path. An unknown path returns the list of paths. A thrown MeshError sets status and text. */
 export type AdminRoutes = Readonly<
   Record<string, (request: AdminRequest) => HttpAnswer | Promise<HttpAnswer>>
 >;
 
-/** Routes that answer at once, and every caller alike. */
+/** Synchronous request handlers whose response does not depend on the caller. */
 export type PlainRoutes = Readonly<
   Record<string, (request: Pick<AdminRequest, "path" | "query">) => HttpAnswer>
 >;

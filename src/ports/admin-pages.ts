@@ -13,30 +13,30 @@ import type { Finding } from "./finding.ts";
 import type { MeshEvent } from "./mesh-event.ts";
 import type { AgentView, ServerResources, ServerStatus } from "./registry-service.ts";
 
-/** The bodies of the admin port's pages that the dashboard reads, by path. A `?` marks the page of one service. */
+/** The response bodies of the admin pages that the dashboard reads, by path. Keys with `?` are per-service pages. */
 export interface AdminPages {
   readonly status: ServerStatus & ServerResources;
   readonly members: { readonly members: readonly ClusterMember[] };
   readonly agents: readonly AgentView[];
   readonly events: readonly MeshEvent[];
-  /** Those that fire. */
+  /** The alarms that are currently firing. */
   readonly alarms: Omit<AlarmReport, "alarms"> & {
     readonly alarms: readonly (Omit<ReportedAlarm, "isFiring" | "isPresent"> & {
       readonly startedAtMs: number;
     })[];
   };
   readonly findings: readonly Finding[];
-  /** As callers are named in `traffic`. */
+  /** The gateways, by the names that they have as callers in `traffic`. */
   readonly gateways: { readonly gateways: readonly string[] };
   readonly traffic: { readonly services: readonly ServiceRow[] };
-  /** The minutes of the last hour, the newest last, by `NAMESPACE/NAME`. */
+  /** Per-minute values for the last hour, oldest first, by `NAMESPACE/NAME`. */
   readonly trends: Readonly<
     Record<string, readonly (readonly [perSecond: number, failedShare: number])[]>
   >;
   readonly "traffic?": {
     readonly endpoints: readonly (FiguresRow & { readonly id: string })[];
     readonly callers: ServiceRow["callers"];
-    /** Failing ones first. */
+    /** Operations with failures come first. */
     readonly operations: readonly {
       readonly name: string;
       readonly requests: RequestsRow | undefined;
@@ -48,11 +48,11 @@ export interface AdminPages {
   readonly "routes?": {
     readonly rollout: RolloutStatus | undefined;
     readonly routes: readonly RouteTrafficStats[];
-    /** Those that are left out, because they have fewer requests. */
+    /** The number of routes omitted because they have the fewest requests. */
     readonly moreCount: number;
   };
   readonly "tap?": Omit<TapBatch, "services">;
-  /** Empty without a policy. */
+  /** Empty if the service has no policy. */
   readonly "policy?": {
     readonly balancing?: string | undefined;
     readonly changedBy?: string;
@@ -60,7 +60,7 @@ export interface AdminPages {
   };
 }
 
-/** A body as a browser receives it: maps have become objects. */
+/** The type of a body after JSON serialisation, in which maps become objects. */
 export type Received<T> =
   T extends ReadonlyMap<string, infer Value>
     ? Readonly<Record<string, Value>>
@@ -68,12 +68,12 @@ export type Received<T> =
       ? T
       : { readonly [K in keyof T]: Received<T[K]> };
 
-/** `null` stands for no latency, and for one beyond the last bucket. */
+/** Statistics in JSON form. A latency is `null` if it is unknown or beyond the last histogram bucket. */
 export type Stats<Of = TrafficStats> = {
   readonly [K in keyof Of]: undefined extends Of[K] ? number | null : number;
 };
 
-/** What callers saw. The figures beside it count attempts. */
+/** Statistics per request, as callers experienced it. The enclosing row counts individual attempts instead. */
 export interface RequestsRow extends Stats<Omit<RequestStats, "causes">> {
   readonly causes: readonly (RequestStats["causes"][number] & { readonly text: string })[];
 }
@@ -84,12 +84,12 @@ export interface FiguresRow extends Stats {
   readonly requests?: RequestsRow | undefined;
 }
 
-/** With its instances by state; without figures when it had no traffic during the last hour. */
+/** A service with its instance counts by state. Statistics are absent if it had no traffic in the last hour. */
 export interface ServiceRow extends Partial<FiguresRow>, Readonly<Record<EndpointState, number>> {
   readonly namespace: string;
   readonly name: string;
   readonly instances: number;
-  /** What its instances ask for, or `""`. */
+  /** The balancing policy that the service's instances request, or `""`. */
   readonly balancing: string;
   readonly callers: readonly (FiguresRow & {
     readonly source: string;
@@ -108,7 +108,7 @@ export type HistoryRow = readonly [
 export interface InstanceRow extends Instance {
   readonly state: EndpointState;
   readonly draining: boolean;
-  /** The weight that clients get; `weight` is the registered one. */
+  /** The weight sent to clients, whereas `weight` is the registered weight. */
   readonly effective: ExplainedWeight;
   readonly leaseRemainingMs: number;
   readonly session: string;

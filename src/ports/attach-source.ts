@@ -15,13 +15,12 @@ export interface Registration {
   readonly instance: Instance;
   /** Service-wide defaults; `undefined` when this instance sets none. */
   readonly defaults: ServiceDefaults | undefined;
-  /** From the former registration of the same process; empty for the first. */
+  /** The token from this process's previous registration; empty on the first registration. */
   readonly leaseToken: Uint8Array;
-  /** Since it was first sent, if no response came. */
+  /** The time since the registration was first sent, if no response has arrived. */
   readonly unansweredMs?: number;
 }
 
-/** The server's answer to one registration. */
 export type RegistrationResult =
   | {
       readonly kind: "accepted";
@@ -37,7 +36,7 @@ export type RegistrationResult =
       readonly code: number;
       /** `ErrorInfo.reason`, for example `SUPERSEDED`. */
       readonly reason: string;
-      /** For people; names the invalid field. */
+      /** A human-readable error that names the invalid field. */
       readonly message: string;
     };
 
@@ -45,7 +44,7 @@ export type RegistrationResult =
 export interface AttachNotice {
   readonly lease: LeaseName;
   readonly kind: "superseded" | "reattach" | "evicted";
-  /** For people: for example which registration holds the id. */
+  /** A human-readable explanation, such as which registration holds the id. */
   readonly detail: string;
 }
 
@@ -55,7 +54,7 @@ export interface AttachListener {
     readonly sessionId: string;
     readonly replicaId: string;
     readonly renewIntervalMs: number;
-    /** The replicas that this one knows; empty when the server does not list them. */
+    /** The replicas known to the server; empty if the server does not list them. */
     readonly replicas: readonly ReplicaAddress[];
   }): void;
   /**
@@ -68,10 +67,10 @@ export interface AttachListener {
     isUnannounced?: boolean,
   ): void;
   deregistered(requestId: number): void;
-  /** One for each of the client's beats. */
+  /** Called when the server acknowledges a heartbeat. */
   beat(isUnannounced?: boolean): void;
   notice(notice: AttachNotice): void;
-  /** The server will end the session soon. @param moveTo the id of the replica to try first, if it names one */
+  /** Called when the server is about to end the session. @param moveTo the id of the replica to try first, if any */
   drain(retryAfterMs: number, replicas: readonly ReplicaAddress[], moveTo?: string): void;
   /** Called exactly once, as the last call; not called after `close`. */
   end(end: StreamEnd): void;

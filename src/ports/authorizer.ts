@@ -5,15 +5,15 @@ export interface Principal {
   readonly name: string;
   /** `host:port` of the connection, for the audit line. */
   readonly peer: string;
-  /** With a certificate of the mesh, whose SPIFFE ID is the `name`: the join that it stems from. */
+  /** The holder to which the caller's mesh certificate was issued. `name` is then the certificate's SPIFFE ID. */
   readonly holder?: string;
-  /** With such a certificate: all services that its holder joined for. */
+  /** For a caller with a mesh certificate: all services for which its holder joined. */
   readonly services?: readonly ServiceKey[];
-  /** Set on a port whose clients cannot authenticate: without an identity, they act as the one of the port. */
+  /** Set on ports whose clients cannot authenticate. A client without an identity acts as the port's identity. */
   readonly port?: "dns" | "nacos";
 }
 
-/** What a caller wants to do; docs/tasks/permissions.md says what each verb covers. */
+/** The action to authorise; docs/tasks/permissions.md describes each verb. */
 export type Verb =
   | "register"
   | "deregister"
@@ -28,8 +28,11 @@ export type Verb =
 
 /** Decides what callers may do. `service` is `"*"` for a whole namespace, `namespace` is `"*"` for all. */
 export interface Authorizer {
-  /** @returns `undefined` when allowed, otherwise the sentence that the caller gets to read. */
+  /** @returns `undefined` if the action is allowed, otherwise the error message for the caller. */
   refusal(principal: Principal, verb: Verb, namespace: string, service: string): string | undefined;
-  /** Why this replica cannot decide for now, so that the caller should ask another one. Without a principal: for most callers. */
+  /**
+   * Returns why this replica cannot authorise right now, so that the caller tries another replica. Without `principal`,
+   * the result applies to most callers.
+   */
   whyUnsure?(principal?: Principal): string | undefined;
 }

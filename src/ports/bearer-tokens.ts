@@ -6,7 +6,7 @@ export interface BearerTokens {
    * @returns the name of the token's holder, `"token"` for one without a name; `undefined` for an invalid token.
    */
   nameOf(token: string): string | undefined;
-  /** Calls `listener` after each replacement, as long as the program runs. */
+  /** Calls `listener` whenever the tokens are replaced. There is no way to unsubscribe. */
   onChange(listener: () => void): void;
 }
 

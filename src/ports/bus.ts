@@ -49,7 +49,7 @@ export interface BusMessage {
   readonly subject: string;
   /** A view of a larger buffer: copy what must be kept. */
   readonly payload: Uint8Array;
-  /** Answers a request. @returns false when nothing was sent, or the message is no request. Counted like a publish. */
+  /** Replies to a request. @returns false if nothing was sent or this is not a request. Drops count as for `publish`. */
   reply(payload: Uint8Array): boolean;
 }
 
@@ -81,7 +81,7 @@ export type BusProblemKind =
   | "overload"
   | "protocol";
 
-/** A problem, described for people; never contains a secret. */
+/** A human-readable description of a bus problem. Never contains a secret. */
 export interface BusProblem {
   readonly kind: BusProblemKind;
   /** What happened, why, and what an operator should do. */
@@ -96,12 +96,11 @@ export interface DeniedSubject {
   readonly fix: string;
 }
 
-/** The state of the bus, for people and metrics. */
 export interface BusState {
   readonly isConnected: boolean;
   /** URL of the current or last server, without secrets; `""` before the first connection. */
   readonly server: string;
-  /** The server's own name. */
+  /** The name that the NATS server reports for itself. */
   readonly serverName: string;
   /** For example `2.15.3`; `""` before the first connection. */
   readonly serverVersion: string;
@@ -111,11 +110,9 @@ export interface BusState {
   readonly maxPayloadBytes: number;
   /** Time of the last round trip to the server; `undefined` before the first and while disconnected. */
   readonly rttMs: number | undefined;
-  /** Connects after the first. */
   readonly reconnectCount: number;
   /** Publishes, requests and replies that were not sent. */
   readonly droppedCount: number;
-  /** Errors thrown by listeners. */
   readonly listenerErrorCount: number;
   /** The latest problem, kept after it is solved; `undefined` when there was none. */
   readonly lastProblem: BusProblem | undefined;

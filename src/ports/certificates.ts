@@ -30,6 +30,6 @@ export interface ClientCertificate {
 export interface ClientCertificates {
   /** The last valid certificate. @throws MeshError when there never was one. */
   current(): ClientCertificate;
-  /** Name of the CA in messages: its file, or the system. */
+  /** The CA's name in error messages: its file path, or a phrase for the system's CAs. */
   readonly caName: string;
 }

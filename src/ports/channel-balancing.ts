@@ -14,38 +14,38 @@ import type { RouteRequest } from "../core/routing/request-match.ts";
 
 /** One process of an endpoint, at one address. The object stays the same until the process is removed. */
 export interface ChannelEndpoint {
-  /** The instance's id, for people. */
+  /** The instance id, for display. */
   readonly id: string;
   readonly address: Address;
   /** 0 for a unix socket. */
   readonly port: number;
-  /** Default: as the credentials of the channel say. */
+  /** Defaults to the channel's credentials. */
   readonly tls?: EndpointTls | undefined;
-  /** Whether to keep a connection: it may be picked now, or when others fail. */
+  /** Whether to keep a connection open, because the endpoint may be picked now or when other endpoints fail. */
   readonly isWanted: boolean;
-  /** It is draining or removed: a call that picked it but has not begun should pick again. */
+  /** Whether the endpoint is draining or removed. A call that picked it but has not started should pick again. */
   readonly isLeaving: boolean;
 
   /** Counts a call in flight. @returns the current time, to be passed to exactly one `end`. */
   begin(): number;
 
   /**
-   * Registers a running call, which `breakOff` must end when the endpoint's long connections are cut.
+   * Registers a running call. `breakOff` must abort the call when the endpoint's long-lived connections are closed.
    * @returns a function to call when the call has ended.
    */
   track(breakOff: (why: string) => void): () => void;
 
-  /** The call that just ended as `refused` was refused by the agent beside it. */
+  /** Records that the endpoint's agent rejected the call that just ended as `refused`. */
   refusedByMesh(): void;
 
   /**
-   * Describes a failed call, which may only show that the endpoint is overloaded. Call it just before `end`.
-   * @param status the HTTP equivalent of its code
-   * @param refusedBy the cause, if the agent beside the endpoint refused the call
+   * Records details of a failed call, which may merely indicate overload. Call it just before `end`.
+   * @param status the HTTP equivalent of the call's status code
+   * @param refusedBy the cause, if the endpoint's agent rejected the call
    */
   failed?(status: number, refusedBy: string | undefined): void;
 
-  /** It told its load with a response. Call it before `end`. */
+  /** Records the load report from a response. Call it before `end`. */
   reported(report: LoadReport): void;
 
   /**
@@ -62,22 +62,22 @@ export interface CallRequest extends Pick<RouteRequest, "header"> {
   readonly path: string;
 }
 
-/** What a service's rules say of one call, with all of its attempts. */
+/** The routing decision and state for one call, shared by all of its attempts. */
 export interface CallRoute {
   readonly decision: Decision;
-  /** The call is for another service, whose endpoints are not known yet. */
+  /** Whether the call is routed to another service whose endpoints are not yet known. */
   readonly isWaiting: boolean;
 
-  /** As `ChannelService.pick`. @param mayLeave a backend whose endpoints are all unreachable counts as empty */
+  /** Like `ChannelService.pick`. @param mayLeave treats a backend whose endpoints are all unreachable as empty */
   pick(unreachable: readonly ChannelEndpoint[], mayLeave: boolean): ChannelEndpoint | undefined;
   whyEmpty(): string;
 
-  /** The fault of one attempt: see `drawFault`. */
+  /** Randomly selects the fault to inject into one attempt, if any. See `drawFault`. */
   drawFault(): { readonly delayMs: number; readonly status: number } | undefined;
-  /** Counts an attempt that a fault ended. */
+  /** Counts an attempt that an injected fault ended. */
   injected(outcome: AttemptOutcome, delayMs: number): void;
 
-  /** In place of the endpoint's own methods. */
+  /** For a routed call, use `reported` and `end` instead of the endpoint's methods of the same names. */
   reported(endpoint: ChannelEndpoint, report: LoadReport): void;
   end(
     endpoint: ChannelEndpoint,
@@ -87,15 +87,12 @@ export interface CallRoute {
   ): void;
 }
 
-/**
- * Whether the endpoints are known. `waiting`: not yet. `overdue`: not within the time that callers should
- * wait.
- */
+/** Whether a service's endpoints are known. `waiting`: not yet. `overdue`: still unknown after the callers' timeout. */
 export type ChannelServiceState = "waiting" | "overdue" | "known";
 
 export interface EndedCall {
   readonly path: string;
-  /** Of its last attempt; `""` without one. */
+  /** The endpoint of the last attempt; `""` if there was no attempt. */
   readonly endpointId: string;
   readonly result: RequestResult;
   readonly latencyMs: number;
@@ -106,7 +103,7 @@ export interface ChannelService {
   readonly key: ServiceKey;
   readonly state: ChannelServiceState;
 
-  /** All registered endpoints, whatever their state; also those of the services that its rules name. */
+  /** Returns all registered endpoints in any state, including those of services that the routing rules refer to. */
   endpoints(): Iterable<ChannelEndpoint>;
 
   /** Calls `listener` synchronously when `state` or the endpoints changed. @returns a function that unsubscribes. */
@@ -121,13 +118,13 @@ export interface ChannelService {
    */
   pick(unreachable: readonly ChannelEndpoint[], request?: CallRequest): ChannelEndpoint | undefined;
 
-  /** @returns `undefined` for a service without rules, whose calls `pick` takes */
+  /** @returns `undefined` if the service has no routing rules; use `pick` in that case */
   route(request: RouteRequest, path: string): CallRoute | undefined;
 
   /** Counts a call after its last attempt. */
   callEnded(call: EndedCall, route: CallRoute | undefined): void;
 
-  /** Why no endpoint can take a call, and what to do; for people. */
+  /** Returns a human-readable explanation of why no endpoint is available, and what to do. */
   whyEmpty(): string;
 
   /** The monotonic time used to measure calls. */

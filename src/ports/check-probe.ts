@@ -1,12 +1,12 @@
 /** Inspects ports from outside, without the API. No method rejects. */
 export interface CheckProbe {
-  /** Which protocol answers at `host:port`, judged by the first bytes. */
+  /** Detects the protocol at `host:port` from the first bytes of its response. */
   port(address: string): Promise<PortAnswer>;
   /** The certificate of a TLS port; `undefined` when the handshake shows none. */
   certificate(address: string, trust: ProbeTrust): Promise<CertificateFacts | undefined>;
   /** Fetches an HTTP page; `undefined` without a response. */
   page(address: string, path: string): Promise<{ status: number; body: string } | undefined>;
-  /** The admin ports that the agents of this machine announce. None is contacted. */
+  /** Lists the admin ports that the agents on this machine have announced, without connecting to them. */
   announcedAgents(): Promise<readonly string[]>;
 }
 
@@ -18,9 +18,8 @@ export interface ProbeTrust {
 }
 
 /**
- * - `closed`: connection refused. `no-host`, `unroutable`, `timeout`: the host was not reached.
- * - `http1`, `http2`, `tls`: the protocol it speaks. `other`: another protocol. `silent`: accepts connections
- *   but does not respond.
+ * The result of probing a port. `closed`: connection refused. `no-host`, `unroutable`, `timeout`: the host was not
+ * reached. `http1`, `http2`, `tls`, `other`: the detected protocol. `silent`: accepts connections but does not respond.
  */
 export interface PortAnswer {
   readonly kind:
@@ -33,21 +32,21 @@ export interface PortAnswer {
     | "tls"
     | "other"
     | "silent";
-  /** For people. */
+  /** A human-readable description. */
   readonly detail: string;
 }
 
-/** Times in milliseconds since 1970. */
+/** The details of a port's certificate. Times are in milliseconds since 1970. */
 export interface CertificateFacts {
-  /** The common name, or else the first name. */
+  /** The common name, or else the first subject alternative name. */
   readonly subject: string;
   readonly issuer: string;
   /** Subject alternative names, as the certificate lists them. */
   readonly names: string;
   readonly validFromMs: number;
   readonly validUntilMs: number;
-  /** Why it is not valid for the requested host; empty when it is. */
+  /** Why the certificate is invalid for the requested host; empty if it is valid. */
   readonly hostProblem: string;
-  /** Why its issuer is not trusted; empty when it is. */
+  /** Why the certificate's issuer is not trusted; empty if it is trusted. */
   readonly trustProblem: string;
 }

@@ -10,23 +10,23 @@ import type { WatchSource } from "./watch-source.ts";
 export interface StreamDependencies {
   readonly softwareVersion: string;
   readonly clock: Clock;
-  /** Fast, not secure. */
+  /** A fast generator that is not cryptographically secure. */
   readonly random: Random;
   readonly log: Log;
   /** Never returns the same id twice. */
   readonly newId: () => string;
   readonly watchSource: WatchSource;
   readonly attachSource: AttachSource;
-  /** Whether to connect to replicas that are not configured, but listed by servers. Default: `true`, for clients without a token. */
+  /** Whether to also use replicas that servers list but the settings do not. Defaults to `true` without a token. */
   readonly usesListedReplicas?: boolean;
   /** Calls `listener` when this program has a new certificate. @returns a function that unsubscribes. */
   readonly onRenewal?: ((listener: () => void) => () => void) | undefined;
-  /** Without it, the sources resolve host names themselves. */
+  /** If unset, `watchSource` and `attachSource` resolve host names themselves. */
   readonly nameResolver?: NameResolver;
 }
 
-/** The same, and unary calls. */
+/** Adds unary calls to the stream dependencies. */
 export interface ClientDependencies extends StreamDependencies {
-  /** Connects with the first call. @param address `host:port` of one replica */
+  /** Creates an API client that connects on its first call. @param address `host:port` of one replica */
   readonly openApi: (address: string) => ControlPlaneApi;
 }

@@ -2,7 +2,7 @@ import type { ClusterMember, ClusterSummary } from "../api/cluster.ts";
 import type { PullWant } from "../core/replication/messages.ts";
 import type { BusState } from "./bus.ts";
 
-/** The cluster as seen by one replica; for people and metrics only. */
+/** The cluster as seen by one replica, used only for display and metrics. */
 export interface ClusterView
   extends Pick<
     ClusterSummary,
@@ -14,7 +14,7 @@ export interface ClusterView
   readonly orphans: OrphanCounts;
 }
 
-/** `pulls` is for metrics, and `undefined` for this replica. */
+/** A cluster member with its pull counts for metrics, which are `undefined` for the local replica. */
 export type ReplicatedMember = ClusterMember & { readonly pulls: PullCounts | undefined };
 
 export interface OrphanCounts {
@@ -25,15 +25,15 @@ export interface OrphanCounts {
 }
 
 /**
- * Whether another process uses this replica's id. `sole`: none. `duplicate`: an older one, which will stop.
- * `fenced`: a newer one, so this process stops.
+ * Whether another process uses this replica's id. `sole`: no. `duplicate`: an older process does, and will stop.
+ * `fenced`: a newer process does, so this process stops.
  */
 export type ReplicaIdentity = ClusterSummary["identity"];
 
-/** Pulls from a peer since the start. */
+/** The number of pulls from one peer since startup. */
 export interface PullCounts extends Readonly<Record<PullWant["kind"], number>> {
-  /** Comparisons that brought the first copy of one of its runs. */
+  /** The number of state comparisons that made the initial load for an epoch of the peer. */
   readonly loadCount: number;
-  /** Later comparisons that returned instances. */
+  /** The number of state comparisons after the initial load that found differing instances. */
   readonly repairCount: number;
 }

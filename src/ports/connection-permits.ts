@@ -1,18 +1,21 @@
 /** A pool that opens connections to one endpoint. */
 export interface PermitHolder {
-  /** A permit has arrived. Call `take` again, if a request still waits. */
+  /** Called when a permit becomes available. The pool should call `take` again if a request is still waiting. */
   permitted(): void;
-  /** Another process waits for a permit. Close the connections that `mustYield` asks for. */
+  /** Called when another process needs a permit. The pool should close connections while `mustYield` is true. */
   reclaim(): void;
 }
 
-/** Keeps the processes of one agent within a common connection limit, of which each may use all. */
+/** Enforces one connection limit across an agent's processes. A single process may use the whole limit. */
 export interface ConnectionPermits {
   /**
    * @param key identifies the pool in all processes
-   * @returns a function that returns the permit and may be called again, or `undefined` if the holder must wait for `permitted`
+   * @returns an idempotent function that releases the permit, or `undefined` if the holder must wait for `permitted`
    */
   take(key: string, limit: number, holder: PermitHolder): (() => void) | undefined;
-  /** Whether to close a connection for another process. @param isNeeded this process has requests for the connection */
+  /**
+   * Whether to close a connection to free its permit for another process. @param isNeeded whether this process has
+   * requests for the connection
+   */
   mustYield(key: string, isNeeded: boolean): boolean;
 }

@@ -2,9 +2,9 @@ import type { MeshIdentity } from "./mesh-identity.ts";
 
 /** How a program connects to its control plane. Without any of these: plaintext, without a token. */
 export interface ControlPlaneAccessSettings {
-  /** For commands: the folder of an identity, which their `main.ts` loads as `member`. */
+  /** The directory of an identity. A command's `main.ts` loads it into `member`. */
   readonly identity?: string | undefined;
-  /** An identity of the mesh. It takes the place of all that follows. */
+  /** A mesh identity, which replaces the TLS and token settings below. */
   readonly member?: MeshIdentity | undefined;
   /** TLS: the file of the CA that signed the server's certificate, or `system`. */
   readonly ca?: string | undefined;
@@ -18,9 +18,12 @@ export interface ControlPlaneAccessSettings {
   readonly token?: string | undefined;
   /** Allows sending a token in plaintext over a trusted network. */
   readonly insecure?: boolean | undefined;
-  /** Determines how messages name these settings; defaults to `verb`. */
+  /** Determines how error messages name these settings. Defaults to `verb`, a `weir` command. */
   readonly program?: AccessProgram;
 }
 
-/** A command of the `weir` program, an agent, a program that uses the library, a mirror's way to the other registry, or any of them with an identity. */
+/**
+ * The kind of control plane client. `verb`: a `weir` command. `mirror`: a mirror's connection to the other registry.
+ * `member`: any client that has an identity.
+ */
 export type AccessProgram = "verb" | "agent" | "library" | "mirror" | "member";

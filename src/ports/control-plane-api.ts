@@ -30,7 +30,7 @@ export type ServiceSummary = ResponseOf<"registry", "listServices">["services"][
 
 export type InstanceListing = ResponseOf<"registry", "listInstances">["instances"][number];
 
-/** The response of `drain`. Written out, because the library returns it: the protocol must not change it unnoticed. */
+/** The response of `drain`. Declared explicitly so that protocol changes cannot silently alter the library's API. */
 export interface DrainReport {
   readonly outcome: "safe" | "deadline";
   readonly pending: readonly PendingDrain[];
@@ -54,7 +54,7 @@ export type PendingReason =
   | "assumed-idle"
   | "unknown";
 
-/** With the replica that it is connected to; empty when the server is too old to report it. */
+/** An agent and the replica that it is connected to. The replica is empty if the server is too old to report it. */
 export type AgentSummary = ResponseOf<"admin", "listAgents">["agents"][number];
 
 export type ServerState = ResponseOf<"admin", "getStatus">;

@@ -30,21 +30,21 @@ export interface AttemptTarget {
 export interface Caller {
   /** Its verified SPIFFE ID; `""` without a valid certificate. */
   readonly id: string;
-  /** Why it is refused now, whatever the rules say. */
+  /** The reason to reject the caller regardless of access rules; `undefined` if the caller is trusted. */
   readonly distrust: string | undefined;
-  /** One of its requests was refused. */
+  /** Called when one of the caller's requests is rejected. */
   refused?(): void;
 }
 
 /** A service's limits for one attempt. */
 export interface AttemptLimits {
   readonly connectTimeoutMs: number;
-  /** The part of it that opening a connection may take. Default: all of it. */
+  /** The part of `connectTimeoutMs` allowed for opening a connection. Defaults to the whole timeout. */
   readonly handshakeTimeoutMs?: number;
   /** Maximum pause while a body is transferred. */
   readonly idleTimeoutMs: number;
   readonly maxConnectionsPerEndpoint: number;
-  /** The number of processes to which that limit applies together. Default: 1. */
+  /** The number of processes that share `maxConnectionsPerEndpoint`. Default: 1. */
   readonly poolSharers?: number;
 }
 

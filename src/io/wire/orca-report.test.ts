@@ -10,7 +10,7 @@ const NOTHING: OrcaLoadReport = {
   namedMetrics: new Map(),
 };
 
-test("a report comes back as it was", () => {
+test("an ORCA load report is unchanged by encoding and decoding", () => {
   const load = { inFlight: 3.256, idleMs: 20.104, errorRate: 0.5 };
   const rates = { meanInFlight: 4, requestsPerSecond: 100, failuresPerSecond: 50 };
   const bytes = encodeOrcaReport({ ...load, ...rates });
@@ -26,6 +26,6 @@ test.each([
     bytes: OrcaLoadReport.encode({ ...NOTHING, cpuUtilization: -1 }).finish(),
   },
   { what: "half a message", bytes: Uint8Array.of(9, 0, 0) },
-])("a report with $what says nothing", ({ bytes }) => {
+])("an ORCA report with $what decodes to undefined", ({ bytes }) => {
   expect(decodeOrcaReport(bytes)).toBeUndefined();
 });

@@ -5,7 +5,7 @@ import { OrcaLoadReport } from "../../gen/xds/data/orca/v3/orca_load_report.ts";
 /** The trailer by which gRPC servers report their load. Source: gRFC A51. */
 export const GRPC_REPORT = "endpoint-load-metrics-bin";
 
-/** The same as the text form, with all decimals. */
+/** Encodes a binary ORCA report, which has the same metrics as the text format but without rounding. */
 export function encodeOrcaReport(report: ServedReport): Uint8Array {
   const { inFlight, idleMs, errorRate } = report;
   return OrcaLoadReport.encode({
@@ -21,7 +21,7 @@ export function encodeOrcaReport(report: ServedReport): Uint8Array {
   }).finish();
 }
 
-/** @returns `undefined` for one that says nothing about load, and for an invalid one */
+/** @returns `undefined` if the report is invalid or contains no load metric */
 export function decodeOrcaReport(bytes: Uint8Array): LoadReport | undefined {
   let report: OrcaLoadReport;
   try {
@@ -32,7 +32,7 @@ export function decodeOrcaReport(bytes: Uint8Array): LoadReport | undefined {
   const metrics = new OrcaMetrics();
   for (const [name, value] of report.namedMetrics) metrics.set(`named_metrics.${name}`, value);
   const { applicationUtilization, cpuUtilization, rpsFractional, eps } = report;
-  // 0 is what protobuf has for a value that was not set.
+  // Protobuf decodes an unset value as 0.
   if (cpuUtilization !== 0) metrics.set("cpu_utilization", cpuUtilization);
   if (applicationUtilization !== 0) metrics.set("application_utilization", applicationUtilization);
   metrics.set("rps_fractional", rpsFractional);

@@ -115,7 +115,7 @@ export function wholeNumber(value: bigint, field: string): number {
   throw new MeshError("PROTOCOL_VIOLATION", `${problem}; are both sides Weir?`);
 }
 
-/** A message between replicas that none of them can have sent. */
+/** Creates the error for a malformed replication message. */
 export function garbage(what: string): MeshError {
   return new MeshError("PROTOCOL_VIOLATION", `${what}; did a Weir replica send it?`);
 }

@@ -26,12 +26,12 @@ function read(registration: Registration) {
   return readRegistration(Registration.encode(registration).finish(), "registrations[0]");
 }
 
-test("a damaged registration is refused by its place in the batch, and harms no other", () => {
+test("a corrupt registration is rejected with its batch index, and the others are still read", () => {
   const registrations = ["a", "b", "c"].map((id) => aRegistration({ id }));
   const bytes = RegisterBatch.encode({ requestId: 300n, registrations }).finish();
   const size = Registration.encode(aRegistration({ id: "b" })).finish().length;
   const second = bytes.length - 2 * size - 2;
-  // The instance's length: it would reach into the third registration.
+  // Corrupt the instance's length, so that it extends into the third registration.
   bytes[second + 1] = 127;
   const batch = splitBatch(bytes);
   expect(batch.requestId).toBe(300n);
@@ -45,7 +45,7 @@ test("a damaged registration is refused by its place in the batch, and harms no 
   expect(results).toEqual(["a", expect.stringMatching(/registrations\[1\]: is damaged/), "c"]);
 });
 
-test("fields of a newer version are passed over", () => {
+test("unknown fields in a registration batch are skipped", () => {
   const newer = Buffer.from([0x7a, 0x01, 0x00]);
   const registration = Buffer.concat([Registration.encode(aRegistration()).finish(), newer]);
   const head = Buffer.from([0x12, registration.length]);
@@ -54,13 +54,13 @@ test("fields of a newer version are passed over", () => {
   expect(readRegistration(batch.registrations[0] ?? newer, "").instance.id).toBe("orders-1");
 });
 
-test("an invalid field is named with its path", () => {
+test("the error for an invalid registration includes the field's path", () => {
   expect(() => read(aRegistration({ service: "Orders" }))).toThrow(
     /^registrations\[0\]\.instance\.service: /,
   );
 });
 
-test("what instances have in common is in memory once", () => {
+test("decoded instances share equal ports, localities and metadata in memory", () => {
   const one = read(aRegistration()).instance;
   const other = read(aRegistration({ id: "orders-2" })).instance;
   expect(one.ports).toBe(other.ports);
@@ -70,7 +70,7 @@ test("what instances have in common is in memory once", () => {
   expect(changed.metadata).toEqual(new Map([["version", "2.15.0"]]));
 });
 
-test("the time of the first registration comes from a token of the same process only", () => {
+test("the first registration time is read from a lease token only if the token belongs to the same process", () => {
   expect(read(aRegistration({}, aLeaseToken("4a1c-4f6e", 77))).firstRegisteredHlc).toBe(77);
   expect(read(aRegistration({}, aLeaseToken("other-process", 77)))).not.toHaveProperty(
     "firstRegisteredHlc",

@@ -10,20 +10,19 @@ import { msToDuration } from "./duration.ts";
 import { defaultsFromWire, instanceFromWire } from "./instance.ts";
 import { decodeLeaseToken, encodeLeaseToken } from "./lease-token.ts";
 
-/** A `weir.v1.RegisterBatch` whose registrations are still bytes. */
+/** A `weir.v1.RegisterBatch` whose registrations are not yet decoded. */
 export interface RegistrationBatch {
   readonly requestId: bigint;
   readonly registrations: readonly Uint8Array[];
 }
 
-/** Tags of a RegisterBatch. */
+/** The protobuf field tags of a RegisterBatch. */
 const REQUEST_ID = 0x08;
 const REGISTRATION = 0x12;
 
 /**
- * Separates the registrations of a batch without reading them: a damaged one harms no other, and a batch that is
- * too large is refused before it costs time.
- *
+ * Splits a batch without decoding its registrations, so that a corrupt registration does not affect the others and an
+ * oversized batch can be rejected cheaply.
  * @throws Error for a malformed batch
  */
 export function splitBatch(bytes: Uint8Array): RegistrationBatch {
@@ -51,7 +50,7 @@ export function readRegistration(bytes: Uint8Array, path: string): RegisterInput
   return registrationFromWire(message, `${path}.`);
 }
 
-/** A RegisterRequest has the same fields. @throws MeshError INVALID_ARGUMENT that names fields, each after `prefix` */
+/** Also accepts a RegisterRequest. @throws MeshError INVALID_ARGUMENT with field paths that start with `prefix` */
 export function registrationFromWire(message: Registration, prefix: string): RegisterInput {
   const instance = instanceFromWire(message.instance, `${prefix}instance`);
   const defaults = defaultsFromWire(message.serviceDefaults, `${prefix}service_defaults`);
@@ -60,7 +59,7 @@ export function registrationFromWire(message: Registration, prefix: string): Reg
     return unansweredMs > 0 ? { instance, defaults, unansweredMs } : { instance, defaults };
   }
   const token = decodeLeaseToken(message.leaseToken);
-  // Another process's token says nothing about this one.
+  // Ignore a token that was issued to another process.
   if (token.registrationId !== instance.registrationId) return { instance, defaults };
   return { instance, defaults, firstRegisteredHlc: token.firstRegisteredHlc };
 }

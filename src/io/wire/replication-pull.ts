@@ -19,7 +19,7 @@ export function requestToWire(request: PullRequest): RequestMessage {
   const { origin, requester, session, chunk, want } = request;
   return {
     ...{ origin: originToWire(origin), requester, session: BigInt(session), chunk },
-    // The server reads it once.
+    // The server reads `want` only from the request for the first chunk.
     want: chunk === 0 ? wantToWire(want) : undefined,
   };
 }
@@ -94,7 +94,7 @@ const STATUS_CODES: Readonly<Record<PullStatus, StatusCode>> = {
   "unknown-session": StatusCode.PULL_STATUS_UNKNOWN_SESSION,
 };
 
-/** An unknown refusal restarts the pull. */
+/** Maps an unknown status to `unknown-session`, which restarts the pull. */
 function statusFromWire(code: StatusCode): PullStatus {
   switch (code) {
     case StatusCode.PULL_STATUS_OK:

@@ -36,7 +36,7 @@ function anEntry(...state: ProcessState[]): StateEntry {
   return { service: aLease("a").service, id: "a" as InstanceId, state };
 }
 
-/** An expired process that an operator had drained, and one that ended for good. */
+/** Fixtures: a drained process whose lease expired, and a process that ended permanently. */
 const drainedEnd: ProcessState = {
   ...aProcess(),
   attachment: undefined,
@@ -135,12 +135,12 @@ function calls(): [string, ReplicationMessage][] {
 }
 
 describe("a message between replicas", () => {
-  test.each(messages)("%s arrives as it was sent", (_, message) => {
+  test.each(messages)("%s is unchanged by encoding and decoding", (_, message) => {
     expect(wire.decode(wire.encode(message))).toEqual(message);
   });
 });
 
-describe("refused is", () => {
+describe("invalid replication messages", () => {
   const good = Envelope.decode(wire.encode(aBatch([anEntry(rich)])));
   const spoiled = (part: Partial<Envelope>) => Envelope.encode({ ...good, ...part }).finish();
   const entry = entryToWire(anEntry(rich));
@@ -167,11 +167,11 @@ describe("refused is", () => {
     ["garbage", "an attachment without an owner", attached({ owner: undefined })],
     ["garbage", "another instance than it names", changes({ instanceId: "b" })],
     ["garbage", "a number out of range", attached({ revision: 2n ** 63n })],
-  ])("%s: %s", (kind, _, bytes) => {
+  ])("decoding reports the problem %s for %s", (kind, _, bytes) => {
     expect(decodeReplication("prod", bytes)).toMatchObject({ isGood: false, problem: { kind } });
   });
 
-  test.each(["", "a b", "*", ">", "__proto__/", "x".repeat(200)])("the name %j", (id) => {
+  test.each(["", "a b", "*", ">", "__proto__/", "x".repeat(200)])("a replicated entry with the service name %j is rejected", (id) => {
     const told: string[] = [];
     const telling = new ReplicationWire("prod", ({ kind }) => told.push(kind));
     const batch = aBatch([{ ...anEntry(finalEnd), service: `default/${id}` as ServiceKey }]);
@@ -179,7 +179,7 @@ describe("refused is", () => {
     expect(told).toEqual(["garbage"]);
   });
 
-  test("a call about nothing, and a drain without a registration", () => {
+  test("a call with an invalid service name, or a drain without a registration id, is rejected", () => {
     const nowhere = { service: "default/Ö" as ServiceKey, instanceId: "a" as InstanceId };
     const registrationId = "" as RegistrationId;
     const question = { ...aLease("a"), registrationId, operatorRevision: 1, lostAgentIds: [] };
@@ -193,7 +193,7 @@ describe("refused is", () => {
     }
   });
 
-  test("sums that do not fit, and an origin without a name", () => {
+  test("a pull request with the wrong number of bucket sums or an empty replica id is rejected", () => {
     const bad: ReplicationMessage[] = [
       { ...request, want: { kind: "differences", sums: new Int32Array(3) } },
       { ...request, origin: { replicaId: "", epoch: 1 }, want: { kind: "changes", afterSeq: 0 } },
@@ -202,7 +202,7 @@ describe("refused is", () => {
   });
 });
 
-test("neither random bytes nor damaged messages make it throw", () => {
+test("decodeReplication never throws on random bytes or corrupt messages", () => {
   const samples = messages.map(([, message]) => wire.encode(message));
   fc.assert(
     fc.property(
@@ -266,8 +266,8 @@ test("a chunk's size without its entries is bounded", () => {
   expect(wire.encode(chunk).length).toBeLessThanOrEqual(MESSAGE_OVERHEAD_BYTES);
 });
 
-test("the sender of a heartbeat in version 1 of the protocol is a stray of its own cluster only", () => {
-  // Encoded by b3d6cdd.
+test("strayOf identifies the sender of a protocol version 1 heartbeat only within the same cluster", () => {
+  // A version 1 heartbeat, as encoded by commit b3d6cdd.
   const bytes = Buffer.from(
     "CgRwcm9kEAEiRwoHCgNvbGQQBRADGgsIAREHAAAAAAAAACCA0JX/vDEqDgoFCgFiEAQQARisAiAEMg0xMC4wLjAuMTo3NDAwOgUwLjEuMFAB",
     "base64",

@@ -25,13 +25,13 @@ import { entryFromWire, entryToWire, originFromWire, originToWire } from "./stat
 const PROTOCOL_VERSION = 2;
 
 /**
- * Why a message was refused. `garbage`: it is malformed. `other-cluster`: it belongs to another cluster on
- * the same bus. `other-version`: a replica of another release sent it, with which this one cannot work.
- * `unknown-kind`: it is of a kind that only later releases know.
+ * Why a message was rejected. `garbage`: malformed. `other-cluster`: from another cluster on the same bus.
+ * `other-version`: from a release with an incompatible protocol version. `unknown-kind`: a message type from a later
+ * release.
  */
 export interface ReplicationProblem {
   readonly kind: "garbage" | "other-cluster" | "other-version" | "unknown-kind";
-  /** For logs. */
+  /** A description for logs. */
   readonly message: string;
 }
 
@@ -44,7 +44,7 @@ export class ReplicationWire {
   readonly #cluster: string;
   readonly #problem: (problem: ReplicationProblem) => void;
 
-  /** @param problem runs for each message that `decode` refuses, which a flood on the bus can make frequent */
+  /** @param problem is called for each message that `decode` rejects, which may be very often during a flood */
   constructor(cluster: string, problem: (problem: ReplicationProblem) => void = () => undefined) {
     this.#cluster = cluster;
     this.#problem = problem;
@@ -58,7 +58,7 @@ export class ReplicationWire {
 
   /** Never throws, and keeps no reference to the bytes. @returns `undefined` for a refused message */
   decode(bytes: Uint8Array): ReplicationMessage | undefined {
-    // A replica tries whether it may send again.
+    // Replicas publish empty messages to test whether they are permitted to send again.
     if (bytes.length === 0) return undefined;
     const decoded = decodeReplication(this.#cluster, bytes);
     if (decoded.isGood) return decoded.message;
@@ -78,7 +78,7 @@ export class ReplicationWire {
   }
 }
 
-/** Never throws, since any program on the bus can publish any bytes. Keeps no reference to them. */
+/** Never throws, because any program on the bus can publish arbitrary bytes. Keeps no reference to `bytes`. */
 export function decodeReplication(cluster: string, bytes: Uint8Array): DecodedReplication {
   try {
     const envelope = Envelope.decode(bytes);

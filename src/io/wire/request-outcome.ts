@@ -5,7 +5,7 @@ export function outcomeToWire(outcome: RequestOutcome): wire.RequestOutcome {
   return (REQUEST_OUTCOMES.indexOf(outcome) + 1) as wire.RequestOutcome;
 }
 
-/** An outcome that only a later release knows is no success. */
+/** Maps an unknown outcome from a later release to `no_response`, so that it does not count as a success. */
 export function outcomeFromWire(code: wire.RequestOutcome): RequestOutcome {
   return REQUEST_OUTCOMES[code - 1] ?? "no_response";
 }

@@ -4,7 +4,7 @@ import { endpointFromWire, endpointToWire } from "./endpoint.ts";
 import { defaultsUnchecked } from "./instance.ts";
 import { resourcesOf, resumeFromWire, resumeToWire, serviceRecord } from "./update.ts";
 
-/** A service for an agent's file, as the bytes of a `weir.v1.ResolveResponse`. */
+/** Encodes a service as a `weir.v1.ResolveResponse`, for an agent to save to disk. */
 export function encodeService(saved: SavedService): Uint8Array {
   const message: ResolveResponse = {
     service: serviceRecord(saved),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sharing } from "./sharing.ts";
 
-test("values that come only once do not pile up", () => {
+test("the interning cache is bounded, and evicts old values", () => {
   const shared = sharing<{ readonly n: number }>(({ n }) => [n]);
   const first = shared({ n: 0 });
   expect(shared({ n: 0 })).toBe(first);
@@ -9,13 +9,13 @@ test("values that come only once do not pile up", () => {
   expect(shared({ n: 0 })).not.toBe(first);
 });
 
-test("a long value is not kept", () => {
+test("a long value is not interned", () => {
   const shared = sharing<readonly string[]>((parts) => parts);
   const first = shared(["x".repeat(600)]);
   expect(shared(["x".repeat(600)])).not.toBe(first);
 });
 
-test("values with the same hash stay apart", () => {
+test("different values with the same hash are not confused", () => {
   const shared = sharing<readonly number[]>((parts) => parts);
   for (const parts of [[1, 0], [0, 31], [31]]) expect(shared(parts)).toBe(parts);
 });

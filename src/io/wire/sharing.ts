@@ -1,22 +1,21 @@
 import { hash32 } from "../../core/model/hash.ts";
 
-/** Enough for the services and releases of a large fleet; some megabytes at most. */
+/** The cache's capacity: enough for the services and releases of a large fleet, and a few megabytes at most. */
 const MAX_VALUES = 4_096;
 
-/** Longer values are rarely the same for two instances. */
+/** Longer values are not interned, because two instances rarely share them. */
 const MAX_CHARACTERS = 512;
 
 /**
- * Finds equal values that many instances have, such as labels and ports, so that memory holds them once: they are
- * half of an instance. The values must not be changed.
- *
- * @param partsOf gives equal parts for equal values only.
+ * Interns values that many instances share, such as labels and ports, which make up half of an instance's memory. The
+ * values must not be mutated.
+ * @param partsOf must return equal parts only for equal values.
  * @returns a function that returns an equal value from an earlier call, or else its argument.
  */
 export function sharing<Value>(
   partsOf: (value: Value) => readonly (string | number)[],
 ): (value: Value) => Value {
-  // By hash, because a key of the joined parts costs more than decoding them did.
+  // Keyed by hash, because joining the parts into a key costs more than decoding them.
   const known = new Map<number, { readonly parts: readonly unknown[]; readonly value: Value }>();
   return (value) => {
     const parts = partsOf(value);

@@ -31,7 +31,7 @@ import {
 } from "./instance.ts";
 import { garbage, wholeNumber } from "./parts.ts";
 
-/** Limit of a replica's name, in characters. */
+/** The maximum length of a replica id, in characters. */
 const MAX_REPLICA_ID = 128;
 
 export function originToWire({ replicaId, epoch }: Origin): OriginMessage {
@@ -50,9 +50,8 @@ export function entryToWire({ service, id, state }: StateEntry): EntryMessage {
 }
 
 /**
- * Checks only names and numbers. The replica that took the registration validated the rest, perhaps by newer
+ * Validates only names and numbers. The replica that accepted the registration validated the rest, possibly by newer
  * rules.
- *
  * @throws MeshError for a malformed entry
  */
 export function entryFromWire(message: EntryMessage): StateEntry {

@@ -4,11 +4,11 @@ import type { AttemptCounters, ServiceCounters } from "../../core/tap/traffic-co
 import { LATENCY_BOUNDS_MS } from "../../core/telemetry/latency-histogram.ts";
 import type * as wire from "../../gen/weir/v1/tap.ts";
 
-/** Keeps a batch within a message of the bus, whatever an agent sends. */
+/** Longer paths are truncated, so that a batch always fits into one bus message. */
 const MAX_PATH_LENGTH = 512;
 const MAX_TEXT_LENGTH = 200;
 
-/** The range of a Date. */
+/** The largest timestamp that a Date can hold. */
 const MAX_NUMBER = 8.64e15;
 const MAX_UINT32 = 0xffff_ffff;
 
@@ -127,7 +127,7 @@ function finite(value: number): number {
   return value >= 0 && value <= MAX_NUMBER ? value : 0;
 }
 
-/** The encoder throws for a sum that does not fit. */
+/** Clamps a value to the uint32 range, because the encoder throws on overflow. */
 function uint32(value: number): number {
   return Math.min(Math.round(finite(value)), MAX_UINT32);
 }

@@ -6,12 +6,12 @@ const endpoints = [
   { succeeded: 5, clientErrors: 1, failed: 2, cancelled: 1, ...latenciesOf(7, 3) },
 ];
 
-test("reports of both directions survive the encoding", () => {
+test("inbound and outbound traffic reports are unchanged by encoding and decoding", () => {
   const reports = [aReport({ endpoints, retries: 2 }), aReport({ endpoints, isServed: true })];
   expect([...trafficCodec.encode(reports)].flatMap(trafficCodec.decode)).toEqual(reports);
 });
 
-test("the attempts of an earlier release stand in for its requests", () => {
+test("request counts are derived from attempt counts in a report from an earlier release", () => {
   const message = trafficToWire([aReport({ endpoints, unavailable: 1, requests: [] })]);
   const services = message.services.map((service) => ({ ...service, countsRequests: false }));
   const [report] = trafficFromWire({ ...message, services });

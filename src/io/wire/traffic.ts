@@ -27,7 +27,7 @@ import {
 import type { TrafficCodec } from "../../ports/traffic-codec.ts";
 import { outcomeFromWire, outcomeToWire } from "./request-outcome.ts";
 
-/** One message on the bus holds at most a megabyte, and an endpoint takes up to 200 bytes; a row of requests twice that. */
+/** Keeps a message within the bus's 1 MB limit. An endpoint takes up to 200 bytes, and a request row counts double. */
 const MAX_ENDPOINTS_A_MESSAGE = 5_000;
 
 const MAX_CAUSE_LENGTH = 80;
@@ -44,7 +44,7 @@ export function trafficToWire(all: readonly ServiceTraffic[]): TrafficReport {
 }
 
 function serviceToWire(traffic: ServiceTraffic): ServiceMessage {
-  // Both directions share one message.
+  // Inbound and outbound traffic use the same message type, so fill in the other direction's fields.
   const fields = { ...SENT_NOTHING, ...SERVED_NOTHING, ...traffic };
   return {
     ...fields,
@@ -72,7 +72,7 @@ function endpointToWire(endpoint: EndpointTraffic): EndpointMessage {
   };
 }
 
-/** A replica decodes the reports of all its agents, so these functions list their fields: object spreads are much slower. */
+/** A hot path, since a replica decodes all its agents' reports. The converters avoid object spreads, which are slow. */
 export function trafficFromWire({ services, served }: TrafficReport): ServiceTraffic[] {
   return [...services.map(outboundFromWire), ...served.map(inboundFromWire)];
 }
@@ -124,7 +124,7 @@ function endpointFromWire(message: EndpointMessage): EndpointTraffic {
   };
 }
 
-/** The encoder throws for a sum that does not fit its field. */
+/** Clamps the counts, because the encoder throws for a value that overflows its field. */
 function connectionsToWire(counts: ConnectionCounts): ConnectionTraffic {
   const uint32 = (count: number): number => Math.min(count, 0xffff_ffff);
   const uint64 = (count: number): bigint => BigInt(Math.min(count, Number.MAX_SAFE_INTEGER));
@@ -148,7 +148,7 @@ function connectionsFromWire(message: ConnectionTraffic): ConnectionCounts {
   };
 }
 
-/** Earlier releases count only attempts. */
+/** Returns the request counts, derived from attempts for earlier releases that do not count requests. */
 function requestsIn(
   message: ServiceMessage,
   endpoints: readonly EndpointTraffic[],
@@ -161,7 +161,7 @@ function fits(text: string, maxLength: number): boolean {
   return text === "" || (text.length <= maxLength && PRINTABLE.test(text));
 }
 
-/** These names reach terminals and metrics, and agents choose them. */
+/** Sanitises the names in a row, because they come from agents and end up in terminals and metrics. */
 function requestsFromWire(row: RequestMessage): RequestCount {
   return {
     operation: fits(row.operation, MAX_OPERATION_LENGTH) ? row.operation : OTHER,
@@ -174,7 +174,7 @@ function requestsFromWire(row: RequestMessage): RequestCount {
   };
 }
 
-/** The sums that replicas tell each other. */
+/** Encodes and decodes the traffic totals that replicas exchange. */
 export const trafficCodec: TrafficCodec = {
   *encode(sums) {
     let services: ServiceTraffic[] = [];

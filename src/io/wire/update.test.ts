@@ -94,7 +94,7 @@ test("an encoded update decodes to itself", () => {
   );
 });
 
-test("the bytes are those of the generated encoder", () => {
+test("encodeUpdate produces the same bytes as the generated encoder", () => {
   fc.assert(
     fc.property(update, (sent) => {
       const bytes = encodeUpdate(sent);
@@ -121,7 +121,7 @@ test("an endpoint is encoded once, however many updates carry it", () => {
   expect(encodeEndpoint({ ...one })).toEqual(encodeEndpoint(one));
 });
 
-test("an unknown type or kind is refused, an unknown state means unhealthy", () => {
+test("an update with an unknown type or kind is rejected, and an unknown endpoint state decodes as unhealthy", () => {
   const [sent] = fc.sample(endpointsUpdate, 1);
   if (sent === undefined) throw new Error("expected a sample");
   const message = decode(encodeUpdate(sent));
@@ -138,7 +138,7 @@ test("an unknown type or kind is refused, an unknown state means unhealthy", () 
   expect(endpointFromWire({ ...endpointToWire(one), state: future }).state).toBe("unhealthy");
 });
 
-test("acknowledgements, in-flight reports and resume tokens survive the wire", () => {
+test("acknowledgements, in-flight reports and resume tokens round-trip through their wire format", () => {
   const ack = {
     nonce: { type: "endpoints", namespace: "n", service: "s", version: 7, chunk: 2 },
     rejected: [{ id: "a", reason: "no address" }],

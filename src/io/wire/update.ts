@@ -38,9 +38,8 @@ const DIGEST = 114;
 const POSITIONS = 122;
 
 /**
- * The bytes of a whole `weir.v1.WatchResponse` with this update, made once for all watchers. They equal the
- * generated encoder's, but endpoints come from a cache. A Buffer, because grpc-js copies messages with a
- * Buffer's method.
+ * Encodes an update as a complete `weir.v1.WatchResponse`, once for all watchers. Matches the generated encoder's
+ * output, but uses cached endpoint bytes. Returns a Buffer, which grpc-js requires.
  */
 export function encodeUpdate(update: Update): Buffer {
   const writer = new BinaryWriter();
@@ -86,7 +85,7 @@ function serviceUpdateToWire(update: ServiceUpdate): ResourceUpdate {
   };
 }
 
-/** Counts stay 0, because they would change with every endpoint and are meant for operators' lists. */
+/** Leaves the instance counts at 0, because they change with every endpoint and only operators' listings use them. */
 export function serviceRecord({
   namespace,
   service,
@@ -125,7 +124,7 @@ export function resourcesOf(
   };
 }
 
-/** All fields before the lists and the digest, which follow in the order of their field numbers. */
+/** Converts the fields that precede the lists and the digest, which the caller appends in field number order. */
 function endpointsHeadToWire(update: EndpointsUpdate): ResourceUpdate {
   return {
     type: ResourceType.RESOURCE_TYPE_ENDPOINTS,
@@ -258,7 +257,6 @@ export function ackFromWire(message: ResourceAckMessage): ResourceAck {
   return { nonce: nonceFromWire(message.nonce), rejected, digestMismatch, held };
 }
 
-/** Both sides have the same fields; a difference would be handled here. */
 export function inFlightToWire(report: InFlightReport): InFlightMessage {
   return { ...report };
 }
@@ -281,19 +279,18 @@ export function resumeFromWire(message: ResumeTokenMessage | undefined): ResumeT
   };
 }
 
-/** A missing digest means the empty set. */
 function digestFromWire(message: DigestMessage | undefined): Digest {
   return message === undefined ? EMPTY_DIGEST : { count: message.count, sum: message.sum };
 }
 
 /** Encodes each endpoint once, and each update once for all watchers. */
 export const updateEncoder: UpdateEncoder = {
-  // grpc-js copies from Buffers only, so the bytes are wrapped once here and not once per watcher.
+  // grpc-js requires Buffers, so the bytes are wrapped once here rather than for each watcher.
   encode: (update) => asBuffer(encodeUpdate(update)),
   sizeOf: (endpoint) => encodeEndpoint(endpoint).length,
 };
 
-/** The same memory as a Buffer. */
+/** Wraps the bytes in a Buffer without copying them. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
