@@ -14,22 +14,21 @@ import { described, POLICY_KIND } from "./core/revision.ts";
 import type { ResourceKind } from "./kind.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
 
-/** Changes are remembered for this many resources; an older one counts as made just now, which is safe. */
+/** The number of resources whose last change is tracked. An evicted change is safely treated as just made. */
 const MAX_REMEMBERED = 10_000;
 
 type Listener = (service: ServiceKey, spec: unknown) => void;
 
-/** Brings stored resources to the features of this replica that follow their kind, and to the agents of their service. */
+/** Delivers stored resources to this replica's subscribers of each kind, and to the agents of their service. */
 export class Delivery {
-  /** Ends the delivery. */
   readonly stop: () => void;
   readonly #store: ResourceStore;
   readonly #kinds: readonly ResourceKind[];
   readonly #discovery: Discovery;
   readonly #listeners = new Map<string, Listener[]>();
-  /** Discovery's version with the last change of a resource; the oldest first. */
+  /** The discovery version at each resource's last change, oldest first. */
   readonly #versions = new Map<ResourceKey, number>();
-  /** Stored specs that this release's schema refuses. */
+  /** The error message for each stored spec that fails this release's schema. */
   readonly #refused = new Map<ResourceKey, string>();
 
   constructor(store: ResourceStore, kinds: readonly ResourceKind[], discovery: Discovery) {
@@ -40,15 +39,15 @@ export class Delivery {
     this.stop = store.watch((key) => this.#changed(key));
   }
 
-  /** Names a stored resource that is not in force; `""` when all are. */
+  /** Describes a stored resource that is invalid and therefore not applied; `""` if there is none. */
   get problem(): string {
     const [first = ""] = this.#refused.values();
     return first;
   }
 
   /**
-   * Calls `listener` with each resource of the kind, now and after every change at any replica; `undefined` is
-   * a deletion. What it stages in discovery is published with the change.
+   * Calls `listener` with each resource of the kind, immediately and after every change at any replica. `undefined`
+   * means a deletion. Updates that the listener stages in discovery are published with the change.
    */
   follow<Spec>(
     kind: ResourceKind<Spec>,
@@ -61,7 +60,7 @@ export class Delivery {
     }
   }
 
-  /** The agents among those of this replica that do not go by that revision yet, or the replica itself. */
+  /** Returns the agents that have not applied the revision yet, or this replica if it has not applied it either. */
   pending(
     { key, revision }: { readonly key: ResourceKey; readonly revision: number },
     agents: readonly ServiceAgent[],
@@ -98,7 +97,7 @@ export class Delivery {
     if (this.#versions.size > MAX_REMEMBERED) this.#versions.delete(oldest);
   }
 
-  /** A spec that does not parse was written by a later release, or by hand: listeners keep the one before. */
+  /** Notifies the listeners, unless the spec does not parse (written by a later release, or by hand). */
   #notify(key: ResourceKey, kind: ResourceKind, listeners: readonly Listener[]): void {
     const json = this.#store.history.get(key)?.spec;
     const parsed = json === undefined ? undefined : kind.schema.safeParse(JSON.parse(json));

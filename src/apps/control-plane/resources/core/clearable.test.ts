@@ -21,7 +21,7 @@ function removal(of: Partial<Revision> & { readonly service?: string } = {}): Re
   };
 }
 
-test("policies deleted a month ago and not cleared yet are found", () => {
+test("findClearable returns the policies that were deleted a month ago and are not cleared yet", () => {
   const month = removal();
   const held = removal({ service: "carts", spec: "{}" });
   const fresh = removal({ service: "fresh", changedAtMs: NOW_MS - KEEP_HISTORY_MS + 1 });
@@ -30,7 +30,7 @@ test("policies deleted a month ago and not cleared yet are found", () => {
   expect(clearable([held, fresh, cleared, ahead, month], NOW_MS)).toEqual([month]);
 });
 
-test("the oldest come first, and their number is limited", () => {
+test("findClearable returns the oldest deletions first, up to a limit", () => {
   const many = Array.from({ length: MAX_CLEARED_AT_ONCE + 5 }, (_, index) =>
     removal({ service: `s${index}`, revision: 1_000 - index }),
   );

@@ -3,7 +3,7 @@ import type { Revision } from "./revision.ts";
 /** A deleted resource can be inspected and restored for 30 days, which outlasts most holidays. */
 export const KEEP_HISTORY_MS = 30 * 24 * 60 * 60 * 1_000;
 
-/** Resources cleared in one run, with one write each; the rest waits for the next run. */
+/** The maximum number of deleted resources whose history is cleared in one run, with one write each. */
 export const MAX_CLEARED_AT_ONCE = 200;
 
 /**

@@ -4,11 +4,11 @@ import type { PendingAgent, ServiceAgent } from "../../../../core/drains/drain-b
 export interface CarryingVersions {
   readonly record: number;
   readonly endpoints: number;
-  /** What an agent needs for the resource; `undefined` when its effect on defaults and endpoints is enough. */
+  /** The capability that agents need to apply the resource; `undefined` if defaults and endpoints carry it. */
   readonly capability: string | undefined;
 }
 
-/** The agents of a service that do not go by the change yet. */
+/** Returns the agents of a service that have not applied the change yet. */
 export function pendingDelivery(
   agents: readonly ServiceAgent[],
   versions: CarryingVersions,

@@ -2,25 +2,25 @@ import { countOf, isUndone, totalCount } from "./guards.ts";
 import type { ResourceHistory } from "./resource-history.ts";
 import { described, type NewRevision, type Revision } from "./revision.ts";
 
-/** A shared store's identity and progress. */
+/** A shared store's identity and its latest revision number. */
 export interface StoreAt {
   readonly identity: number;
   readonly lastRevision: number;
 }
 
-/** What a replica knew before it asked the shared store. */
+/** A replica's local state from before it read the shared store. */
 export interface Known extends StoreAt {
   readonly latest: readonly Revision[];
 }
 
-/** What the shared store holds. */
+/** The state that a replica read from the shared store. */
 export interface Found extends StoreAt {
-  /** It got its identity when an operator repaired it: replicas that knew an earlier one take its content. */
+  /** An operator's repair assigned this identity, so replicas that know an earlier identity adopt the content. */
   readonly isRepaired: boolean;
   readonly history: ResourceHistory;
 }
 
-/** Why the shared store is not the continuation of what the replica knew; `""` when it is. */
+/** Explains how the shared store diverges from the replica's known state; `""` if it does not diverge. */
 export function whyForked(known: Known, found: Found): string {
   if (known.lastRevision === 0 || (found.isRepaired && found.identity > known.identity)) return "";
   if (found.identity !== known.identity) return "was recreated";
@@ -34,8 +34,9 @@ export function whyForked(known: Known, found: Found): string {
 }
 
 /**
- * The same where any client of the store may have replaced it, or called it repaired.
- * @param leastCount changes of guards that the cluster is known to have made
+ * Explains which changes of guards (see `isGuard`) the shared store lacks; `""` if none. Any client of the store may
+ * have replaced its content or marked it as repaired.
+ * @param leastCount the number of guard changes that the cluster is known to have made
  */
 export function whyUnguarded(known: Known, { history }: Found, leastCount: number): string {
   const undone = known.latest.find((own) => isUndone(own, history.newest(own.key)));
@@ -50,8 +51,8 @@ function isLost(own: Revision, stored: Revision | undefined): boolean {
 }
 
 /**
- * What to write, in this order, so that the shared store has a replica's resources and their history.
- * Resources that only the store knows stay, and so do its later changes of guards.
+ * Returns the writes, in order, that restore a replica's resources and their history to the shared store. Resources
+ * that only the store has are kept, and so are its newer changes of guards (see `isGuard`).
  */
 export function repairs(own: ResourceHistory, stored: ResourceHistory): NewRevision[] {
   return own.latest().flatMap((newest) => {

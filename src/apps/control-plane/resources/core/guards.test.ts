@@ -25,11 +25,11 @@ test.each([
   ["the history of an earlier release", at(3, "b", "B"), true, OF_AN_EARLIER_RELEASE, false, true],
   ["an unsigned deletion", at(3, "nats-3", undefined), false, OF_AN_EARLIER_RELEASE, false, false],
   ["an unsigned deletion of nothing", at(3, "nats-3", undefined), false, [], false, true],
-])("%s", (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
+])("isGenuine accepts or rejects a stored guard revision: %s", (_, revision, isSigned, known, hasEarlierReplica, isTaken) => {
   expect(isGenuine({ revision, isSigned, known, hasEarlierReplica })).toBe(isTaken);
 });
 
-test("only guards are counted, also past a change without a count and a deletion", () => {
+test("only changes of guard resources are counted, and the count survives an uncounted deletion", () => {
   const route = keyOf("Route");
   const history = new ResourceHistory([
     ...COUNTED,
@@ -41,7 +41,7 @@ test("only guards are counted, also past a change without a count and a deletion
   expect(history.madeBy({ key, changeId: "b" })?.revision).toBe(4);
 });
 
-test("a repair neither takes a guard back nor drops one", () => {
+test("a repair neither reverts nor removes a guard resource", () => {
   expect(repairs(new ResourceHistory([earlier]), new ResourceHistory([later]))).toEqual([]);
   expect(repairs(new ResourceHistory([later]), new ResourceHistory([earlier]))).toHaveLength(1);
   const undone = [isUndone(later, earlier), isUndone(later, undefined), isUndone(earlier, later)];

@@ -2,15 +2,15 @@ import { type ResourceKey, splitResourceKey } from "../../../../core/resources/r
 import type { NewRevision, Revision } from "./revision.ts";
 
 /**
- * Guards are the resources whose loss or former value would let a caller in. The changes of each are counted, at the
- * end of `changeId`: the signature of every release covers that field, and earlier releases carry it along.
+ * Guards are the resources whose loss or rollback could admit an unauthorized caller. Each guard's change count is
+ * appended to `changeId`, because every release signs that field and earlier releases preserve it.
  */
 const GUARD_KINDS: readonly string[] = ["Access", "BackendTls", "Rights"];
 
-/** No request id has this character. */
+/** Matches the change count at the end of a `changeId`. Request ids never contain `#`. */
 const COUNT = /#(\d{1,12})$/;
 
-/** What is kept of one resource, newest first. */
+/** Provides the retained revisions of a resource, newest first. */
 export interface Kept {
   kept(key: ResourceKey): readonly Revision[];
 }
@@ -19,7 +19,7 @@ export function isGuard(key: ResourceKey): boolean {
   return GUARD_KINDS.includes(splitResourceKey(key).kind);
 }
 
-/** 0 for a change that an earlier release or a client of NATS made. */
+/** Returns the count at the end of `changeId`; 0 for a change by an earlier release or by a NATS client. */
 export function countOf({ changeId }: Pick<NewRevision, "changeId">): number {
   return Number(COUNT.exec(changeId)?.[1] ?? 0);
 }
@@ -32,12 +32,12 @@ export function highestCount(revisions: readonly Revision[]): number {
   return Math.max(0, ...revisions.map(countOf));
 }
 
-/** The id of the next change of a resource. */
+/** Returns `changeId` with the next change count appended if the resource is a guard, otherwise unchanged. */
 export function counted(changeId: string, key: ResourceKey, history: Kept): string {
   return isGuard(key) ? `${changeId}#${highestCount(history.kept(key)) + 1}` : changeId;
 }
 
-/** The changes of all guards. It only grows, since a deletion stays; so one number shows that none is missing. */
+/** Sums the change counts of all guards. Deletions are retained, so a lower sum reveals a missing change. */
 export function totalCount(history: Kept & { latest(): Revision[] }): number {
   const guards = history.latest().filter(({ key }) => isGuard(key));
   return guards.reduce((sum, { key }) => sum + highestCount(history.kept(key)), 0);
@@ -45,15 +45,15 @@ export function totalCount(history: Kept & { latest(): Revision[] }): number {
 
 export interface Arrival {
   readonly revision: Revision;
-  /** Only a deletion gets here without a signature. */
+  /** False only for a deletion: other unsigned values are rejected earlier. */
   readonly isSigned: boolean;
-  /** What is known of that resource in the same store. */
+  /** The known revisions of the same resource in the same store. */
   readonly known: readonly Revision[];
-  /** Such a replica counts nothing, and applies whatever is deleted. */
+  /** A replica runs an earlier release, which does not count changes and applies every deletion. */
   readonly hasEarlierReplica: boolean;
 }
 
-/** Whether a stored revision of a guard is a replica's change, and no copy of a former one. */
+/** Whether a stored revision of a guard resource was written by a replica and is not a replay of an old one. */
 export function isGenuine({ revision, isSigned, known, hasEarlierReplica }: Arrival): boolean {
   if (known.some((one) => one.revision === revision.revision && one.spec === revision.spec))
     return true;
@@ -65,7 +65,7 @@ export function isGenuine({ revision, isSigned, known, hasEarlierReplica }: Arri
   return below.toSorted((a, b) => b.revision - a.revision)[0]?.spec === undefined;
 }
 
-/** Whether taking `stored` in place of `own` would remove a guard, or take it back. */
+/** Whether replacing `own` with `stored` would remove or revert a guard resource. */
 export function isUndone(own: Revision, stored: Revision | undefined): boolean {
   if (!isGuard(own.key) || own.spec === stored?.spec) return false;
   return stored === undefined || countOf(stored) < countOf(own);

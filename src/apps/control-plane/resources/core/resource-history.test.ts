@@ -40,7 +40,7 @@ test("a cleared service can get a new policy, even when old revisions arrive lat
   expect(resourceHistory.get(orders)?.revision).toBe(4);
 });
 
-test("a former leader clears nothing, and the current one still can", () => {
+test("ResourceHistory ignores a clear by a former leader, and accepts a clear by the current leader", () => {
   resourceHistory.record(decided(orders, 1, { spec: random }));
   resourceHistory.record(decided(orders, 2));
   resourceHistory.record(decided(carts, 3));
@@ -56,7 +56,7 @@ test("a former leader clears nothing, and the current one still can", () => {
   expect(revisionsOf(orders)).toEqual([]);
 });
 
-test("restored from its own revisions, it rejects the same terms", () => {
+test("a history rebuilt from its revisions still rejects the terms of former leaders", () => {
   resourceHistory.record(decided(orders, 1, { clearedInTerm: 5 }));
   resourceHistory.record(decided(carts, 2, { clearedInTerm: 9 }));
   resourceHistory.record(decided(orders, 3, { spec: random }));
@@ -69,7 +69,7 @@ test("restored from its own revisions, it rejects the same terms", () => {
   expect(copy.of(orders)).toHaveLength(3);
 });
 
-test("only what is in force counts, in bytes of UTF-8", () => {
+test("usage counts only the current revisions, in UTF-8 bytes", () => {
   resourceHistory.record(decided(orders, 1, { spec: random }));
   resourceHistory.record(decided(orders, 3, { spec: '"aä€😀"' }));
   resourceHistory.record(decided(orders, 2, { spec: random }));
@@ -78,7 +78,7 @@ test("only what is in force counts, in bytes of UTF-8", () => {
   expect(resourceHistory.usage).toEqual({ count: 1, bytes: 12 });
 });
 
-test("history has a limit in bytes, which never takes what is in force", () => {
+test("the history's byte limit evicts old revisions, but never current ones", () => {
   const spec = "€".repeat(MAX_HISTORY_BYTES / 12 - 1_000);
   for (const revision of [1, 2, 3]) resourceHistory.record(decided(carts, revision, { spec }));
   for (const revision of [4, 5, 6, 7, 8])

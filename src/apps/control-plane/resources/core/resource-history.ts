@@ -5,19 +5,19 @@ import { withoutCount } from "./guards.ts";
 import { MAX_REVISIONS, type Revision } from "./revision.ts";
 import { TermGate } from "./term-gate.ts";
 
-/** Of the revisions that were replaced; beyond it the oldest are forgotten. */
+/** The byte budget for superseded revisions. The oldest are evicted when it is exceeded. */
 export const MAX_HISTORY_BYTES = MAX_TOTAL_BYTES;
 
-/** What a revision takes beside its spec. */
+/** The size of a revision, excluding its spec. */
 const REVISION_BYTES = 200;
 
 /** The resources of a store with their latest revisions. Revisions may arrive in any order; the highest wins. */
 export class ResourceHistory {
-  /** The resources in force, and the bytes of their specs. */
+  /** The number of existing resources, and the total size of their specs. */
   readonly usage = { count: 0, bytes: 0 };
-  /** Newest first. */
+  /** The revisions of each resource, newest first. */
   readonly #histories = new Map<ResourceKey, readonly Revision[]>();
-  /** In the order in which they were replaced. */
+  /** Superseded revisions, in the order in which they were superseded. */
   readonly #replaced = new Set<Revision>();
   #replacedBytes = 0;
   #lastRevision = 0;
@@ -36,7 +36,7 @@ export class ResourceHistory {
     return this.#terms.highest;
   }
 
-  /** The revision in force; `undefined` when there is none. */
+  /** Returns the current revision; `undefined` if the resource does not exist or was deleted. */
   get(key: ResourceKey): Revision | undefined {
     const newest = this.newest(key);
     return newest?.spec === undefined ? undefined : newest;
@@ -47,7 +47,7 @@ export class ResourceHistory {
     return this.#histories.get(key)?.[0];
   }
 
-  /** The revisions in force, in no particular order. */
+  /** Returns the current revision of each existing resource, in no particular order. */
   list(): Revision[] {
     return this.latest().filter(({ spec }) => spec !== undefined);
   }
@@ -57,28 +57,28 @@ export class ResourceHistory {
     return [...this.#histories.values()].flatMap(([newest]) => newest ?? []);
   }
 
-  /** Newest first; empty when the resource never existed, or its history was cleared. */
+  /** Returns a resource's revisions, newest first; empty if it never existed or its history was cleared. */
   of(key: ResourceKey): readonly Revision[] {
     return this.kept(key).filter(({ clearedInTerm }) => clearedInTerm === undefined);
   }
 
-  /** The same, with the marker of a cleared history. */
+  /** Returns a resource's revisions, newest first, including the marker of a cleared history. */
   kept(key: ResourceKey): readonly Revision[] {
     return this.#histories.get(key) ?? [];
   }
 
-  /** What an earlier attempt of a change stored, also if others have changed the resource since. */
+  /** Finds the revision that an earlier attempt of this change stored, even if the resource has changed since. */
   madeBy({ key, changeId }: Pick<Revision, "key" | "changeId">): Revision | undefined {
     if (changeId === "") return undefined;
     return this.of(key).find((one) => withoutCount(one.changeId) === changeId);
   }
 
-  /** Every kept revision, oldest first: replayed in this order, terms are judged as they were at first. */
+  /** Returns all retained revisions, oldest first. A replay in this order accepts the same leader terms. */
   revisions(): Revision[] {
     return [...this.#histories.values()].flat().sort((a, b) => a.revision - b.revision);
   }
 
-  /** Equal at two replicas when the same changes are in force. */
+  /** Returns a hash of the current revisions, which is equal on replicas that have the same resources. */
   digest(): string {
     let sum = 0n;
     for (const { key, changeId, changedAtMs } of this.list()) {
@@ -87,7 +87,7 @@ export class ResourceHistory {
     return BigInt.asUintN(64, sum).toString(16);
   }
 
-  /** @returns whether the revision in force may have changed. */
+  /** @returns whether the resource's current revision may have changed. */
   record(revision: Revision): boolean {
     const { key } = revision;
     const former = this.#histories.get(key) ?? [];
@@ -105,7 +105,7 @@ export class ResourceHistory {
     return all[0] === admitted;
   }
 
-  /** For a store that no other replica reads, which needs no marker. */
+  /** Removes a resource's history without leaving a marker. Only for a store that no other replica reads. */
   forget(key: ResourceKey): void {
     this.#set(key, []);
   }
@@ -133,7 +133,7 @@ export class ResourceHistory {
     this.usage.bytes += sign * utf8Length(revision.spec);
   }
 
-  /** Clears nothing for a former leader: its revision counts as an ordinary deletion. */
+  /** Turns a former leader's request to clear the history into an ordinary deletion. */
   #admitted(revision: Revision): Revision {
     const { clearedInTerm, ...rest } = revision;
     return clearedInTerm === undefined || this.#terms.admits(clearedInTerm) ? revision : rest;

@@ -29,24 +29,27 @@ export interface Revision extends NewRevision {
   readonly etag: string;
 }
 
-/** Revisions kept per resource, the current one included: months of manual changes. */
+/** The revisions kept per resource, including the current one. Enough for months of manual changes. */
 export const MAX_REVISIONS = 20;
 
 /** The only kind that release 0.1 stores. */
 export const POLICY_KIND = "Policy";
 
-/** The etag includes the store's identity, because a new store counts revisions from 1 again. */
+/**
+ * Assigns a revision number and an etag. The etag includes the store's identity, because a new store counts from 1
+ * again.
+ */
 export function numbered(change: NewRevision, revision: number, storeIdentity: number): Revision {
   return { ...change, revision, etag: `${storeIdentity.toString(36)}-${revision}` };
 }
 
-/** Whether replicas without the capability `resources` understand all of it. */
+/** Whether this is a Policy with only `balancing`, which replicas without the `resources` capability can read. */
 export function isPlainPolicy({ key, spec }: Pick<NewRevision, "key" | "spec">): boolean {
   if (splitResourceKey(key).kind !== POLICY_KIND) return false;
   return spec === undefined || Object.keys(JSON.parse(spec) as object).join() === "balancing";
 }
 
-/** `the Policy of shop/orders`, for messages. */
+/** Formats a key for messages, for example `the Policy of shop/orders`. */
 export function described(key: ResourceKey): string {
   return `the ${splitResourceKey(key).kind} of ${serviceOfResource(key)}`;
 }
@@ -56,7 +59,7 @@ export function isExpected(expected: string, present: Revision | undefined): boo
   return expected === "" || expected === (present?.etag ?? ETAG_OF_NONE);
 }
 
-/** The resource changed after the caller read it, or the caller never read it. */
+/** Creates the error for a resource that changed after the caller read it, or that the caller never read. */
 export function etagMismatch(
   key: ResourceKey,
   expected: string,

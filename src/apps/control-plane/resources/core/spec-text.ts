@@ -1,4 +1,4 @@
-/** Deeper than any schema; checked first, because parsers and validators recurse. */
+/** The nesting limit, which exceeds every schema's depth. Checked first, because parsers and validators recurse. */
 export const MAX_SPEC_DEPTH = 32;
 
 /** JSON with sorted keys, so that equal specs have equal text. */

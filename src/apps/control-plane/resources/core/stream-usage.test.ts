@@ -9,7 +9,7 @@ function sample(): StreamUsage {
   return usage;
 }
 
-test("messages count once, until the depth or a roll-up removes them", () => {
+test("StreamUsage counts each message once, until the depth limit or a roll-up removes it", () => {
   const usage = sample();
   expect(usage).toMatchObject({ count: 5, latestBytes: 110, replacedBytes: 210 });
   usage.add("a", { revision: 6, bytes: 1 }, false);
@@ -25,12 +25,12 @@ test.each([
   [110, 2, 2],
   [210, 20, 3],
   [410, 20, 5],
-])("%i bytes allow a depth of %i now, and of %i with growth", (bytes, now, later) => {
+])("a budget of %i bytes allows a history depth of %i, or %i if the histories keep growing", (bytes, now, later) => {
   const usage = sample();
   expect([usage.depthWithin(bytes, 20), usage.depthToGrowWithin(bytes, 20)]).toEqual([now, later]);
 });
 
-test("no depth takes the latest message of a key", () => {
+test("lowering the history depth never removes the latest message of a key", () => {
   const usage = sample();
   expect([usage.beyond(1), usage.firstWithin(1)]).toEqual([[3, 1, 2], 4]);
   expect([usage.beyond(2), usage.firstWithin(2)]).toEqual([[1], 2]);

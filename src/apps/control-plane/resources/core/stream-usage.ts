@@ -1,4 +1,4 @@
-/** What a message takes in a stream. */
+/** A stream message's revision and storage size. */
 export interface Stored {
   readonly revision: number;
   readonly bytes: number;
@@ -8,18 +8,18 @@ export interface Stored {
 export class StreamUsage {
   readonly depth: number;
   count = 0;
-  /** Of the latest message of each key. */
+  /** The total size of the latest message of each key. */
   latestBytes = 0;
-  /** Of all others. */
+  /** The total size of all superseded messages. */
   replacedBytes = 0;
-  /** Newest first. */
+  /** The messages of each key, newest first. */
   readonly #keys = new Map<string, readonly Stored[]>();
 
   constructor(depth: number) {
     this.depth = depth;
   }
 
-  /** Messages may be added in any order, and twice. @param isAlone it removed the older ones of its key */
+  /** Accepts messages in any order, and duplicates. @param isAlone the message removed its key's older messages */
   add(key: string, message: Stored, isAlone: boolean): void {
     const { revision } = message;
     const others = (this.#keys.get(key) ?? []).filter(
@@ -37,19 +37,19 @@ export class StreamUsage {
     this.#set(key, []);
   }
 
-  /** The same stream after its depth was changed. */
+  /** Returns the usage that the stream would have with another history depth. */
   atDepth(depth: number): StreamUsage {
     const usage = new StreamUsage(depth);
     for (const [key, messages] of this.#keys) usage.#set(key, messages.slice(0, depth));
     return usage;
   }
 
-  /** The greatest depth, up to `limit`, at which the present replaced messages take at most `bytes`. */
+  /** Returns the greatest depth, up to `limit`, at which the stored superseded messages fit in `bytes`. */
   depthWithin(bytes: number, limit: number): number {
     return this.#depthWithin(bytes, limit, (messages, age) => messages[age]);
   }
 
-  /** The same, if each key that is cut short now goes on getting messages like its latest. */
+  /** Like `depthWithin`, but assumes that each key at the depth limit receives more messages of its latest size. */
   depthToGrowWithin(bytes: number, limit: number): number {
     return this.#depthWithin(bytes, limit, (messages, age) =>
       messages.length < this.depth ? messages[age] : (messages[age] ?? messages[0]),
@@ -61,7 +61,7 @@ export class StreamUsage {
     return [...this.#keys.values()].flatMap((all) => all.slice(depth).map((one) => one.revision));
   }
 
-  /** The lowest revision that a depth would keep; 0 for an empty stream. */
+  /** Returns the lowest revision that would remain at `depth`; 0 for an empty stream. */
   firstWithin(depth: number): number {
     let first = 0;
     for (const messages of this.#keys.values()) {

@@ -34,7 +34,7 @@ test.each([
   ["changed", (bytes: Buffer) => Buffer.from(bytes.toString().replace("random", "rANdom"))],
   ["another file", () => Buffer.from("hello\n")],
   ["empty", () => Buffer.alloc(0)],
-])("a file that is %s is set aside, named, and not used", async (_, damage) => {
+])("a resource file that is %s is moved aside, reported, and not used", async (_, damage) => {
   await write(open(), "1");
   writeFileSync(path, damage(readFileSync(path)));
   expect(() => readResourceFile(path)).toThrow(/not a policy file/);
@@ -49,7 +49,7 @@ test.each([
 test.each([
   ["missing", () => rmSync(path)],
   ["empty", () => writeFileSync(path, "")],
-])("guards stay in force when the file is %s, also after a second start", async (_, damage) => {
+])("guard resources still apply when the resource file is %s, even after a second start", async (_, damage) => {
   const kept = resourceKey("Access", serviceKey("default", "orders"));
   const deleted = resourceKey("Access", serviceKey("default", "cart"));
   const first = open();
@@ -100,7 +100,7 @@ test("a file that is missing cannot be imported", () => {
   expect(() => readResourceFile(path)).toThrow(/does not exist/);
 });
 
-test("the file has version 2 only while it holds more than balancing policies", async () => {
+test("the resource file has version 2 only while it holds more than balancing policies", async () => {
   const clock = new FakeClock();
   const store = openFileStore(path, clock);
   const version = () => readFileSync(path, "utf8").split(" ")[1];
@@ -115,7 +115,7 @@ test("the file has version 2 only while it holds more than balancing policies", 
   expect(version()).toBe("1");
 });
 
-test("a disk without room for the history still takes a deletion", async () => {
+test("a deletion is stored even when the disk has no room for the history", async () => {
   const store = openFileStore(path, new FakeClock());
   await store.write(policyChange(serviceKey("default", "carts"), "random"));
   for (const balancing of ["random", "peak_ewma", undefined])

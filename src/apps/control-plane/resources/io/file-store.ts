@@ -23,10 +23,9 @@ import { LocalStore } from "./local-store.ts";
 import { fileChunks, fileFromJson } from "./stored-json.ts";
 
 /**
- * Resources of a single server in one file, which each change replaces. Only the process that holds the
- * folder's lock may write it. An unusable file is set aside and named in the store's `problem`.
- * Guards are kept in a second file too, since their loss would let callers in.
- *
+ * Opens a single server's store: one file, which each change replaces. Only the process that holds the folder's lock
+ * may write it. An unusable file is moved aside and reported in the store's `problem`. Guards (see `isGuard`) are also
+ * kept in a second file, because their loss would admit unauthorized callers.
  * @throws MeshError STORAGE_FAILED when the file exists but cannot be read.
  */
 export function openFileStore(path: string, clock: Clock): ResourceStore {
@@ -45,7 +44,7 @@ export function openFileStore(path: string, clock: Clock): ResourceStore {
     problem = `${reason}; Access, BackendTls and Rights were read from ${sparePath}, and other resources must be applied again`;
   }
   const saveGuards = guardWriter(sparePath, guards);
-  // After a failure, the next change tries again and reports it.
+  // After a failure, the next change retries the write and reports the error.
   saveGuards(saved).catch(() => {});
   return new LocalStore({
     clock,
@@ -59,7 +58,7 @@ export function openFileStore(path: string, clock: Clock): ResourceStore {
   });
 }
 
-/** Writes the latest revision of each guard, unless the file has them. */
+/** Returns a function that saves the latest revision of each guard resource, unless the file is up to date. */
 function guardWriter(
   path: string,
   inFile: readonly Revision[],
@@ -89,8 +88,7 @@ export function lastGoodFile(path: string, problem: (reason: string) => void): L
 }
 
 /**
- * The resources in force in either file, which stays as it is.
- *
+ * Reads the current resources from a server's resource file or last good copy, without modifying the file.
  * @throws MeshError INVALID_ARGUMENT for another kind of file, STORAGE_FAILED when it cannot be read.
  */
 export function readResourceFile(path: string): readonly Revision[] {
@@ -114,7 +112,7 @@ async function save(path: string, content: SavedResources): Promise<void> {
   );
 }
 
-/** A file is replaced by a second one. If there is no room for that, it is written without replaced revisions. */
+/** Calls `write`, and retries without superseded revisions if the disk has no room for the replacement file. */
 export async function shedHistoryIfFull(
   content: SavedResources,
   write: (content: SavedResources) => Promise<void>,
@@ -129,12 +127,12 @@ export async function shedHistoryIfFull(
   }
 }
 
-/** What either file would hold. */
+/** Serializes the resources in the format of the resource file and the last good copy. */
 export function fileBytes(content: SavedResources): Promise<Buffer> {
   return checksummedBytes(formatFor(content), fileChunks(content));
 }
 
-/** Version 1 keeps the way back to release 0.1 open. Versions 3 and 4 stop a server that would route without a guard. */
+/** Version 1 allows a downgrade to release 0.1. Versions 3 and 4 stop older servers that would ignore route guards. */
 function formatFor({ revisions }: SavedResources): FileFormat {
   if (revisions.every(isPlainPolicy)) return { ...POLICY_FILE, version: 1 };
   const routes = revisions.filter(({ key }) => splitResourceKey(key).kind === ROUTE_KIND);

@@ -7,14 +7,14 @@ import { ResourceHistory } from "../core/resource-history.ts";
 import { etagMismatch, isExpected, numbered, type Revision } from "../core/revision.ts";
 import type { ResourceChange, ResourceStore, SavedResources } from "../ports/resource-store.ts";
 
-/** Queued writes: several whole requests. More of them mean that the disk does not respond. */
+/** The limit on queued writes, enough for several full requests. A longer queue means that the disk is stalled. */
 const MAX_WAITING = 4_000;
 
 export interface LocalStoreOptions {
   readonly clock: Clock;
   readonly saved: SavedResources;
   readonly state: PolicyStoreState;
-  /** Stores all revisions durably. New ones take effect only afterwards. */
+  /** Stores all revisions durably. New revisions take effect only afterwards. */
   persist(content: () => SavedResources): Promise<void>;
 }
 
@@ -22,7 +22,7 @@ interface Write extends PromiseWithResolvers<Revision> {
   readonly change: ResourceChange;
 }
 
-/** Resources of a single server. Writes that wait for the disk together are stored together. */
+/** The resource store of a single server. Queued writes are persisted in batches. */
 export class LocalStore implements ResourceStore {
   readonly state: PolicyStoreState;
   readonly history: ResourceHistory;
@@ -31,7 +31,7 @@ export class LocalStore implements ResourceStore {
   readonly #persist: LocalStoreOptions["persist"];
   readonly #listeners = new Set<(key: ResourceKey) => void>();
   #waiting: Write[] = [];
-  /** Never rejects. */
+  /** The running write loop. Never rejects. */
   #writing: Promise<void> | undefined;
   #isClosed = false;
 
@@ -72,7 +72,7 @@ export class LocalStore implements ResourceStore {
     await this.#writing;
   }
 
-  /** At most one write of each resource, because the next one is judged by its result. */
+  /** Dequeues at most one write per resource, because a later write's etag check depends on the earlier result. */
   #nextBatch(): Map<ResourceKey, Write> {
     const batch = new Map<ResourceKey, Write>();
     for (const write of this.#waiting.splice(0)) {

@@ -27,10 +27,10 @@ import type { ValueSigner } from "../ports/resource-store.ts";
 import { type ReadValue, revisionFromJson, revisionToJson } from "./stored-json.ts";
 import { StreamFeed } from "./stream-feed.ts";
 
-/** Keys of resources have two parts or three. Earlier releases write this one too. */
+/** The key of the padding that reserves storage, also used by earlier releases. Resource keys have a dot. */
 export const RESERVE_KEY = "rehearsal";
 
-/** What NATS stores beside key and value: the rest of the subject, headers and a frame. */
+/** The overhead of a NATS message beyond key and value: the rest of the subject, headers and framing. */
 const MESSAGE_BYTES = 128;
 
 /**
@@ -62,19 +62,19 @@ export interface BucketEntry {
   readonly isLast: boolean;
 }
 
-/** Whether a stored revision may come into force. */
+/** Decides whether a stored revision may take effect. */
 export type Admission = (revision: Revision, isSigned: boolean) => boolean;
 
 const ALL: Admission = () => true;
 
-/** Resources in a JetStream key-value bucket, over one connection. Its promises reject once that is closed. */
+/** Resources in a JetStream key-value bucket, over one connection. Calls reject after the connection closes. */
 export class NatsBucket {
   readonly stream: BucketStream;
-  /** As far as `follow` and the writes of this replica have shown. */
+  /** The stream's usage, as observed through `follow` and this replica's writes. */
   usage = new StreamUsage(MAX_REVISIONS);
-  /** Up to here, `usage` lacks nothing. */
+  /** `usage` includes every message up to this revision. */
   watchedRevision = 0;
-  /** As of the last `state`. */
+  /** The stream's limits at the last call of `state()`. */
   limits: Pick<StreamFacts, "depth" | "maxBytes" | "allowsRemoval"> = {
     depth: MAX_REVISIONS,
     maxBytes: Number.POSITIVE_INFINITY,
@@ -82,7 +82,7 @@ export class NatsBucket {
   };
   readonly #options: BucketOptions;
   readonly #unreadable = new Map<string, string>();
-  /** As of the last `state`. */
+  /** The stream's identity at the last call of `state()`. */
   #identity = 0;
   #feed: StreamFeed | undefined;
 
@@ -91,7 +91,7 @@ export class NatsBucket {
     this.#options = options;
   }
 
-  /** Creates the bucket when it does not exist. */
+  /** Fetches the bucket's state, and creates the bucket if it does not exist. */
   async state(): Promise<BucketState> {
     const facts = await this.stream.facts(descriptionOf(this.#newIdentity()));
     const state = { ...facts, ...identityOf(facts) };
@@ -100,19 +100,19 @@ export class NatsBucket {
     return state;
   }
 
-  /** Gives the stream an identity above `former`, which replicas take without a comparison. */
+  /** Assigns the stream an identity above `former`, so that replicas adopt its content without a fork check. */
   async markRepaired(former: number): Promise<void> {
     const identity = Math.max(this.#newIdentity(), this.#identity + 1, former + 1);
     await this.stream.update({ description: `${descriptionOf(identity)} repaired` });
   }
 
-  /** Has NATS keep this many revisions of each resource. */
+  /** Sets the number of revisions that NATS keeps per resource. */
   async setDepth(depth: number): Promise<void> {
     await this.stream.update({ depth });
     this.usage = this.usage.atDepth(depth);
   }
 
-  /** The latest revision of a resource, and the `previous` of its next write. @throws LaterFormatError */
+  /** Reads a resource's latest revision, and the `previous` argument for its next `put`. @throws LaterFormatError */
   async head(
     key: ResourceKey,
     admits = ALL,
@@ -124,7 +124,7 @@ export class NatsBucket {
     return { newest: newest instanceof Error ? undefined : newest, previous: entry.revision };
   }
 
-  /** Why the latest value of a key, as `follow` saw it, is not in force; `""` when all can be read. */
+  /** Explains why a key's latest value, as seen by `follow`, is ignored; `""` if all values are readable. */
   get unreadable(): string {
     const [first = ""] = this.#unreadable.values();
     return first;
@@ -144,7 +144,7 @@ export class NatsBucket {
     return revision === undefined ? undefined : numbered(change, revision, this.#identity);
   }
 
-  /** Takes up storage that counts for no resource, in place of what was taken before. */
+  /** Reserves storage by writing padding, which replaces the previous padding. */
   async reserve(bytes: number): Promise<void> {
     await this.#publish(RESERVE_KEY, " ".repeat(bytes), { isAlone: true });
   }
@@ -177,7 +177,7 @@ export class NatsBucket {
     return feed.start();
   }
 
-  /** The latest revision that the current watch has reported without being polled. */
+  /** The latest revision that the current watch has pushed, excluding revisions fetched by polling. */
   get pushedRevision(): number {
     return this.#feed?.pushedRevision ?? 0;
   }
@@ -228,7 +228,7 @@ export class NatsBucket {
 
 function identityOf(facts: StreamFacts): Pick<BucketState, "identity" | "isRepaired"> {
   const [, identity, repaired] = DESCRIPTION.exec(facts.description) ?? [];
-  // A stream that was created by hand has no identity in its description, so its creation time has to do.
+  // A stream that was created by hand has no identity in its description, so its creation time is used.
   return { identity: Number(identity ?? facts.createdMs), isRepaired: repaired !== undefined };
 }
 

@@ -11,7 +11,7 @@ import { NatsFollower } from "./nats-follower.ts";
 const stored = (name: string, revision: number): Revision =>
   numbered({ ...policyChange(serviceKey("default", name), "random"), changedAtMs: 0 }, revision, 1);
 
-test("a revision that is replaced and removed while the stream is read is not taken for lost", async () => {
+test("a revision that is superseded and removed while the stream is read is not reported as lost", async () => {
   const [orders, carts, newer] = [stored("orders", 1), stored("carts", 2), stored("orders", 3)];
   let held = [orders, carts];
   const bucket = {
@@ -53,7 +53,7 @@ test.each([
   { partialReads: 1, first: /^$/ },
   { partialReads: 3, first: /lacks revision 2/ },
 ])(
-  "$partialReads reads from a NATS server that lags leave no lasting alarm",
+  "$partialReads partial reads from a lagging NATS server raise no lasting alarm",
   async ({ partialReads, first }) => {
     const held = [stored("orders", 1), stored("carts", 2)];
     let reads = 0;

@@ -13,7 +13,7 @@ import type { Admission, BucketEntry, BucketState, NatsBucket } from "./nats-buc
 /** Reading the whole stream fails when no entry arrives for this long. */
 const STALL_MS = 10_000;
 
-/** Of a stream that seems to lack something, and changes while it is read. */
+/** The maximum number of reads of a stream that seems incomplete and changes while it is read. */
 const MAX_READS = 3;
 
 export interface FollowerOptions {
@@ -25,22 +25,22 @@ export interface FollowerOptions {
 }
 
 /**
- * A replica's copy of the resources in JetStream, in memory and on disk. A stream that lacks anything that this
- * replica has seen is not trusted: the known resources stay in force.
+ * A replica's copy of the resources in JetStream, in memory and on disk. If the stream lacks a change that this replica
+ * has seen, the stream is not trusted and the known resources continue to apply.
  */
 export class NatsFollower {
   history: ResourceHistory;
   /** Why the stream is not trusted; `""` when it is. */
   alarm = "";
-  /** Of the stream that `history` came from; 0 before the first one. */
+  /** The identity of the stream that `history` came from; 0 before the first read. */
   identity: number;
-  /** The whole stream is read at the next check. */
+  /** If true, the next check reads the whole stream. */
   isSuspect = true;
-  /** The stream at the last check. */
+  /** The stream's state at the last check. */
   found: BucketState | undefined;
-  /** What the stream held when it was last read whole; kept only while it is not trusted. */
+  /** The stream's content at the last full read; kept only while the stream is not trusted. */
   untrusted: ResourceHistory | undefined;
-  /** An operator has said that this replica's resources are right, however few they are. */
+  /** An operator has confirmed this replica's resources, so the minimum count of guard changes is not checked. */
   isVouchedFor = false;
   readonly listeners = new Set<(key: ResourceKey) => void>();
   readonly untrustedListeners = new Set<(read: ResourceHistory) => void>();
@@ -51,11 +51,11 @@ export class NatsFollower {
   readonly #options: FollowerOptions;
   /** The stream's latest revision when the watch started. */
   #startRevision = 0;
-  /** Not above 0: the messages that the stream counted, less those that its watch reported. */
+  /** The stream's message count minus the number of messages that the watch reported, capped at 0. */
   #surplus = 0;
   #stopWatch: () => void = () => undefined;
   #reading: Promise<void> | undefined;
-  /** Counts connections, so that a late answer over a former one starts no watch. */
+  /** Counts connections, so that a late response on a previous connection does not start a watch. */
   #connection = 0;
 
   constructor(options: FollowerOptions) {
@@ -73,7 +73,7 @@ export class NatsFollower {
   /** Compares this copy with the stream, and reads all of it again when anything is unexpected. */
   async check(bucket: NatsBucket): Promise<void> {
     if (!this.isSuspect && this.#reading === undefined) {
-      // As of the question, because this replica can learn of newer revisions before the answer arrives.
+      // Captured before the request, because this replica can learn of newer revisions before the response.
       const { found: former, history } = this;
       const { lastRevision } = history;
       const { count } = bucket.usage;
@@ -98,7 +98,7 @@ export class NatsFollower {
     return this.#reading;
   }
 
-  /** Watches can break silently. @param dueRevision was the stream's latest one a whole interval ago */
+  /** Forces a full read if the watch has silently stalled. @param dueRevision the latest revision one interval ago */
   expectRevision(dueRevision: number, { pushedRevision }: NatsBucket): void {
     const seen = Math.max(this.#startRevision, pushedRevision);
     if (this.alarm !== "" || seen >= dueRevision) return;
@@ -117,7 +117,7 @@ export class NatsFollower {
     this.#save();
   }
 
-  /** @param histories of the stream that the revisions come from */
+  /** Creates a filter that rejects forged or replayed guard revisions. @param histories from the same stream */
   admission(...histories: readonly ResourceHistory[]): Admission {
     return (revision, isSigned) => {
       const guarding = isGuard(revision.key) ? this.#options.signer?.guarding?.() : undefined;
@@ -127,7 +127,7 @@ export class NatsFollower {
     };
   }
 
-  /** The connection has ended. */
+  /** Stops the watch after the connection has ended. */
   stop(): void {
     this.#stopWatch();
     this.#connection++;
@@ -148,7 +148,7 @@ export class NatsFollower {
     // The watch may have come from a NATS server that is still catching up.
     const isPartial = why !== "" && bucket.usage.count < found.messageCount;
     if (why !== "" && attempt < MAX_READS) {
-      // A write during the read may have removed a revision before its turn, and its successor is still to come.
+      // A concurrent write may have removed a revision before it was read, while its successor is still in flight.
       const { lastRevision } = await bucket.state();
       this.#expectConnection(connection);
       if (isPartial || lastRevision !== found.lastRevision)
@@ -160,11 +160,11 @@ export class NatsFollower {
     this.untrusted = this.alarm === "" ? undefined : read;
     this.#surplus = Math.min(0, found.messageCount - bucket.usage.count);
     if (this.alarm !== "") return this.#distrust(read);
-    // Older history, and what this replica wrote during the read.
+    // Merge in older history, and this replica's writes during the read.
     for (const own of found.identity === identity ? history.revisions() : []) read.record(own);
     this.history = read;
     this.identity = found.identity;
-    // Also of deletions that are news: without their position, agents take this replica for one that lags.
+    // Includes newly seen deletions: without their revision, agents would consider this replica stale.
     for (const key of new Set([...history.list(), ...read.latest()].map((one) => one.key)))
       if (history.newest(key)?.etag !== read.newest(key)?.etag) this.#notify(key);
     this.#save();
@@ -181,7 +181,7 @@ export class NatsFollower {
     return whyUnguarded(known, found, this.isVouchedFor ? 0 : guarding.leastCount);
   }
 
-  /** Starts the watch. Resolves when it has reported all that the stream held. */
+  /** Starts the watch, and resolves when it has delivered all of the stream's existing messages. */
   async #follow(bucket: NatsBucket, found: BucketState): Promise<ResourceHistory> {
     const { clock } = this.#options;
     const read = new ResourceHistory();

@@ -85,7 +85,7 @@ async function openStore() {
 }
 
 test.each(["facts", "last", "publish"] as const)(
-  "when `%s` times out, running and queued writes name the cause within 3.5 s",
+  "when `%s` times out, running and queued writes fail with the cause within 3.5 s",
   async (request) => {
     const { stream, timeOut, write, advance, outcomes } = await openStore();
     stream[request].mockImplementation(timeOut);
@@ -95,7 +95,7 @@ test.each(["facts", "last", "publish"] as const)(
   },
 );
 
-test("a write behind a stalled read fails in time, and is not sent afterwards", async () => {
+test("a write that waits for a stalled read fails by its deadline, and is not sent afterwards", async () => {
   const { stream, timeOut, rereadSlowly, write, advance, outcomes } = await openStore();
   rereadSlowly();
   stream.last.mockImplementationOnce(timeOut);

@@ -36,23 +36,23 @@ const VERIFY_INTERVAL_MS = 15_000;
 /** Attempts for one write, as far as its deadline allows. */
 const MAX_ATTEMPTS = 3;
 
-/** Writes under way at once. More would only queue in NATS, and run into their timeout there. */
+/** The limit on writes in flight. More writes would only queue in NATS and time out there. */
 const MAX_WRITING = 16;
 
 export interface NatsStoreOptions extends SharedBucket, FollowerOptions, RoomOptions {
-  /** Default: to the NATS servers of these options. */
+  /** Connects to the stream. Default: a link to the NATS servers in these options. */
   readonly link?: StreamLink;
   readonly verifyIntervalMs?: number;
   readonly signer?: ValueSigner | undefined;
 }
 
-/** What belongs to one connection. */
+/** The objects that belong to one NATS connection. */
 interface Opened {
   readonly bucket: NatsBucket;
   readonly room: StreamRoom;
 }
 
-/** Set after an attempt that may have been stored: the revision that it was to follow. */
+/** Tracks a write that may have been stored despite an error. `previous` is the revision that it was to follow. */
 interface Doubt {
   previous?: number;
   /** Set as soon as an attempt sends the change. */
@@ -71,11 +71,11 @@ export class NatsStore implements ResourceStore, SharedStore {
   #isClosed = false;
   #cancelRecovery: () => void = () => undefined;
   #cancelVerify: () => void = () => undefined;
-  /** Why resources cannot be changed now, apart from the alarm. */
+  /** Why resources cannot be changed at present. Excludes an untrusted stream, which the follower reports. */
   #trouble: PolicyTrouble | undefined = withoutConnection({ message: "NATS has not answered yet" });
-  /** The last change, if NATS did not store it: the stream can be read then, and nothing else seems wrong. */
+  /** The last change, if NATS failed to store it. Tracked because reads still succeed and hide the problem. */
   #refused: { readonly change: NewRevision; readonly trouble: PolicyTrouble } | undefined;
-  /** The last write that failed: those that waited behind it do not each wait for their own timeouts. */
+  /** The error of the last failed write. Writes queued behind it fail with this error instead of timing out. */
   #failure: MeshError | undefined;
 
   /** Connects in the background. @throws MeshError INVALID_ARGUMENT */
@@ -178,7 +178,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       }
       await bucket.markRepaired(identity);
       this.#copy.isVouchedFor = true;
-      // A read that is under way may have begun before the mark.
+      // A read in flight may have begun before the stream was marked as repaired.
       await this.#copy.check(bucket);
       this.markSuspect();
       await this.#copy.check(bucket);
@@ -244,10 +244,10 @@ export class NatsStore implements ResourceStore, SharedStore {
     const opened = await this.#verified();
     const { newest, previous } = await opened.bucket.head(key, this.#copy.admission(this.history));
     if (newest !== undefined) this.#copy.learn(newest);
-    // Written by an attempt whose answer was lost, or by the caller's own retry.
+    // The change may already be stored by an attempt whose response was lost, or by the caller's own retry.
     const made = this.history.madeBy(decided);
     if (made !== undefined) return made;
-    // Writing it again could undo the change that came after it.
+    // Repeating a write that may have been stored could undo a later change.
     if ((doubt.previous ?? previous) !== previous) return undefined;
     if (deadline.isExpired) return undefined;
     const present = this.history.get(key);
@@ -267,12 +267,12 @@ export class NatsStore implements ResourceStore, SharedStore {
     }
   }
 
-  /** Only where a signature covers the count. */
+  /** Appends a guard's change count to `changeId`, but only if a signature will cover the count. */
   #counted(changeId: string, key: ResourceKey): string {
     return this.#options.signer?.guarding ? counted(changeId, key, this.history) : changeId;
   }
 
-  /** Makes room, and finds out whether NATS would accept by now what it refused. */
+  /** Frees stream storage, and probes whether NATS would accept the last rejected change. */
   async #tend(room: StreamRoom): Promise<void> {
     if (this.#copy.alarm !== "") return;
     const refused = this.#refused;
@@ -283,7 +283,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (this.#refused === refused) this.#refused = trouble && { ...refused, trouble };
   }
 
-  /** The bucket, after a new comparison with the stream. @throws MeshError STORAGE_FAILED */
+  /** Compares the local copy with the stream, then returns the bucket. @throws MeshError STORAGE_FAILED */
   async #verified(): Promise<Opened> {
     const opened = this.#opened;
     if (opened !== undefined) await this.#verify(opened);
@@ -303,7 +303,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     if (this.#opened === opened) this.#trouble = undefined;
   }
 
-  /** Rejects when this connection cannot be used for resources. */
+  /** Starts using a new connection. Rejects if the connection cannot be used for resources. */
   async #ready(stream: BucketStream): Promise<void> {
     const bucket = new NatsBucket(stream, this.#options);
     this.#copy.stop();
@@ -315,7 +315,7 @@ export class NatsStore implements ResourceStore, SharedStore {
     this.#recoverAfterElections(this.#opened);
   }
 
-  /** The regular verification would resume an interrupted read only many seconds after an election. */
+  /** Resumes an interrupted read soon after a NATS election. The regular verification would take many seconds. */
   #recoverAfterElections(opened: Opened): void {
     this.#cancelRecovery();
     this.#cancelRecovery = repeat(this.#options.clock, POLL_INTERVAL_MS, () => {
@@ -333,7 +333,7 @@ export class NatsStore implements ResourceStore, SharedStore {
       this.#verify(opened)
         .then(() => this.#tend(opened.room))
         .catch((error: unknown) => {
-          // A subject that NATS forbids explains more than the answer that is missing because of it.
+          // Keep an earlier permission error from NATS: it is more informative than the timeout that it causes.
           if (this.#opened === opened) this.#trouble ??= streamTrouble(error);
         })
         .finally(() => {

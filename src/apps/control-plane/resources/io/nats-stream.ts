@@ -27,16 +27,16 @@ import type { BucketStream, StreamFacts, StreamMessage } from "../ports/bucket-s
 /** A quorum responds within milliseconds. An election after a crash takes 4 to 9 s, and requests fail meanwhile. */
 const ANSWER_WITHIN_MS = 1_500;
 
-/** Before 2.10.4. Source: nats-server, `enforceMsgPerSubjectLimit` in server/filestore.go. */
+/** NATS before 2.10.4 miscounts trimmed messages: see `enforceMsgPerSubjectLimit` in its server/filestore.go. */
 const MISCOUNTING_VERSION = /^2\.(\d\.|10\.[0-3]\b)/;
 
 export interface StreamOptions {
   readonly bucket: string;
-  /** NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
+  /** The number of NATS servers that keep a copy: 1, or 3 for a NATS cluster. */
   readonly replicas: number;
 }
 
-/** @param description for a stream that has to be created */
+/** @param description used only if the stream has to be created */
 export function ensureResourceBucket(
   manager: JetStreamManager,
   options: StreamOptions,
@@ -50,7 +50,6 @@ export function ensureResourceBucket(
   });
 }
 
-/** The stream of resources in JetStream. */
 export async function openNatsStream(
   connection: NatsConnection,
   { bucket, replicas, clock }: StreamOptions & { readonly clock: Clock },

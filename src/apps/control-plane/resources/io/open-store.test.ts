@@ -16,7 +16,7 @@ import { openResourceStore } from "./open-store.ts";
 
 const key = serviceKey("default", "orders");
 
-/** The tests need no answer from NATS. */
+/** The address is unreachable, because the tests need no response from NATS. */
 const CLUSTER = {
   servers: ["nats://127.0.0.1:1"],
   name: "test",

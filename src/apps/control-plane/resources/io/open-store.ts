@@ -15,7 +15,7 @@ import { fileBytes, lastGoodFile, openFileStore } from "./file-store.ts";
 import { memoryStore } from "./local-store.ts";
 import { NatsStore } from "./nats-store.ts";
 
-/** The resources of a single server. Both files keep their names of release 0.1. */
+/** The resource file of a single server. The name dates from release 0.1, as does that of `COPY_FILE`. */
 const OWN_FILE = "policies";
 
 /** The last good copy of the resources in NATS. */
@@ -27,7 +27,7 @@ export interface StoreOptions {
   readonly cluster?: Omit<SharedBucket, "clock"> & { readonly signer?: ValueSigner | undefined };
   readonly clock: Clock;
   readonly log: Log;
-  /** Gets the reason why the last good copy was set aside. Default: the log. */
+  /** Receives the reason why the last good copy was moved aside. Default: logs a warning. */
   readonly onDamage?: (reason: string) => void;
 }
 
@@ -59,8 +59,8 @@ export function openResourceStore({
 }
 
 /**
- * The resources with which a replica founds a cluster: those of a single server, whose file becomes the last good copy, or
- * that copy. A call that was interrupted can be repeated. @throws MeshError STORAGE_FAILED
+ * Returns the initial resources for a new cluster from the last good copy. A single server's resource file is first
+ * converted into that copy. Safe to repeat after an interruption. @throws MeshError STORAGE_FAILED
  */
 export async function foundingResources(
   stateDir: string,
@@ -88,7 +88,7 @@ export function hasClusterResources(stateDir: string): boolean {
   return existsSync(join(stateDir, COPY_FILE));
 }
 
-/** For a replica that is to use a cluster's resources. @throws MeshError INVALID_ARGUMENT when it has some of its own */
+/** @throws MeshError INVALID_ARGUMENT if a replica that is to join a cluster has a single server's resource file */
 export function refuseOwnResources(stateDir: string): void {
   const own = join(stateDir, OWN_FILE);
   if (existsSync(own)) throw alsoOwn(own);
@@ -96,7 +96,7 @@ export function refuseOwnResources(stateDir: string): void {
 
 const NO_COPY: LastGoodCopy = { load: () => undefined, save: async () => undefined };
 
-/** The store's file in a backup, made from memory: a replica of a cluster needs no state directory. */
+/** Builds the store's backup file from memory, because a cluster replica may have no state directory. */
 export async function resourceFileOf(store: ResourceStore): Promise<[name: string, Uint8Array]> {
   return [store.shared ? COPY_FILE : OWN_FILE, await fileBytes(store.content())];
 }

@@ -22,7 +22,7 @@ import type { Changed, ResourceService } from "../ports/resource-service.ts";
 const DEFAULT_DEADLINE_MS = 30_000;
 const MAX_DEADLINE_MS = 600_000;
 
-/** `weir.v1.ResourceService`. */
+/** Implements `weir.v1.ResourceService`. */
 export function resourceService(resources: ResourceService): GrpcService {
   const handlers: ResourceServiceServer = {
     applyResources: unary(async (request, { principal }) => {

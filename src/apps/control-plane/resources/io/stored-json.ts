@@ -13,9 +13,9 @@ const stored = z
     kind: z.string().refine(isKindName).default(POLICY_KIND),
     namespace: z.string().refine(isName),
     service: z.string().refine(isName),
-    /** All that release 0.1 reads; `null` without a balancing policy. It ignores a value that lacks the field. */
+    /** The only content that release 0.1 reads; `null` without balancing. 0.1 ignores a value without this field. */
     policy: z.object({ balancing: z.string().max(MAX_BALANCING_CHARACTERS) }).nullish(),
-    /** Left out when `policy` says everything; `null` for a deletion. */
+    /** Omitted when `policy` holds the whole spec; `null` for a deletion. */
     spec: z.record(z.string(), z.unknown()).nullish(),
     changedAtMs: z.number(),
     changedBy: z.string().max(256),
@@ -25,7 +25,7 @@ const stored = z
   })
   .refine(({ policy, spec }) => policy !== undefined || spec !== undefined);
 
-/** Of a revision in JetStream. Values of 0.1 have no `version`, and 0.1 ignores it. */
+/** The format version of a revision in JetStream. Release 0.1 neither writes nor reads `version`. */
 const VALUE_VERSION = 1;
 
 const versioned = z.object({
@@ -38,10 +38,10 @@ const file = z.object({
   revisions: z.array(stored.safeExtend({ revision: z.number().int().positive() })),
 });
 
-/** A few milliseconds of work, after which the event loop runs while the chunk is written. */
+/** A chunk takes a few milliseconds to serialize. The event loop runs while each chunk is written. */
 const CHUNK_CHARACTERS = 256 * 1024;
 
-/** A whole store, for a file. */
+/** Serializes a whole store as JSON, in chunks. */
 export function* fileChunks({ identity, revisions }: SavedResources): Generator<Buffer> {
   let text = `{"createdMs":${identity},"revisions":[`;
   for (const [index, one] of revisions.entries()) {
@@ -53,7 +53,7 @@ export function* fileChunks({ identity, revisions }: SavedResources): Generator<
   yield Buffer.from(`${text}]}`);
 }
 
-/** @throws Error for any other text. */
+/** @throws Error if the text is not a valid resource file. */
 export function fileFromJson(text: string): SavedResources {
   const { createdMs: identity, revisions } = file.parse(JSON.parse(text));
   return {
@@ -62,19 +62,19 @@ export function fileFromJson(text: string): SavedResources {
   };
 }
 
-/** A deletion is read without a signature too, since `nats kv del` gives it none either. */
+/** A parsed revision. Only a deletion may be unsigned, because `nats kv del` produces no signature. */
 export type ReadValue = NewRevision & { readonly isUnsigned?: true };
 
-/** One revision for a shared store, which numbers it itself. */
+/** Serializes a revision for a shared store, which assigns the revision number. */
 export function revisionToJson(revision: NewRevision, signer?: ValueSigner): string {
   const value = { version: VALUE_VERSION, ...toStored(revision) };
-  // Signed as it will be read.
+  // Sign the revision in the form in which readers will parse it.
   return JSON.stringify({ ...value, mac: signer?.sign(fromStored(stored.parse(value))) });
 }
 
 /**
  * @param where names the value in messages
- * @throws LaterFormatError, or Error for any other text.
+ * @throws LaterFormatError for a newer format, or Error for invalid text.
  */
 export function revisionFromJson(text: string, where: string, signer?: ValueSigner): ReadValue {
   const value: unknown = JSON.parse(text);

@@ -7,25 +7,25 @@ const MIB = 2 ** 20;
 /** Holds the largest mesh and its history, with a margin. */
 const ENOUGH_BYTES = 3 * MAX_TOTAL_BYTES;
 
-/** Most meshes stay below this, and never ask. */
+/** The capacity is not measured while the stream is smaller than this, as it is in most meshes. */
 const MEASURE_FROM_BYTES = 64 * 1024;
 
-/** The rest is for deletions, the leader's lease, and what other replicas write at the same time. */
+/** The share of the capacity for writes. The rest is for deletions, the leader's lease and other replicas' writes. */
 const USABLE_SHARE = 0.9;
 
-/** The search ends within this ratio of the truth. */
+/** The search ends when the estimate is within this ratio of the real capacity. */
 const PRECISION = 1.05;
 
 /**
- * How much the stream may hold. A NATS cluster whose servers are over their limit elects no leader, so nothing can
- * be removed any more: the limit must be known before it is reached. NATS does not tell it, but refuses to give a
- * stream a `max_bytes` beyond it.
+ * Measures how many bytes the stream may hold. A NATS cluster that exceeds its storage limit elects no leader, so
+ * nothing can be removed: the limit must be known in advance. NATS does not report the limit, but rejects a larger
+ * `max_bytes`.
  */
 export class StreamCapacity {
-  /** NATS refused even the least size that can be tried without danger. */
+  /** NATS rejected even the smallest size that is safe to probe. */
   isTight = false;
   readonly #bucket: NatsBucket;
-  /** 0 while it is not known. */
+  /** The largest `max_bytes` that NATS has accepted; 0 while unknown. */
   #grantedBytes = 0;
   #measuring: Promise<void> | undefined;
   #isDue = true;
@@ -41,13 +41,13 @@ export class StreamCapacity {
     return isLimited ? Math.min(maxBytes, this.#grantedBytes) : maxBytes;
   }
 
-  /** Has the next `measure` ask again if there is no answer yet. @param mayHaveGrown also if it was too little */
+  /** Makes `measure` probe again if the capacity is unknown, or if it is too small and `mayHaveGrown` is set. */
   doubt(mayHaveGrown: boolean): void {
     if (this.#grantedBytes === 0 || (mayHaveGrown && this.#grantedBytes < ENOUGH_BYTES))
       this.#isDue = true;
   }
 
-  /** Asks NATS once, when the stream is large enough to matter. @param moreBytes are about to be written */
+  /** Probes the capacity once, when the stream is large enough to matter. @param moreBytes the next write's size */
   async measure(moreBytes: number): Promise<void> {
     const hasOwnLimit = this.#bucket.limits.maxBytes !== Number.POSITIVE_INFINITY;
     if (this.#isDue && !hasOwnLimit && this.#usedBytes + moreBytes >= MEASURE_FROM_BYTES) {
@@ -59,7 +59,7 @@ export class StreamCapacity {
     await this.#measuring;
   }
 
-  /** Runs a write of this size. Rejects as a full NATS would when it does not fit. */
+  /** Runs a write of `bytes`, or rejects with a storage-full error if the write does not fit. */
   async within<T>(bytes: number, write: () => Promise<T>): Promise<T> {
     if (this.#usedBytes + bytes > USABLE_SHARE * this.bytes)
       throw noRoom(`it has about ${Math.round(this.bytes / 1_024)} KiB for resources`);
@@ -77,13 +77,13 @@ export class StreamCapacity {
   }
 
   async #search(): Promise<void> {
-    // NATS removes what exceeds a new `max_bytes`, so no attempt comes near what the stream holds.
+    // NATS removes messages that exceed a new `max_bytes`, so every probe stays well above the stream's size.
     const leastBytes = this.#usedBytes + Math.min(this.#usedBytes + MIB, 16 * MIB);
     let low = Math.max(leastBytes, this.#grantedBytes);
     let high = Math.max(ENOUGH_BYTES, low);
     let granted = 0;
     try {
-      // From above, so that a size that stays behind after a crash is more than half of the truth.
+      // Search downwards, so that a `max_bytes` left behind by a crash is more than half of the real capacity.
       let bytes = high;
       do {
         if (await this.#isGranted(bytes)) [low, granted] = [bytes, bytes];

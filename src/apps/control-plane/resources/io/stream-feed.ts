@@ -13,7 +13,7 @@ const WATCH_TIMEOUT_MS = 10_000;
 interface FeedOptions {
   readonly stream: Pick<BucketStream, "follow" | "peek" | "after">;
   readonly clock: Clock;
-  /** Nothing is fetched from a stream that has replaced the original one. */
+  /** Detects a recreated stream, from which the feed must not fetch. */
   readonly isSameStream: (facts: StreamFacts) => boolean;
   readonly listener: (message: StreamMessage, isLast: boolean) => void;
 }
@@ -45,7 +45,7 @@ export class StreamFeed {
       this.#deliver(message, isLast);
     });
     const stopPolling = repeat(clock, POLL_INTERVAL_MS, () => {
-      // The next poll retries, and NatsStore reports an outage that lasts.
+      // The next poll retries, and NatsStore reports a lasting outage.
       if (!this.#isWatchActive) this.#poll().catch(() => undefined);
       this.#isWatchActive = false;
     });

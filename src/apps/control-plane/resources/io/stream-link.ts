@@ -10,11 +10,11 @@ import { serversToDial } from "../../../../io/nats/nats-settings.ts";
 import type { BucketStream } from "../ports/bucket-stream.ts";
 import { openNatsStream, type StreamOptions } from "./nats-stream.ts";
 
-/** Only making room needs these, and it says itself what is missing. Changes work without them. */
+/** Subjects that only storage cleanup needs. Writes work without them, and the cleanup reports its own errors. */
 const FOR_ROOM = /^\$JS\.API\.STREAM\.(UPDATE|PURGE|MSG\.DELETE)\./;
 
 export interface StreamEvents {
-  /** There is a new connection. Rejects when it cannot be used, and another is tried. */
+  /** Called for each new connection. If it rejects, another connection is tried. */
   ready(stream: BucketStream): Promise<void>;
   lost(trouble: PolicyTrouble): void;
   /** An attempt to connect failed. */
