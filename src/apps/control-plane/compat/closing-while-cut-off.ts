@@ -21,7 +21,7 @@ export function closingWhileCutOff(
   return (request) => {
     try {
       const answer = api(request);
-      // A query that waits may have begun before the replica was cut off.
+      // The cut-off state is checked on completion, because it may change during a blocking query.
       return answer instanceof Promise ? answer.then(closing, failing) : closing(answer);
     } catch (error) {
       return failing(error);

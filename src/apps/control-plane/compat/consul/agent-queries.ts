@@ -21,7 +21,10 @@ import { Selection } from "./selection.ts";
 import type { Found } from "./service-index.ts";
 import type { SharedAnswers } from "./shared-answers.ts";
 
-/** For load balancers, which read only the status. Source: developer.hashicorp.com/consul/api-docs/agent/service. */
+/**
+ * The HTTP status for each check status, for load balancers that ignore the body. Source:
+ * developer.hashicorp.com/consul/api-docs/agent/service.
+ */
 const HTTP_STATUS: Readonly<Record<CheckStatus, number>> = {
   passing: 200,
   warning: 429,
@@ -34,13 +37,13 @@ const serviceEntry = ({ service }: InstanceView) => ({ ...service, Datacenter: D
 const checksOf = (instance: InstanceView) =>
   allCheckEntries(instance).filter(({ CheckID }) => CheckID !== "serfHealth");
 
-/** What programs ask the agent of their machine. */
+/** The read-only routes under `/v1/agent`, which describe the caller's machine. */
 export function agentQueries(
   options: ConsulApiOptions,
   answers: SharedAnswers,
 ): Record<string, ConsulRoute> {
   const { agent, serviceManager } = options;
-  /** Those that this replica keeps, then those of the caller's machine, which take their place where IDs are equal. */
+  /** Builds a route that lists this replica's services and those of the caller's machine. The latter win on equal IDs. */
   const listed =
     <Entry extends object>(
       entriesOf: (instance: InstanceView) => Entry | Entry[],
@@ -119,7 +122,10 @@ function healthQueries(options: ConsulApiOptions): Record<string, ConsulRoute> {
   };
 }
 
-/** @throws MeshError NOT_SYNCED in place of none, while another replica may have one */
+/**
+ * Returns `all` unchanged.
+ * @throws MeshError NOT_SYNCED if `all` is empty and another replica may have a match
+ */
 function confirmed(
   options: ConsulApiOptions,
   all: readonly Found[],

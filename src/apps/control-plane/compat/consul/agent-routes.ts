@@ -9,7 +9,7 @@ import { readService } from "./service-definition.ts";
 
 const DONE: HttpAnswer = { status: 200, body: "" };
 
-/** `/v1/agent`: what programs tell the agent of their machine. */
+/** The `PUT` routes under `/v1/agent`: registration, maintenance and check updates. */
 export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent } = options;
   const change =
@@ -51,7 +51,7 @@ export function agentRoutes(options: ConsulApiOptions): Record<string, ConsulRou
   };
 }
 
-/** `undefined` ends a maintenance. */
+/** Returns the maintenance reason, or `undefined` if the request disables maintenance. */
 function reasonIn(query: URLSearchParams): string | undefined {
   if (!query.get("enable"))
     throw invalidArgument([{ field: "enable", description: "is missing; say true or false" }]);

@@ -9,14 +9,17 @@ import type { WaitingQueries } from "../../waiting-queries.ts";
 import { goDurationMs } from "./go-duration.ts";
 import type { SharedAnswer } from "./shared-answer.ts";
 
-/** Source: developer.hashicorp.com/consul/api-docs/features/blocking. */
+/**
+ * The default and the maximum wait of a blocking query. Source:
+ * developer.hashicorp.com/consul/api-docs/features/blocking.
+ */
 const DEFAULT_WAIT_MS = 300_000;
 const MAX_WAIT_MS = 600_000;
 
-/** A client may bring a body that this replica has yet to receive. It waits this long before it gets this replica's. */
+/** How long to wait for replication when a client's index may be newer than this replica's state. */
 const CATCH_UP_MS = 500;
 
-/** A query waits no longer at a replica that is cut off, so that its client can turn to another one, as streams do. */
+/** The maximum wait at a replica that is cut off from its peers, so that the client can try another replica. */
 const CUT_OFF_WAIT_MS = 8_000;
 
 interface QueryContext {
@@ -27,12 +30,13 @@ interface QueryContext {
 }
 
 /**
- * Answers once the body is another one than the caller has, or after `wait`.
+ * Answers a blocking query once the body differs from the caller's version, or after `wait`.
  *
- * Until this replica has settled it may lack instances, and Consul's clients take every list for the truth: an empty one ends
- * their traffic, but after an error or without an answer they keep what they have. So a query that can wait waits for that, if it
- * would get an empty list, or has a body that this replica never had while it lacks a settled peer's list; and an empty list is an error, as is any before it
- * has met its peers.
+ * An unsettled replica may lack instances, and Consul clients trust every list: an empty list stops their traffic,
+ * while an error or no response leaves their list unchanged. Until the replica settles, a blocking query therefore
+ * keeps waiting if the result is empty, or if the caller's version is unknown here and no settled peer's state has been
+ * loaded. An unconfirmed empty list is returned as an error, and so is any list before the first contact with the
+ * peers.
  */
 export async function answerQuery(
   answer: SharedAnswer,
@@ -118,7 +122,7 @@ function unsettled(): MeshError {
   );
 }
 
-/** An index that no replica can have given counts as none. */
+/** Parses the `index` parameter. A value too large to have come from any replica is treated as 0. */
 function indexIn(query: URLSearchParams): number {
   const text = query.get("index") || "0";
   if (/^\d{1,20}$/.test(text))

@@ -39,7 +39,7 @@ const entry = object({
 
 const removal = object({ node: nodeName, serviceid: text, checkid: text });
 
-/** `/v1/catalog`: services of machines without an agent. Their checks keep the status that they were given. */
+/** The `PUT` routes under `/v1/catalog`, for machines without an agent. Their checks have a static status. */
 export function catalogRoutes(options: ConsulApiOptions): Record<string, ConsulRoute> {
   const { agent, registry } = options;
   return {
@@ -87,7 +87,7 @@ async function register(
       : "is missing; Weir keeps no nodes without services";
     throw invalidArgument([{ field: stray ? "Check.ServiceID" : "Service", description }]);
   }
-  // All of them, because each carries the node's fields.
+  // All of the node's services are rewritten, because each stores a copy of the node's fields.
   const writes = definitions.map((definition) => {
     const own = checks.filter(({ serviceid }) => serviceid === definition.id).map(staticCheck);
     return agent.register(sender, { definition: { ...definition, checks: own }, node }, false);

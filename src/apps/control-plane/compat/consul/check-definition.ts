@@ -6,7 +6,7 @@ import { isLoopback } from "../../../../core/model/loopback.ts";
 import type { ProbeTarget } from "../../../../ports/prober.ts";
 import { duration, object, readJson, text } from "./consul-json.ts";
 
-/** More are a mistake; each costs a timer, and is named in every answer. */
+/** The limit per service, because each check needs a timer and appears in every response. */
 export const MAX_CHECKS = 16;
 
 /** Consul's own limits and defaults. Source: developer.hashicorp.com/consul/docs/reference/service/health-check. */
@@ -16,27 +16,26 @@ const MIN_DEREGISTER_AFTER_MS = 60_000;
 
 export const STATUSES = ["passing", "warning", "critical"] as const;
 
-/** `warning` still gets requests. */
+/** An instance in state `warning` still receives requests. */
 export type CheckStatus = (typeof STATUSES)[number];
 
-/** How one health check of a service works. */
 export interface CheckDefinition {
   /** Unique among all checks of an agent; `""` for the default. */
   readonly id: string;
   readonly name: string;
   readonly notes: string;
-  /** Until its first result. */
+  /** The initial status, used until the first result. */
   readonly status: CheckStatus;
-  /** Of a check in the catalog, which nothing runs. */
+  /** The static output of a catalog check, which is never run. */
   readonly output?: string;
-  /** Its program must report within this time. Left out when the server probes. */
+  /** The time within which the application must report. Omitted for checks that the server probes. */
   readonly ttlMs?: number;
   readonly plan?: ProbePlan;
-  /** Its service ends after being critical for this long. */
+  /** The service is deregistered after the check has been critical for this long. */
   readonly deregisterAfterMs?: number;
 }
 
-/** What runs programs, or asks what Weir cannot ask. */
+/** The fields of check types that Weir does not support, such as scripts and UDP. */
 const OTHER_KINDS = [
   ...["args", "scriptargs", "script", "dockercontainerid", "udp", "h2ping", "osservice"],
   ...["aliasservice", "aliasnode"],
@@ -71,11 +70,11 @@ const checkShape = {
 
 type CheckFields = z.infer<z.ZodObject<typeof checkShape>>;
 
-/** Where a program runs that registers something. */
+/** The machine on which a registering application runs. */
 export interface ProgramHost {
-  /** At which others reach it. */
+  /** The address at which other machines reach the application. */
   readonly address: string;
-  /** On this machine. */
+  /** Whether the application runs on the same machine as this replica. */
   readonly isHere: boolean;
 }
 
@@ -98,7 +97,7 @@ export function readReport(body: string) {
   return readJson(object({ status: z.enum(STATUSES), output: text }), body);
 }
 
-/** Reports to `context` what is wrong. */
+/** Converts parsed fields to a check definition, and reports invalid fields to `context`. */
 function checkFrom(
   fields: CheckFields & Readonly<Record<string, unknown>>,
   from: ProgramHost,
@@ -142,7 +141,7 @@ function checkFrom(
   };
 }
 
-/** @returns `undefined` when nothing says what to probe, or not in a form that can be */
+/** @returns `undefined` if the probe target is missing or malformed */
 function targetOf(fields: CheckFields, from: ProgramHost): ProbeTarget | undefined {
   const { http, tcp, grpc } = fields;
   if (http !== "") return httpTarget(fields, from);
@@ -179,7 +178,7 @@ function httpTarget(fields: CheckFields, from: ProgramHost): ProbeTarget | undef
   };
 }
 
-/** A program on another machine means itself by `localhost`, as it does when it asks an agent of its own. */
+/** Returns the URL's host. For a remote application, replaces `localhost` with that application's address. */
 function hostIn({ hostname }: URL, { address, isHere }: ProgramHost): string {
   return isLoopback(`${hostname}:0`) && !isHere ? address : withoutBrackets(hostname);
 }

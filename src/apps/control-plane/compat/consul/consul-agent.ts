@@ -32,7 +32,7 @@ const UNSHARED_REPORT =
 
 type Maintenance = Pick<Registration, "maintenance" | "nodeMaintenance">;
 
-/** What Consul's agent does for the programs of its machine, here for those of any, at any replica. Methods throw MeshError. */
+/** Emulates Consul's per-machine agent, for all machines and at any replica. Methods throw MeshError. */
 export class ConsulAgent {
   readonly #options: ServiceManagerOptions;
   readonly #serviceManager: ServiceManager;
@@ -48,7 +48,7 @@ export class ConsulAgent {
     this.#reports = reports;
   }
 
-  /** The service with that ID that the sender means, with the present results of its checks. */
+  /** Finds the service that the sender refers to by a service or check ID, with its current check results. */
   find(
     { origin }: Pick<Sender, "origin">,
     id: string,
@@ -65,14 +65,15 @@ export class ConsulAgent {
       .map((found) => this.#serviceManager.present(found));
   }
 
-  /** What `/v1/catalog/register` wrote for a node. */
+  /** Returns the services that `/v1/catalog/register` registered for a node. */
   ofNode(name: string): Found[] {
     return this.#serviceManager.index.find("node", name);
   }
 
   /**
-   * Registers a service, or replaces the one with its ID on the same machine.
-   * @param isWhole its former checks end, and a maintenance is one; otherwise those with other IDs stay, as in Consul
+   * Registers a service, or replaces the service with the same ID on the same machine.
+   * @param isWhole removes all previous checks and ends maintenance; otherwise checks with other IDs are kept, as in
+   * Consul
    */
   async register(
     sender: Sender,
@@ -106,12 +107,12 @@ export class ConsulAgent {
       results,
       ...this.#maintenanceOf(sender, next, former),
     };
-    // It is deregistered below when the service has another name now.
+    // Checks the right up front, because the previous registration is deregistered below if its name changed.
     if (former !== undefined) this.#mayReplace(sender, former);
     if (former === undefined || !this.#isRepeated(sender, former.record, registration)) {
       await this.#change(sender, registration, this.#placeOf(registration, former));
     } else if (!this.#options.contact.hearsEveryone) {
-      // It may have been deregistered elsewhere, so the repetition is news.
+      // Saves the repeated registration, because an unreachable replica may have deregistered the service.
       await this.#options.records.save(former.record).catch(() => undefined);
     }
     if (isWhole && registration.maintenance !== undefined)
@@ -125,7 +126,7 @@ export class ConsulAgent {
     }
   }
 
-  /** Ends a service, wherever and whichever way it was registered. */
+  /** Deregisters a service, regardless of the replica or API through which it was registered. */
   async deregister(sender: Sender, id: string): Promise<void> {
     const { registry } = this.#options;
     const { caller, origin } = sender;
@@ -140,14 +141,17 @@ export class ConsulAgent {
     await registry.deregister(caller, this.#leaseOf(sender, id));
   }
 
-  /** Drains a service, or ends that. Does not wait until no agent uses it. @param reason `undefined` ends it */
+  /**
+   * Drains or undrains a service, without waiting for agents to stop using it.
+   * @param reason `undefined` ends the maintenance
+   */
   async setMaintenance(sender: Sender, id: string, reason: string | undefined): Promise<void> {
     const found = this.find(sender, id);
     if (found !== undefined) return this.#maintain(sender, found, { maintenance: reason });
     await this.#setDraining(sender, this.#leaseOf(sender, id), reason !== undefined);
   }
 
-  /** The same for all services of the sender's machine. */
+  /** Starts or ends maintenance for all services of the sender's machine. */
   async setNodeMaintenance(sender: Sender, reason: string | undefined): Promise<void> {
     const all = this.ofMachine(sender);
     if (all.length === 0 && reason !== undefined) {
@@ -163,14 +167,17 @@ export class ConsulAgent {
     );
   }
 
-  /** Adds a check to a service, or replaces the one with its ID, whose result stays. */
+  /** Adds a check to a service. An existing check with the same ID is replaced and keeps its result. */
   async addCheck(sender: Sender, serviceId: string, check: CheckDefinition): Promise<void> {
     const found = this.find(sender, serviceId) ?? unknownService(serviceId);
     const [added = check] = named([check], serviceId, found.registration.definition.name);
     await this.changeCheck(sender, found, added.id, added);
   }
 
-  /** @param check `undefined` removes it */
+  /**
+   * Adds or replaces a service's check.
+   * @param check `undefined` removes the check
+   */
   changeCheck(
     sender: Sender,
     { record, registration }: Found,
@@ -190,7 +197,7 @@ export class ConsulAgent {
     await this.changeCheck(sender, this.#withCheck(sender, checkId), checkId);
   }
 
-  /** What a program says of its TTL check: a sign of life, which needs the same right as a renewal. */
+  /** Records the reported result of a TTL check. Requires the same right as a lease renewal. */
   async report(sender: Sender, checkId: string, result: CheckResult): Promise<void> {
     const { record, registration } = this.#withCheck(sender, checkId);
     this.#options.registry.checkRight(sender.caller, "register", leaseOf(record));
@@ -207,15 +214,15 @@ export class ConsulAgent {
       this.#serviceManager.takeOver(registration, leaseOf(record));
     const { changedAtMs } =
       this.#serviceManager.report(record, checkId, result) ?? unknownCheck(checkId);
-    // The others keep the status that they know, so a report that repeats it is honoured.
+    // While cut off, a report succeeds only if the peers already know its status.
     const { contact } = this.#options;
     if (contact.isCutOff && !contact.isShared(changedAtMs))
       throw new MeshError("NOT_SYNCED", UNSHARED_REPORT);
   }
 
   /**
-   * Waits for the disk, because programs register only once. A write that fails does not keep the program from
-   * starting: the journal logs it, and the next snapshot has the service.
+   * Stores a registration and waits for the disk write, because Consul clients register only once. A failed write does
+   * not fail the request: the journal logs the error, and the next snapshot includes the service.
    */
   async #change(sender: Sender, registration: Registration, place: Place): Promise<void> {
     const { address, checks } = registration.definition;
@@ -236,7 +243,7 @@ export class ConsulAgent {
     this.#options.registry.checkRight(sender.caller, "drain", leaseOf(record));
     const next = { ...registration, ...maintenanceIn({ record, registration }), ...change };
     const owner = callerOf(registration);
-    // First, because answers are made as soon as it is drained.
+    // The reason is stored before draining, because the drain immediately triggers query responses.
     const saved = this.#options.records
       .save(this.#serviceManager.keep(next, leaseOf(record), owner))
       .catch(() => undefined);
@@ -270,7 +277,7 @@ export class ConsulAgent {
     return { nodeMaintenance: sibling && maintenanceIn(sibling).nodeMaintenance };
   }
 
-  /** Some programs register again and again: their checks go on, and it counts as a sign of life. */
+  /** Detects an identical re-registration, and treats it as a heartbeat that does not restart the checks. */
   #isRepeated({ caller }: Sender, record: InstanceRecord, registration: Registration): boolean {
     const kept = this.#serviceManager.kept.get(record);
     if (kept === undefined || JSON.stringify(kept.registration) !== JSON.stringify(registration))
@@ -302,19 +309,19 @@ export class ConsulAgent {
     const isSame = (holder: InstanceRecord | undefined, otherwise: string): boolean =>
       ((holder && nameIn(holder.endpoint, holder.service.name)) ?? otherwise).toLowerCase() ===
       name.toLowerCase();
-    // Release 0.1 gave such names the plain label, which they keep.
+    // Release 0.1 registered such names under the unhashed label, so an existing service keeps that label.
     if (losesLetters(name) && !isSame(registry.holderOf(plain), "")) return hashed;
     return serviceFor(registry, [plain, hashed], (holder) => !isSame(holder, name));
   }
 
   #withCheck(sender: Sender, checkId: string): Found {
     const found = this.find(sender, checkId, "check");
-    // Later, also one that is cut off says that it is unknown: clients then register again, which it can honour.
+    // Only at startup: later, even a cut-off replica reports an unknown check, so that the client re-registers.
     if (found === undefined && this.#options.registry.awaitsPeers) throw notSynced(echo(checkId));
     return found ?? unknownCheck(checkId);
   }
 
-  /** Programs name the instance alone, which may have registered another way. */
+  /** Finds the lease for a Consul service ID. The instance may have been registered through another API. */
   #leaseOf(sender: Sender, id: string): LeaseKey {
     const own = this.find(sender, id);
     if (own !== undefined) return leaseOf(own.record);
@@ -335,7 +342,7 @@ export class ConsulAgent {
   }
 }
 
-/** Of the services with the ID, the one that a registration replaces: by preference the one at its address. */
+/** Selects the service with the same ID that a registration replaces, preferring one at the same address. */
 function sameMachine(
   twins: readonly Found[],
   next: Registration,
@@ -352,13 +359,16 @@ function sameMachine(
   );
 }
 
-/** `weir undrain` ends a maintenance too. */
+/** Returns the maintenance reasons, or none if the instance is not draining (as after `weir undrain`). */
 function maintenanceIn({ record, registration }: Found): Maintenance {
   const { maintenance, nodeMaintenance } = record.isDraining ? registration : ({} as Maintenance);
   return { maintenance, nodeMaintenance };
 }
 
-/** @param machine has a service with this ID */
+/**
+ * Throws Consul's error for an unknown service ID.
+ * @param machine another machine that has a service with this ID, named in the error as a hint
+ */
 export function unknownService(id: string, machine = ""): never {
   const advice = machine && ` The machine ${machine} has one: add ?node=${machine} to mean that.`;
   const message = `Unknown service ID ${echo(id)}. Ensure that the service ID is passed, not the service name.${advice}`;

@@ -7,10 +7,10 @@ import { queryRoutes } from "./query-routes.ts";
 import { SharedAnswers } from "./shared-answers.ts";
 import { unsupported } from "./unsupported.ts";
 
-/** Of a route, before the name that follows. */
+/** The maximum number of path segments in a route, excluding the trailing name or ID. */
 const MAX_WORDS = 4;
 
-/** Consul's HTTP API, as far as programs use it to register and to discover: docs/tasks/consul.md. */
+/** Implements the registration and discovery parts of Consul's HTTP API. See docs/tasks/consul.md. */
 export function consulApi(options: ConsulApiOptions): RegistryApi {
   const routes = new Map(Object.entries(consulRoutes(options)));
   return (request) => {
@@ -35,7 +35,7 @@ export function consulRoutes(options: ConsulApiOptions): Record<string, ConsulRo
   };
 }
 
-/** IDs may have slashes, which clients do not escape. */
+/** Finds the longest matching route. The rest of the path is the ID, which may contain unescaped slashes. */
 function routeOf(
   routes: ReadonlyMap<string, ConsulRoute>,
   method: string,

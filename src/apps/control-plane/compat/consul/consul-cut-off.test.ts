@@ -35,7 +35,10 @@ async function cutOff(): Promise<void> {
   cluster.network.disconnect("one");
 }
 
-/** The program of `o1` reports each second. @returns the statuses of the responses */
+/**
+ * Sends a TTL report for `o1` every second.
+ * @returns the distinct response statuses
+ */
 async function report(consul: TestConsul, seconds: number, word = "pass"): Promise<number[]> {
   const statuses = new Set<number>();
   for (let i = 0; i < seconds; i++) {
@@ -49,7 +52,7 @@ function majorityFinds(result: TestConsul["result"]): void {
   [two.result, three.result] = [result, result];
 }
 
-test("a service that reports to a replica which is cut off stays passing everywhere, however long that lasts", async () => {
+test("a service that reports to a cut-off replica stays passing at all replicas indefinitely", async () => {
   await register(one, 1);
   await cutOff();
   expect(await report(one, 700)).toEqual([200]);
@@ -59,7 +62,7 @@ test("a service that reports to a replica which is cut off stays passing everywh
   expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
 });
 
-test("what the others gave up comes back from the replica that heard its reports", async () => {
+test("a service that the majority removed is restored by the replica that received its reports", async () => {
   await register(one, 1);
   await cutOff();
   majorityFinds(REFUSED);
@@ -70,7 +73,7 @@ test("what the others gave up comes back from the replica that heard its reports
   expect([await passing(one), await passing(two)]).toEqual([["o1"], ["o1"]]);
 });
 
-test("a replica that is cut off neither fails nor removes a service whose program has moved to another one", async () => {
+test("a cut-off replica neither fails nor removes a service that reports to another replica", async () => {
   await register(one, 1);
   await cutOff();
   await report(two, 100);
@@ -80,7 +83,7 @@ test("a replica that is cut off neither fails nor removes a service whose progra
   expect(await passing(two)).toEqual(["o1"]);
 });
 
-test("the port decides about an adopted service, in both directions", async () => {
+test("an adopted service fails and recovers according to whether its port accepts connections", async () => {
   await register(one, 1);
   await cutOff();
   majorityFinds(REFUSED);
@@ -91,7 +94,7 @@ test("the port decides about an adopted service, in both directions", async () =
   expect(await passing(two)).toEqual(["o1"]);
 });
 
-test("adopted services that are all out of reach stay passing, by self-preservation", async () => {
+test("self-preservation keeps adopted services passing when all of them are unreachable", async () => {
   for (const n of [1, 2, 3, 4, 5, 6])
     await register(one, n, { TCP: `10.0.0.${n}:80`, Interval: "5s" });
   cluster.network.kill("three");
@@ -117,7 +120,7 @@ test.each([
   expect(await passing(one)).toHaveLength(count);
 });
 
-test("a replica that is cut off applies a change of status, but does not confirm it", async () => {
+test("a cut-off replica applies a status change, but responds with 503", async () => {
   await register(one, 1);
   await cutOff();
   await report(one, 2);
@@ -126,7 +129,7 @@ test("a replica that is cut off applies a change of status, but does not confirm
   expect((await one.put("/v1/agent/service/deregister/elsewhere")).status).toBe(503);
 });
 
-test("a service that registers again where its deregistration has not arrived stays", async () => {
+test("a service stays registered if it re-registers at a replica that missed its deregistration", async () => {
   await register(one, 1);
   await cutOff();
   await two.put("/v1/agent/service/deregister/o1");
@@ -156,7 +159,7 @@ test.each([
   },
 );
 
-test("such a deregistration spares a registration that was repeated since", async () => {
+test("a delayed deregistration does not remove a service that registered again afterwards", async () => {
   await cutOff();
   await cluster.pass(15_000, 250);
   await register(one, 1, { TTL: "60s" });
@@ -175,13 +178,13 @@ test.each([
   "/v1/agent/health/service/name/stock",
   "/v1/catalog/services",
   "/v1/health/service/stock",
-])("%s does not deny what a replica that is cut off may lack", async (path) => {
+])("%s returns 503 at a cut-off replica instead of a possibly incomplete result", async (path) => {
   await cutOff();
   await cluster.pass(2_000, 250);
   expect((await one.get(path)).status).toBe(503);
 });
 
-test("a replica that is cut off ends blocking queries, and says how stale it is", async () => {
+test("a cut-off replica ends blocking queries, and reports its staleness in the headers", async () => {
   await register(one, 1, { TTL: "60s" });
   await cluster.pass(1_000, 250);
   const path = "/v1/health/service/orders";
@@ -200,7 +203,7 @@ test("a replica that is cut off ends blocking queries, and says how stale it is"
 test.each([
   [true, { connection: "close" }],
   [false, undefined],
-])("cut off: %s; a response has the headers %j", async (isCutOff, headers) => {
+])("with isCutOff %s, a response has the headers %j", async (isCutOff, headers) => {
   const answer = { status: 200, body: "" };
   const api = closingWhileCutOff(
     () => answer,
@@ -210,7 +213,7 @@ test.each([
   expect((await api({} as never)).headers).toEqual(headers);
 });
 
-test("a replica that has just started does not deny a check that its peers may have", async () => {
+test("a newly started replica returns 503 instead of 404 for a check that its peers may have", async () => {
   const fresh = new TestConsul(cluster.replica("four"), cluster.clock);
   const statuses = async () => [
     (await fresh.put("/v1/agent/check/pass/service:o9")).status,
@@ -221,7 +224,7 @@ test("a replica that has just started does not deny a check that its peers may h
   expect(await statuses()).toEqual([404, 404]);
 });
 
-test("a probe that met a partition fails no service whose port is reached again, but a later one does", async () => {
+test("a probe failure from a partition is ignored once the port is reachable, but a later failure counts", async () => {
   await register(one, 1, { HTTP: "http://10.0.0.1/", Interval: "60s" });
   await cutOff();
   one.result = SILENT;

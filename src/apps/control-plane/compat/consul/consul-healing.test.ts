@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestConsul } from "../../../../../test/support/control-plane/consul-listener.ts";
 import { FakeCluster } from "../../../../../test/support/replication/fake-cluster.ts";
 
-test("a failing service stays gone when its successor on the other side has deregistered", async () => {
+test("after a partition heals, a failing service stays removed if its replacement was deregistered", async () => {
   const cluster = new FakeCluster();
   const [one, two] = ["one", "two", "three"].map(
     (id) => new TestConsul(cluster.replica(id), cluster.clock),

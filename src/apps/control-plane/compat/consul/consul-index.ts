@@ -1,8 +1,9 @@
 import { crc32 } from "node:zlib";
 
 /**
- * Consul's index of an answer: a count of seconds above a hash of the body. Clients see it grow, and a replica knows from
- * the index that another one gave whether the client has its body. It fits a JavaScript number until 2076.
+ * The number of distinct body hashes. A Consul index has a count of seconds in its high bits and a hash of the body in
+ * its low bits. It therefore increases, and any replica can tell whether a client has the current body. The index fits
+ * a JavaScript number until 2076.
  */
 
 const HASHES = 2 ** 22;
@@ -19,7 +20,10 @@ export function hashIn(index: number): number {
   return index % HASHES;
 }
 
-/** @param above the result is larger */
+/**
+ * Builds a Consul index from a body hash and the time.
+ * @param above an exclusive lower bound for the result
+ */
 export function indexOf(hash: number, wallMs: number, above: number): number {
   const tick = Math.max(
     FIRST_TICK + Math.floor(Math.max(0, wallMs - FIRST_TICK_MS) / 1_000),

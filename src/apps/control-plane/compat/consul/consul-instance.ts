@@ -28,25 +28,25 @@ import type { Place } from "./kept-service.ts";
 import { type Registration, toNative } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** Shorter than usual: after its replica died, a service waits two leases for a client that it does not have. */
+/** Shorter than the default lease, because a service waits two leases for adoption after its replica dies. */
 export const LEASE_MS = 9_000;
 
-/** Stands for none, with a weight of 0. Source: RFC 863. */
+/** The placeholder port for a service without a port, which gets weight 0. Source: RFC 863. */
 const DISCARD_PORT = 9;
 
-/** Of tags in the metadata; the rest of its 4 KiB is left to `Meta`. */
+/** The maximum number of metadata entries for tags. The rest of the 4 KiB limit is left for `Meta`. */
 const MAX_TAG_PIECES = 12;
 
 /**
- * A service of Consul's as an instance of Weir's.
- * @param agent the replica that runs its checks
+ * Converts a Consul registration to a Weir registration.
+ * @param agent the replica that runs the service's checks
  * @throws MeshError INVALID_ARGUMENT that names Consul's fields
  */
 export function inputOf(registration: Registration, place: Place, agent: string): RegisterInput {
   const { definition } = registration;
   const { address, region, zone, checks } = definition;
   const statuses = registration.results.map(([, { status }]) => status);
-  // A check by gRPC says what the port speaks; nothing else does.
+  // A gRPC check is the only indication of the port's protocol.
   const isGrpc = checks.some(({ plan }) => plan?.target.kind === "grpc");
   const defaults: ServiceDefaults | undefined = isGrpc
     ? { protocol: "grpc", policy: "" }
@@ -83,7 +83,7 @@ function weightOf(definition: ServiceDefinition, statuses: readonly CheckStatus[
   return Math.min(MAX_WEIGHT, weights.warning * DEFAULT_WEIGHT);
 }
 
-/** What agents, DNS and replicas of release 0.1 see of it. */
+/** Builds the instance metadata that agents, DNS and replicas of release 0.1 read. */
 function metadataOf(
   definition: ServiceDefinition,
   place: Place,

@@ -4,12 +4,12 @@ import { errorMessage } from "../../../../core/model/mesh-error.ts";
 import { invalidArgument } from "../../../../core/model/violations.ts";
 import { goDurationMs } from "./go-duration.ts";
 
-/** Reads what Consul's clients send: keys in any case, with or without underscores; null is as good as nothing. */
+/** Parsers for Consul request bodies. Keys ignore case and underscores, and `null` counts as omitted. */
 
-/** `""` when left out. */
+/** A string field that defaults to `""`. */
 export const text = z.string().default("");
 
-/** Milliseconds: from `10s`, or from a number of nanoseconds. 0 when left out. */
+/** Parses a Go duration such as `10s`, or a number of nanoseconds, to milliseconds. Defaults to 0. */
 export const duration = z
   .union([z.string(), z.number()])
   .transform((value, context) => {
@@ -21,12 +21,15 @@ export const duration = z
   })
   .default(0);
 
-/** An object with these fields, and others that stay as they are. */
+/** An object schema that normalizes the keys, and passes unknown fields through. */
 export function object<Shape extends z.core.$ZodLooseShape>(shape: Shape) {
   return z.preprocess(plainKeys, z.looseObject(shape));
 }
 
-/** @param body no text counts as an empty object. @throws MeshError INVALID_ARGUMENT that names the fields */
+/**
+ * @param body an empty string counts as an empty object
+ * @throws MeshError INVALID_ARGUMENT that names the invalid fields
+ */
 export function readJson<T>(schema: z.ZodType<T>, body: string): T {
   const result = schema.safeParse(parsed(body));
   if (result.success) return result.data;

@@ -20,12 +20,12 @@ beforeEach(() => {
 const REGISTER = "/v1/agent/service/register";
 const TTL = { TTL: "10s" };
 
-/** Lets probes and answers arrive. */
+/** Flushes pending promises, so that probes and responses complete. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 50; i++) await null;
 }
 
-/** `ID status` of each check of a service. */
+/** Returns `ID status` for each check of a service. */
 async function checksOf(service: string, of = consul): Promise<string[]> {
   const { body } = await of.get(`/v1/health/checks/${service}`);
   return body.map((check: Record<string, string>) => `${check["CheckID"]} ${check["Status"]}`);
@@ -55,7 +55,7 @@ test("a service is passing once its probe succeeds, and critical when it fails",
   expect(body["service:web"]).toMatchObject({ Status: "critical", Output: "GET / answered 500" });
 });
 
-test("a service without reports expires, and ends after it was critical for long enough", async () => {
+test("a TTL check without reports turns critical, and the service is later deregistered", async () => {
   const Check = { ...TTL, DeregisterCriticalServiceAfter: "1m" };
   await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check });
   await consul.put("/v1/agent/check/pass/service:a?note=fine");
@@ -64,7 +64,7 @@ test("a service without reports expires, and ends after it was critical for long
   clock.advance(1);
   expect(await passingIds("web")).toEqual([]);
   await consul.put("/v1/agent/check/update/service:a", { Status: "warning", Output: "hot" });
-  // Consul's own `passing` leaves out warnings; Weir's agents send requests there.
+  // Consul's `passing` filter excludes warnings, but Weir's agents still send requests to such instances.
   expect(await checksOf("web")).toEqual(["service:a warning"]);
   expect(plane.discovery.views()[0]?.endpoints()).toMatchObject([{ state: "healthy" }]);
   clock.advance(69_999);
@@ -76,7 +76,7 @@ test("a service without reports expires, and ends after it was critical for long
   expect((await consul.put("/v1/agent/check/pass/service:a")).status).toBe(404);
 });
 
-test("a program may register again and again: its checks go on", async () => {
+test("repeated registration does not restart a service's checks", async () => {
   const HTTP = { HTTP: "http://127.0.0.1:80/", Interval: "10s" };
   const service = { ID: "a", Name: "web", Port: 80, Checks: [HTTP, { ...TTL, Status: "passing" }] };
   for (let second = 0; second < 60; second += 3) {
@@ -89,7 +89,7 @@ test("a program may register again and again: its checks go on", async () => {
   expect(await checksOf("web")).toEqual(["service:a:1 critical", "service:a:2 passing"]);
 });
 
-test("a service stays until it is deregistered, with what Weir has no field for", async () => {
+test("a service keeps its Consul-specific fields, and stays registered until it is deregistered", async () => {
   const Tags = ["v1", "Host(`a,b`)"];
   const service = {
     ID: "web/1",
@@ -119,7 +119,7 @@ test("a service stays until it is deregistered, with what Weir has no field for"
   expect((await consul.put("/v1/agent/service/deregister/web/1")).status).toBe(404);
 });
 
-test("instances that came another way are there, too, and maintenance drains them", async () => {
+test("instances registered through other APIs are listed, and Consul maintenance drains them", async () => {
   plane.replica.register(anInput({ id: "a", service: "orders" }));
   plane.replica.register(anInput({ id: "b", service: "orders", health: "unhealthy" }));
   expect(await checksOf("orders")).toEqual(["service:a passing", "service:b critical"]);
@@ -134,7 +134,7 @@ test("instances that came another way are there, too, and maintenance drains the
   ]);
 });
 
-test("a blocking query is answered when its answer changes, and not before", async () => {
+test("a blocking query returns only when its result changes", async () => {
   await consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Tags: ["v1"] });
   const told: string[] = [];
   const ask = async (target: string): Promise<number> => {
@@ -156,7 +156,7 @@ test("a blocking query is answered when its answer changes, and not before", asy
   expect(moved.map((by) => by > 0)).toEqual([false, true, true]);
 });
 
-test("until it has settled, an empty list is no answer, and a query that can wait does", async () => {
+test("an unsettled replica returns 503 instead of an empty list, and blocking queries wait for it to settle", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   expect(await consul.get("/v1/health/service/web")).toMatchObject({ status: 503 });
@@ -179,7 +179,7 @@ test("until it has settled, an empty list is no answer, and a query that can wai
   expect((await consul.get("/v1/health/service/web")).body).toEqual([]);
 });
 
-test("with a settled peer's instances, a query that has another replica's list does not wait to settle", async () => {
+test("a replica restored from a settled peer answers a query with an unknown index before it settles", async () => {
   plane = aControlPlane(clock, { settleAfterMs: 30_000 });
   consul = new TestConsul(plane, clock);
   plane.replica.register(anInput({ service: "shop" }));
@@ -190,7 +190,7 @@ test("with a settled peer's instances, a query that has another replica's list d
   expect((await consul.get("/v1/health/service/shop?index=7")).body).toHaveLength(1);
 });
 
-test("a program that registers at another replica is kept there, and can leave at any", async () => {
+test("a service that re-registers at another replica moves there, and can deregister at any replica", async () => {
   const pair = new ReplicaPair();
   const [one, two] = ["one", "two"].map((id) => new TestConsul(pair.start(id), pair.clock)) as [
     TestConsul,
@@ -258,7 +258,7 @@ test.each([
   ["PUT", "/v1/agent/check/pass/x", 404, /Unknown check ID/],
   ["GET", "/v1/unheard", 404, /does not have this path/],
   ["GET", "/", 404, /does not have this path/],
-] as const)("%s %s says what to do instead", async (method, target, status, message) => {
+] as const)("%s %s fails with an explanatory error", async (method, target, status, message) => {
   const answer = await consul.ask(method, target);
   expect(answer.status).toBe(status);
   expect(answer.body).toMatch(message);
@@ -269,7 +269,7 @@ test.each([
   [{ Name: "a", Port: 70_000 }, /Port: /],
   [{ Name: "a", Port: 1, Address: "0.0.0.0" }, /Address: .*where to listen/],
   [{ Name: "a", Port: 1, Tags: Array(600).fill("t".repeat(250)) }, /larger than 128 KiB/],
-])("refuses what Weir cannot register, and names the field: %#", async (service, message) => {
+])("an invalid registration is rejected with an error that names the field: %#", async (service, message) => {
   const answer = await consul.put(REGISTER, service);
   expect(answer.status).toBe(400);
   expect(answer.body).toMatch(message);

@@ -10,19 +10,18 @@ import { ServiceManager, type ServiceManagerOptions } from "./service-manager.ts
 export interface ConsulListenerOptions
   extends ServiceManagerOptions,
     Pick<ConsulApiOptions, "softwareVersion" | "replicas" | "linearRegExp"> {
-  /** Left out by a replica that runs alone. */
+  /** Omitted for a standalone replica. */
   readonly peers?: ConsulPeers | undefined;
-  /** The file `consul`; left out without a state directory. */
+  /** The state file `consul`. Omitted if there is no state directory. */
   readonly memory?: SavedBody | undefined;
 }
 
-/** Consul's API and the agent behind it. */
 export interface ConsulListener {
   readonly api: RegistryApi;
   stop(): Promise<void>;
 }
 
-/** Lets programs that were written for Consul register and discover, with the services of the last run. */
+/** Starts the Consul-compatible API, and restores the services of the previous run. */
 export function openConsulListener(options: ConsulListenerOptions): ConsulListener {
   const { memory, peers, log } = options;
   if ((memory ?? peers) === undefined) {

@@ -13,7 +13,7 @@ let two: TestConsul;
 let three: TestConsul;
 
 function start(replicaId: string): TestConsul {
-  // What a replica finds at the port of an orphan does not count for Consul's services: their checks do.
+  // The orphan prober's result must not affect Consul services, which have their own checks.
   const prober = { probe: async () => ({ ok: false, detail: "", isRefused: true as const }) };
   const cluster = { ...pair.join(replicaId), prober };
   const plane = aControlPlane(pair.clock, { replicaId, cluster });
@@ -56,7 +56,7 @@ async function listed(consul: TestConsul, query = "passing"): Promise<string[]> 
 const BOTH = ["orders-8080 10.0.0.1", "orders-8080 10.0.0.2"];
 
 test.each([0, 1_000])(
-  "two machines keep one ID, when they register %d ms apart at two replicas",
+  "two machines can use the same service ID when they register %d ms apart at two replicas",
   async (ms) => {
     await from("10.0.0.1", one).put(REGISTER, spring("10.0.0.1"));
     await pair.pass(ms);
@@ -70,7 +70,7 @@ test.each([0, 1_000])(
   },
 );
 
-test("behind NAT both are kept, and an ambiguous request is refused until it names the machine", async () => {
+test("two services with the same ID behind NAT are both kept, and an ambiguous request needs ?node=", async () => {
   from("192.0.2.1", one);
   await one.put(REGISTER, spring("10.0.0.1"));
   await one.put(REGISTER, spring("10.0.0.2"));
@@ -83,7 +83,7 @@ test("behind NAT both are kept, and an ambiguous request is refused until it nam
   expect(await listed(one)).toEqual([BOTH[0]]);
 });
 
-test("another replica runs the checks of a dead one, and the service is listed all the time", async () => {
+test("another replica takes over a dead replica's checks, and the service stays listed throughout", async () => {
   await from("10.0.0.1", one).put(
     REGISTER,
     spring("10.0.0.1", { HTTP: "http://10.0.0.1:8080/", Interval: "2s" }),
@@ -105,7 +105,7 @@ test("another replica runs the checks of a dead one, and the service is listed a
   expect(await listed(two)).toEqual([BOTH[0]]);
 });
 
-test("an adopted service is never without an owner, where a closed port would expire it", async () => {
+test("an adopted service is never unowned, so that a closed port cannot expire it", async () => {
   for (let i = 0; i < 18; i++)
     await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), ID: `orders-${i}` });
   await pair.pass(3_000);
@@ -119,7 +119,7 @@ test("an adopted service is never without an owner, where a closed port would ex
   expect(await listed(two)).toHaveLength(18);
 });
 
-test("any replica takes TTL reports, also when the first one has died", async () => {
+test("any replica accepts TTL reports, even after the owning replica has died", async () => {
   await from("10.0.0.1", one).put(REGISTER, spring("10.0.0.1", { TTL: "6s" }));
   await pair.pass(1_000);
   from("10.0.0.1", two);
@@ -133,7 +133,7 @@ test("any replica takes TTL reports, also when the first one has died", async ()
   expect(await listed(two)).toEqual([]);
 });
 
-test("the index of one replica waits at another until the list changes", async () => {
+test("a query with one replica's index blocks at another replica until the list changes", async () => {
   await from("10.0.0.1", one).put(REGISTER, spring("10.0.0.1"));
   await pair.pass(5_000);
   const { index } = await one.get("/v1/health/service/orders");
@@ -153,7 +153,7 @@ test.each([
   ['"canary" in Service.Tags and not Service.Port == 1', [1]],
   ['Service.Address matches "^10\\\\.0" or Service.Meta is empty', [0, 1]],
   ['Checks.Status != "passing"', []],
-])("the filter %s chooses %j", async (filter, chosen) => {
+])("the filter %s selects the instances %j", async (filter, chosen) => {
   await from("10.0.0.1", one).put(REGISTER, { ...spring("10.0.0.1"), Meta: { stage: "live" } });
   await from("10.0.0.2", one).put(REGISTER, { ...spring("10.0.0.2"), Tags: ["canary"] });
   expect(await listed(one, `filter=${encodeURIComponent(filter)}`)).toEqual(
@@ -161,7 +161,7 @@ test.each([
   );
 });
 
-test("names that share a label, or have none, come back as they were registered", async () => {
+test("service names that map to the same DNS label, or to none, are returned as registered", async () => {
   const names = ["a_b", "a.b", "订单-web", "web", "订单", "库存", "n".repeat(76)];
   for (const [at, Name] of names.entries())
     await one.put(REGISTER, { ID: `i${at}`, Name, Port: 80 + at });
@@ -172,7 +172,7 @@ test("names that share a label, or have none, come back as they were registered"
   }
 });
 
-test("a name that loses letters does not get the label of another service", async () => {
+test("a name whose non-ASCII letters are dropped does not collide with another service's label", async () => {
   await one.put(REGISTER, { Name: "订单-web", Port: 80 });
   expect((await one.get("/v1/catalog/service/web")).body).toEqual([]);
 });

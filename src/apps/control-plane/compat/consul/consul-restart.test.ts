@@ -14,7 +14,7 @@ beforeEach(() => {
   file = undefined;
 });
 
-/** Starts with what is on the disk now. The former run's clock stands still, as after a crash. */
+/** Starts a replica from the stored state. The previous run's clock stops, which simulates a crash. */
 function aRun(replicaId = "cp") {
   const clock = new FakeClock();
   const store: RegistryStore = {
@@ -42,7 +42,7 @@ function aRun(replicaId = "cp") {
   return { consul, pass, agent };
 }
 
-test("what was answered survives a crash and a new host name; each registration writes only itself", async () => {
+test("acknowledged registrations survive a crash and a new replica id, and each writes one journal entry", async () => {
   const { consul } = aRun();
   const ids = Array.from({ length: 20 }, (_, at) => `web-${at}`);
   await Promise.all(ids.map((ID) => consul.put(REGISTER, { ID, Name: "web", Port: 80 })));
@@ -55,7 +55,7 @@ test("what was answered survives a crash and a new host name; each registration 
   expect(await next.agent("checks")).toHaveProperty("beat");
 });
 
-test("a program that died meanwhile fails its check as usual, and is not taken for one that starts", async () => {
+test("a service that died during a restart fails its check after the usual threshold, without a startup grace", async () => {
   const first = aRun();
   const Check = {
     TCP: "127.0.0.1:80",
@@ -73,7 +73,7 @@ test("a program that died meanwhile fails its check as usual, and is not taken f
   expect(await next.agent("checks")).toMatchObject({ "service:web": { Status: "critical" } });
 });
 
-test("a deregistration that was answered survives a crash", async () => {
+test("an acknowledged deregistration survives a crash", async () => {
   const { consul } = aRun();
   await consul.put(REGISTER, { Name: "web", Port: 80 });
   await consul.put("/v1/agent/service/deregister/web");
@@ -82,7 +82,7 @@ test("a deregistration that was answered survives a crash", async () => {
   expect(await next.agent("services")).toEqual({});
 });
 
-test("a first failure that is tolerated leaves a check as it began", async () => {
+test("a failure below the threshold leaves a check in its initial status", async () => {
   const { consul, pass, agent } = aRun();
   consul.result = { ok: false, detail: "refused", isRefused: true };
   const Check = {
@@ -101,7 +101,7 @@ test("a first failure that is tolerated leaves a check as it began", async () =>
   });
 });
 
-test("a stop leaves the file that release 0.1 reads, and a start takes its services", async () => {
+test("stopping writes the state file for release 0.1, and starting imports the file's services", async () => {
   const first = aRun();
   await first.consul.put(REGISTER, { ID: "a", Name: "web", Port: 80, Check: { TTL: "20s" } });
   await first.consul.put("/v1/agent/check/pass/service:a?note=fine");

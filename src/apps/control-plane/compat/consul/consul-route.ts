@@ -5,13 +5,13 @@ import type { ConsulAgent, Sender } from "./consul-agent.ts";
 import { originOf } from "./machines.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
-/** What the routes of Consul's API use. */
+/** The dependencies of the Consul API's routes. */
 export interface ConsulApiOptions
   extends Pick<ServiceManagerOptions, "registry" | "clock" | "contact"> {
   readonly softwareVersion: string;
-  /** The replicas with an address; they stand for Consul's servers. */
+  /** Returns the replicas that have an address. The API lists them as Consul servers. */
   readonly replicas: () => readonly ReplicaAddress[];
-  /** Makes a regular expression that runs in linear time, because clients choose it. */
+  /** Compiles a regular expression that runs in linear time, because the pattern comes from a client. */
   readonly linearRegExp: (source: string) => RegExp;
   readonly agent: ConsulAgent;
   readonly serviceManager: Pick<ServiceManager, "kept">;

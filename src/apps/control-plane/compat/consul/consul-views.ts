@@ -18,10 +18,10 @@ import type { CheckDefinition, CheckStatus } from "./check-definition.ts";
 import { type CatalogNode, fromNative, type Registration } from "./registration.ts";
 import type { ServiceDefinition } from "./service-definition.ts";
 
-/** Consul's default. A mesh has no datacenters. */
+/** Consul's default datacenter name. Weir has no datacenters. */
 export const DATACENTER = "dc1";
 
-/** A check in Consul's words. */
+/** A health check in Consul's response format. */
 export interface CheckView {
   readonly CheckID: string;
   readonly Name: string;
@@ -31,7 +31,7 @@ export interface CheckView {
   readonly Type: string;
 }
 
-/** An instance in Consul's words. */
+/** An instance in Consul's response format. */
 export interface InstanceView {
   readonly node: ReturnType<typeof nodeView>;
   readonly service: ReturnType<typeof serviceView>;
@@ -39,7 +39,7 @@ export interface InstanceView {
   readonly checks: readonly CheckView[];
 }
 
-/** What Consul shows of a machine whose agent runs. Source: hashicorp/consul, agent/structs/catalog.go. */
+/** The node check that Consul reports for a live agent. Source: hashicorp/consul, agent/structs/catalog.go. */
 const ALIVE: CheckView = {
   ...{ CheckID: "serfHealth", Name: "Serf Health Status", Status: "passing" },
   ...{ Notes: "", Output: "Agent alive and reachable", Type: "" },
@@ -50,7 +50,10 @@ const units = new WeakMap<
   { readonly version: number; readonly unit: number | undefined }
 >();
 
-/** An instance, whichever way it registered. @param isWeighed its weights are shown, which needs a look at its whole service */
+/**
+ * Converts any instance to Consul's format, whichever API registered it.
+ * @param isWeighed includes the effective weights, which requires reading all of the service's endpoints
+ */
 export function instanceOf({ view, endpoint }: Listed, isWeighed: boolean): InstanceView {
   const instance = instanceView(
     fromNative(endpoint.native) ?? guessed(view.service, endpoint),
@@ -65,7 +68,10 @@ export function instanceOf({ view, endpoint }: Listed, isWeighed: boolean): Inst
   };
 }
 
-/** `undefined` while all weights are as Consul's clients gave them. Consul has whole numbers; finer steps are shown as Weir counts them. */
+/**
+ * Returns the divisor that converts a service's weights to Consul's integer weights, or `undefined` if all weights are
+ * as Consul clients registered them. The divisor is 1 if a weight is not a multiple of the default.
+ */
 function weightUnit(view: ServiceView): number | undefined {
   const known = units.get(view);
   if (known?.version === view.version) return known.unit;
@@ -118,7 +124,7 @@ export function instanceView(
   };
 }
 
-/** A replica, as Consul lists its own servers. */
+/** Describes a replica as an instance of the `consul` service, as Consul lists its own servers. */
 export function serverView(host: string): InstanceView {
   const address = { kind: "ip", value: host } as const;
   const definition = {
@@ -136,7 +142,7 @@ export function serverView(host: string): InstanceView {
   return instanceView({ definition, caller: "", machine: "", results: [] }, { state: "healthy" });
 }
 
-/** Has every field that a filter can select. */
+/** An instance with every field that a filter can select, used to validate selectors. */
 export const SAMPLE: InstanceView = {
   ...serverView("127.0.0.1"),
   service: {
@@ -185,7 +191,7 @@ export function checkEntries({ node, service, checks }: InstanceView) {
   }));
 }
 
-/** With those of its node first. */
+/** Returns the node's checks, followed by the service's checks. */
 export function allCheckEntries(instance: InstanceView): ReturnType<typeof checkEntries> {
   const service = { ...instance.service, ID: "", Service: "", Tags: [] };
   return [
@@ -194,7 +200,7 @@ export function allCheckEntries(instance: InstanceView): ReturnType<typeof check
   ];
 }
 
-/** Consul's node is a machine: here, an address at which instances run, unless the catalog was given one. */
+/** Builds a Consul node from a catalog node, or from a host address at which instances run. */
 export function nodeView(node: string | CatalogNode) {
   const { id, name, address, meta, taggedAddresses }: CatalogNode =
     typeof node === "string"
@@ -216,7 +222,7 @@ export function nodeView(node: string | CatalogNode) {
   };
 }
 
-/** Traefik tells the instances with one service ID apart by it. */
+/** Derives a node UUID from an address. Traefik uses it to distinguish instances with the same service ID. */
 function nodeIdOf(address: string): string {
   return hash("sha256", address).replace(/(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5");
 }
@@ -224,7 +230,7 @@ function nodeIdOf(address: string): string {
 function serviceView(definition: ServiceDefinition, node: CatalogNode | undefined) {
   const { id, name, tags, meta, address, port, weight, weights, region, zone } = definition;
   const isSocket = address.kind === "unix";
-  // Agents add the service's own address under these names.
+  // Consul's agent adds the service's address as the tagged addresses `lan_*` and `wan_*`.
   const family = (isIPv4(address.value) && "ipv4") || (isIPv6(address.value) && "ipv6");
   const own = { Address: address.value, Port: port };
   const added = family && node === undefined && { [`lan_${family}`]: own, [`wan_${family}`]: own };
@@ -247,7 +253,7 @@ function serviceView(definition: ServiceDefinition, node: CatalogNode | undefine
   };
 }
 
-/** An instance that came another way, or from a replica of release 0.1. Its health is shown as a check. */
+/** Derives a Consul registration for an instance from another API or from release 0.1. Its health becomes a check. */
 function guessed(
   service: string,
   { id, address, ports, metadata, locality, weight, state }: Endpoint,

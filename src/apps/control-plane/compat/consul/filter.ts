@@ -20,7 +20,8 @@ interface Token {
 }
 
 /**
- * @param sample an entry with every field, by which selectors are checked
+ * Compiles a Consul filter expression to a predicate.
+ * @param sample an entry with every field, used to validate selectors
  * @throws MeshError INVALID_ARGUMENT
  */
 export function parseFilter(
@@ -108,7 +109,7 @@ class Parser {
     return this.#on(left, isNot, (value) => typeof value === "string" && pattern.test(value));
   }
 
-  /** A list on the way matches when any of its entries does. */
+  /** Builds a predicate for the value at `path`. If the path crosses an array, any element may match. */
   #on(path: readonly string[], isNot: boolean, test: Test): Test {
     if (!isField(this.#sample, path)) refuse(`the selector ${echo(path.join("."))} is not valid`);
     return (entry) =>
@@ -117,7 +118,7 @@ class Parser {
       );
   }
 
-  /** A selector, or a value. */
+  /** Parses a selector or a value. */
   #path(): string[] {
     const path = [this.#word()];
     for (;;) {

@@ -8,7 +8,7 @@ const UNITS_MS: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 
-/** Node's timers take no more: 24 days. */
+/** The maximum delay of a Node.js timer, about 24 days. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**

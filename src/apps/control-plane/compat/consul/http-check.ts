@@ -1,7 +1,7 @@
 import { MAX_REDIRECTS, redirected } from "../../../../client/probe-redirect.ts";
 import type { HttpProbeTarget, ProbeResult, Prober } from "../../../../ports/prober.ts";
 
-/** The status by which a program says that it is busy: a warning. */
+/** The HTTP status of an overloaded application, which gives the check the status `warning`. */
 export const BUSY = 429;
 
 /** Probes by Consul's rules: redirects are followed, and only 2xx and 429 pass. */

@@ -5,28 +5,28 @@ import { MAX_CHECKS } from "./check-definition.ts";
 import { joinedFor, type Registration } from "./registration.ts";
 import { type CheckOptions, RunningCheck } from "./running-check.ts";
 
-/** Where a Consul client's service is in the mesh. */
+/** The service and instance under which a Consul service is stored in the registry. */
 export interface Place {
   readonly service: ServiceKey;
   readonly instanceId: InstanceId;
-  /** `""` for a new one. */
+  /** `""` for a new registration. */
   readonly registrationId: RegistrationId | "";
 }
 
-/** A service whose lease this replica keeps, with its running checks. */
+/** A Consul service whose lease this replica owns, with its running checks. */
 export class KeptService {
   readonly caller: Principal;
   readonly checks: ReadonlyMap<string, RunningCheck>;
   place: Place;
-  /** When its record was written last (monotonic). */
+  /** The monotonic time of the last write of the service's record. */
   writtenAtMs = 0;
-  /** When it was registered here, or the status of a check changed (monotonic). */
+  /** The monotonic time of the registration at this replica, or of the last check status change. */
   changedAtMs = Number.NEGATIVE_INFINITY;
-  /** Its program may be speaking to a replica that this one does not hear: see `Attachment.isProvisional`. */
+  /** Whether the application may be reporting to an unreachable replica. See `Attachment.isProvisional`. */
   isProvisional = false;
-  /** When it was taken from another replica, until all know that: reports may still go to that one. */
+  /** When the service was taken over from another replica. Set while reports may still go to that replica. */
   takenAtMs: number | undefined;
-  /** The output of a check has changed since. */
+  /** Whether a check's output has changed since the record was last written. */
   hasNewOutput = false;
   readonly #registration: Registration;
 
@@ -47,14 +47,14 @@ export class KeptService {
     );
   }
 
-  /** With the present results. */
+  /** The registration with the current check results. */
   get registration(): Registration {
     const results = Array.from(this.checks, ([id, { result }]) => [id, result] as const);
     const callerServices = joinedFor(this.caller);
     return { ...this.#registration, caller: this.caller.name, callerServices, results };
   }
 
-  /** @param isTakenOver with many others, from an earlier run or another replica */
+  /** @param isTakenOver whether the service is part of a bulk takeover from an earlier run or another replica */
   start(isTakenOver: boolean): void {
     for (const check of this.checks.values()) check.start(isTakenOver);
   }

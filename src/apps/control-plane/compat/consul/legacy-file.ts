@@ -5,20 +5,23 @@ import type { Registration } from "./registration.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
 /**
- * Release 0.1 kept the services of Consul's clients in the file `consul` of their replica. It is read at the start, and
- * written at a stop, so that a replica can go back to that release.
+ * Release 0.1 stored Consul services in each replica's state file `consul`. The file is read at startup and written at
+ * shutdown, so that a replica can be rolled back to that release.
  */
 
-/** Time for the other replicas to say that a service which this one does not hold has ended, or moved. */
+/** How long to wait for peers to report that a service missing from the registry has ended or moved. */
 const PEERS_MS = 5_000;
 
-/** A service as the file has it. */
+/** A service as stored in the legacy file. */
 export interface SavedService extends Pick<Registration, "definition" | "caller" | "results"> {
   readonly registrationId: RegistrationId | "";
   readonly drainReason: string;
 }
 
-/** Moves the file's services into the registry, and empties it. @returns cancels what is left of that */
+/**
+ * Moves the legacy file's services into the registry, and empties the file.
+ * @returns a function that cancels the remaining work
+ */
 export function migrate(
   file: SavedBody,
   serviceManager: ServiceManager,
@@ -29,7 +32,7 @@ export function migrate(
     body === undefined ? [] : JSON.parse(new TextDecoder().decode(body));
   if (all.length === 0) return () => undefined;
   const writes: Promise<void>[] = [];
-  /** @returns whether nothing is known of it yet */
+  /** @returns whether the service is not in the registry yet and must be retried */
   const take = (
     { registrationId, drainReason, ...saved }: SavedService,
     isLastTry: boolean,
@@ -60,7 +63,10 @@ export function migrate(
   });
 }
 
-/** Release 0.1 derives an instance's place from its name and ID, so those that have another one are saved under it. */
+/**
+ * Writes the owned services to the legacy file. Release 0.1 derives registry keys from the name and ID, so a service
+ * with different keys is saved under those keys.
+ */
 export async function saveForRollback(
   file: SavedBody,
   serviceManager: ServiceManager,

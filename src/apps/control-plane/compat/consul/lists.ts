@@ -9,7 +9,7 @@ import { Pace } from "../../reads/pace.ts";
 import { hostOfInstance, instanceOf, nodeView } from "./consul-views.ts";
 import { type CatalogNode, fromNative } from "./registration.ts";
 
-/** Finds what Consul's lists across services hold, at a cost that follows the response. */
+/** Indexes for Consul's cross-service lists, so that a query's cost is proportional to its response. */
 export class Lists {
   /** Each term is a name with the tags of one instance, as JSON. */
   readonly #byName = new EndpointIndex(({ service }, endpoint) => [
@@ -38,7 +38,7 @@ export class Lists {
     return names;
   }
 
-  /** @returns their names in order, and what turns a name into its entry */
+  /** @returns the sorted node names, and a function that builds the entry for a name */
   async nodes(
     catalog: Catalog,
   ): Promise<[string[], (name: string) => ReturnType<typeof nodeView>]> {
@@ -54,7 +54,10 @@ export class Lists {
     return this.#byNode.find(catalog, node);
   }
 
-  /** At least those with a check in that state, in one order at every replica. @param status one state, or `any` */
+  /**
+   * Returns a superset of the instances with a check in `status`, in the same order at every replica.
+   * @param status a check status, or `any`
+   */
   async withStatus(catalog: Catalog, status: string): Promise<Iterable<Listed>> {
     if (status !== "any" && status !== "passing") return this.#byTrouble.find(catalog, status);
     return listedIn(await new Pace().sorted(catalog.services(), (a, b) => a.key < b.key));
@@ -71,7 +74,7 @@ export class TagsByName {
     for (const tag of tags) known.add(tag);
   }
 
-  /** In one order at every replica. */
+  /** Serializes names and tags in sorted order, so that every replica returns the same body. */
   json(): Promise<Buffer> {
     return jsonObject(
       [...this.#all.keys()].sort(),
@@ -82,8 +85,8 @@ export class TagsByName {
 }
 
 /**
- * The instances that a name means, without regard to case: those that registered it, and those that came another way.
- * If none registered it, it is taken for the service's name in the mesh.
+ * Returns the instances registered under a Consul name (case-insensitive), plus those from other APIs. If no instance
+ * registered that name, it is treated as the service's mesh name.
  */
 export function instancesNamed(views: readonly ServiceView[], name: string): Listed[] {
   const all = [...listedIn(views)];

@@ -8,13 +8,14 @@ import type { ProgramHost } from "./check-definition.ts";
 import type { Registration } from "./registration.ts";
 
 /**
- * In Consul every machine has an agent of its own, and IDs are unique only there. Here all machines share the agents, so
- * these rules decide which machine's service an ID means. They are no protection: a caller may name any machine.
+ * In Consul, each machine has its own agent, and IDs are unique only per agent. In Weir, all machines share the
+ * replicas, so these rules decide which machine's service an ID refers to. They provide no security: a caller may name
+ * any machine.
  */
 
 /** The machine that a request comes from. */
 export interface Origin extends ProgramHost {
-  /** It runs on the machine of this replica, or behind a proxy there. */
+  /** Whether the caller runs on this replica's machine, or behind a proxy on that machine. */
   readonly isLocal: boolean;
   /** The request named the machine with `?node=`. */
   readonly isNamed: boolean;
@@ -40,7 +41,7 @@ export function originOf(
   };
 }
 
-/** Whether a registration with the ID of `former` is that of another machine, and so does not replace it. */
+/** Whether `next` comes from a different machine than `former`, and so must not replace it despite the same ID. */
 export function isOfAnotherMachine(
   former: Registration,
   next: Registration,
@@ -54,12 +55,12 @@ export function isOfAnotherMachine(
     return !isSameMachine && (is.kind === "unix" || isLoopbackHost(is.value));
   if (former.machine === "") return true;
   if (!isSameMachine) return true;
-  // One sender, two addresses: a program that has moved, or two programs behind a proxy or NAT.
+  // The same sender with a new address is either an application that moved, or a second one behind a proxy or NAT.
   if (next.machine === was.value || next.machine === is.value) return false;
   return !isLocal || mayPassProbes(former);
 }
 
-/** One that has not been probed yet has no output. */
+/** Whether any probed check is not critical, or has not run yet (it has no output). */
 function mayPassProbes({ definition, results }: Registration): boolean {
   const probed = new Set(
     definition.checks.flatMap(({ id, plan }) => (plan === undefined ? [] : id)),
@@ -74,9 +75,9 @@ export function isOfMachine({ machine, definition }: Registration, { address }: 
 }
 
 /**
- * Of the services with an ID, or with a check of that ID, the one that the caller means.
- * @returns `undefined` when it is another machine's, or there is none
- * @throws MeshError INVALID_ARGUMENT when that cannot be known
+ * Selects the service that the caller refers to, among those that share a service or check ID.
+ * @returns `undefined` if there is no match, or the match belongs to another machine
+ * @throws MeshError INVALID_ARGUMENT if the choice is ambiguous
  */
 export function meant<Found extends { readonly registration: Registration }>(
   all: readonly Found[],
@@ -89,7 +90,8 @@ export function meant<Found extends { readonly registration: Registration }>(
   const sentFrom = all.filter(({ registration }) => isOfMachine(registration, origin));
   const [own] = [atAddress, sentFrom].find(({ length }) => length === 1) ?? [];
   if (own !== undefined) return own;
-  // A program that registered itself keeps its ID against other machines, which remove theirs before they register.
+  // Other machines cannot match a healthy self-registered service, because clients deregister an ID before registering
+  // it.
   const isOpen = ({ registration: { machine, definition, results } }: Found): boolean =>
     machine !== definition.address.value || results.some(([, { status }]) => status === "critical");
   const candidates = sentFrom.length > 0 || origin.isNamed ? sentFrom : all.filter(isOpen);

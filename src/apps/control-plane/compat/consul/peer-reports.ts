@@ -8,7 +8,7 @@ import { STATUSES } from "./check-definition.ts";
 import type { CheckResult } from "./running-check.ts";
 import type { ServiceManager, ServiceManagerOptions } from "./service-manager.ts";
 
-/** A program waits for the response; an owner that takes longer is as good as gone. */
+/** The timeout for forwarding a report. It is short, because the application waits for the response. */
 const TIMEOUT_MS = 1_000;
 
 const TAKEN = Uint8Array.of(1);
@@ -21,7 +21,7 @@ const report = z.object({
 
 export type ConsulPeers = TopicPeers;
 
-/** Passes TTL reports to the replica that runs the check: only it knows since when the program is silent. */
+/** Forwards TTL reports to the replica that runs the check, because only that replica tracks the TTL. */
 export class PeerReports {
   readonly stop: () => void;
   readonly #peers: ConsulPeers | undefined;
@@ -48,7 +48,10 @@ export class PeerReports {
     this.stop = () => subscription?.close();
   }
 
-  /** Never rejects. @returns whether the owner took it */
+  /**
+   * Never rejects.
+   * @returns whether the owning replica accepted the report
+   */
   async forward(record: InstanceRecord, checkId: string, result: CheckResult): Promise<boolean> {
     if (this.#peers === undefined || record.isOwn) return false;
     const { bus, subjects } = this.#peers;

@@ -25,7 +25,7 @@ import type { SharedAnswers } from "./shared-answers.ts";
 
 type List = (catalog: Catalog) => Promise<Buffer>;
 
-/** What programs ask of the mesh. Every answer can be waited for, and is the same at every replica. */
+/** The catalog, health and status query routes. All support blocking, and give the same result at every replica. */
 export function queryRoutes(
   options: ConsulApiOptions,
   answers: SharedAnswers,
@@ -55,7 +55,7 @@ export function queryRoutes(
     (maker: (selection: Selection, name: string) => List): ConsulRoute =>
     (request, given) => {
       const selection = new Selection(request.query, options);
-      // `agent/self` calls every machine by the replica's name.
+      // `agent/self` reports the replica id as every caller's node name, so that name means the caller's machine.
       const name = given === registry.replicaId ? originOf(request, host).address : given;
       return answers.answer(request, `${name} ${selection.key}`, {
         since: answers.ofAll(maker(selection, name)),
@@ -119,7 +119,10 @@ function node(lists: Lists, selection: Selection, name: string, isById: boolean)
   };
 }
 
-/** @param status one state, or `any` */
+/**
+ * Builds a list of checks.
+ * @param status a check status, or `any`
+ */
 function checks(
   selection: Selection,
   find: (catalog: Catalog) => Promise<Iterable<Listed>>,
@@ -127,7 +130,7 @@ function checks(
 ): List {
   const entries = selection.entries(allCheckEntries);
   return async (catalog) => {
-    // Each instance of a node has the node's checks.
+    // Deduplicates node checks, which every instance on the node repeats.
     const seen = new Set<string>();
     const isNew = (key: string): boolean => seen.size < seen.add(key).size;
     const entriesOf = (one: Listed) =>
