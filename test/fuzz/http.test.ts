@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzHttp, newReport } from "./http.ts";
 
-test("the agent and Node's parser read changed messages alike, but for the listed rules", () => {
+test("the agent and Node's parser parse mutated HTTP messages identically, except for the listed differences", () => {
   const report = newReport();
   fuzzHttp(report, seededRandom(11), 50_000);
   expect(report).toMatchObject({ cases: 50_000, crashes: 0, differences: 0, examples: [] });
-  // Rules that nothing meets would hide what they once explained.
+  // The inputs must still trigger the listed rules: an unused rule could hide a real difference.
   expect(report.byRule.size).toBeGreaterThan(10);
 });

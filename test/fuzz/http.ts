@@ -12,16 +12,15 @@ import { requestPassedOn, responsePassedOn } from "./passed-on.ts";
 import { type Message, type Reading, textOf } from "./reading.ts";
 import { CLOSED, readWithWeir } from "./weir-reading.ts";
 
-/** What came of many cases. */
 export interface FuzzReport {
   cases: number;
-  /** Exceptions of the agent's own code. */
+  /** The number of exceptions thrown by the agent's code. */
   crashes: number;
-  /** Readings that differ by no listed rule. */
+  /** The number of parsing differences that no listed rule explains. */
   differences: number;
-  /** How often each listed rule was the reason. */
+  /** The number of differences that each listed rule explained. */
   readonly byRule: Map<string, number>;
-  /** The first differences and crashes, for the person at the terminal. */
+  /** The first differences and crashes, as text for the terminal. */
   readonly examples: string[];
 }
 
@@ -29,14 +28,14 @@ const MAX_EXAMPLES = 20;
 
 const FRAMING: ReadonlySet<string> = new Set(["content-length", "transfer-encoding"]);
 
-/** One in so many cases is a response. */
+/** The fraction of cases that are responses. */
 const RESPONSE_SHARE = 0.25;
 
 export function newReport(): FuzzReport {
   return { cases: 0, crashes: 0, differences: 0, byRule: new Map(), examples: [] };
 }
 
-/** Lets the agent and Node's parser read the same changed messages, and compares what they understood. */
+/** Parses the same mutated messages with the agent and with Node's parser, and compares the results. */
 export function fuzzHttp(report: FuzzReport, random: Random, cases: number): void {
   for (let i = 0; i < cases; i++) {
     const isResponse = random() < RESPONSE_SHARE;
@@ -60,7 +59,7 @@ type Differ = (what: string) => void;
 
 function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): void {
   const weir = readWithWeir(bytes, (head, message, body) => {
-    // Whatever the client sent: the endpoint must read one request, and the one that was routed.
+    // For any input, the endpoint must parse exactly one request: the request that the agent routed.
     const reading = readWithNode(requestPassedOn(head, body), "request");
     if (isSame(reading, message) || isListed(report, REFUSED_BY_NODE, reading.fault)) return;
     differ(`passed on as another request: ${describe(reading)}`);
@@ -80,7 +79,7 @@ function compareRequests(report: FuzzReport, bytes: Buffer, differ: Differ): voi
   }
 }
 
-/** The agent reads nothing behind a connection's last request, Node's parser nothing behind a wish for another protocol. */
+/** The agent stops parsing after a connection's last request; Node's parser stops after an upgrade request. */
 function stopsEarly(weir: Reading, node: Reading, at: number): boolean {
   if (weir.fault === CLOSED && at === weir.messages.length) return true;
   const last = node.messages.at(-1);
@@ -93,7 +92,7 @@ function compareResponse(report: FuzzReport, bytes: Buffer, random: Random, diff
   const client = readWithNode(passedOn, "response");
   const direct = readWithNode(bytes, "response");
   const count = client.messages.length;
-  // What an endpoint sends behind its answer is no answer, so only as many are compared.
+  // Bytes after the endpoint's response are ignored, so compare only as many messages as the client received.
   const [got, said] = [client.messages, direct.messages.slice(0, count)].map((messages) =>
     messages.map(({ status, body }) => `${status} ${body}`).join("\n"),
   );

@@ -1,10 +1,10 @@
-/** The agent that `http2.ts` sends changed frames to: in a process of its own, so that its delays are its own. */
+/** The agent that `http2.ts` sends mutated frames to. It runs in its own process, so the fuzzer cannot delay it. */
 import type { Protocol } from "../../src/core/model/instance.ts";
 import { endpointAt, startProxy } from "../support/proxy/proxy.ts";
 
-/** What the program needs to begin, in its only argument. */
+/** The agent program's configuration, passed as JSON in its only argument. */
 export interface AgentArguments {
-  /** Endpoints that keep to the rules, and endpoints that do not. */
+  /** `good` endpoints follow the protocol; `bad` endpoints violate it. */
   readonly good: readonly EndpointPort[];
   readonly bad: readonly EndpointPort[];
 }
@@ -14,14 +14,14 @@ export interface EndpointPort {
   readonly protocol: Protocol;
 }
 
-/** What it says: first of all its ports, and its state each time that it is asked. */
+/** The state that the agent program sends to its parent at startup and on each request. */
 export interface AgentState {
-  /** For requests to the good endpoints, and to the bad ones. */
+  /** The proxy port for requests to well-behaved endpoints. `badPort` leads to the misbehaving endpoints. */
   readonly goodPort: number;
   readonly badPort: number;
   readonly inFlight: number;
   readonly sockets: number;
-  /** Exceptions that nothing caught. */
+  /** Uncaught exceptions and unhandled rejections. */
   readonly crashes: readonly string[];
 }
 
@@ -49,7 +49,7 @@ function tell(): void {
     sockets: process.getActiveResourcesInfo().filter((name) => name === "TCPSocketWrap").length,
     crashes,
   };
-  // Access lines are kept by the proxies of tests, and there are many.
+  // Test proxies keep every access log line in memory, so clear the lines.
   for (const { accessLines } of proxies) accessLines.length = 0;
   process.send?.(state);
 }

@@ -30,23 +30,23 @@ const REQUESTS: readonly RecordedRequest[] = [
   { headers: { ":authority": "nobody.weir.example", ":path": "/" } },
 ];
 
-/** Each stands by itself: it was the first one of its connection. */
+/** Records the frames of each sample request on a new connection, so that each can be replayed independently. */
 export async function recordedRequests(): Promise<Frame[][]> {
   const all: Frame[][] = [];
   for (const request of REQUESTS) all.push(await recordRequests([request]));
   return all;
 }
 
-/** What one round writes; several cases, so that the agent and not the loop around it is busy. */
+/** Each round writes several cases, so that the agent, not the fuzzer's loop, is kept busy. */
 const CASES_A_ROUND = 8;
 
-/** Between two rounds: a machine has other work, too. */
+/** The pause between rounds, which leaves CPU time for other processes. */
 const PAUSE_MS = 10;
 
-/** Some clients do not read for a while. */
+/** The fraction of connections on which the client does not read at first. */
 const DEAF_SHARE = 0.1;
 
-/** A client that breaks the rules of HTTP/2, on one connection after the other. */
+/** A client that violates the HTTP/2 protocol, and reconnects whenever its connection closes. */
 export class FuzzClient {
   cases = 0;
   readonly #port: number;
@@ -61,7 +61,7 @@ export class FuzzClient {
     this.#random = random;
   }
 
-  /** Writes some cases. */
+  /** Sends one batch of mutated requests. */
   async round(): Promise<void> {
     const socket = this.#open();
     const pieces: Buffer[] = [];

@@ -6,10 +6,10 @@ import { HEADERS, PREFACE } from "../../src/io/proxy/http2/frames.ts";
 import { type Frame, framesOf, recordAnswer } from "../support/proxy/http2-frames.ts";
 import { mutatedFrames, pick } from "./http2-mutations.ts";
 
-/** An endpoint that answers with changed frames. */
+/** An endpoint that responds with mutated HTTP/2 frames. */
 export interface BadEndpoint {
   readonly port: number;
-  /** How many it gave. */
+  /** The number of responses sent. */
   readonly answers: number;
   readonly close: () => void;
 }
@@ -31,7 +31,7 @@ export async function badEndpoint(random: Random): Promise<BadEndpoint> {
     socket.on("error", () => {});
     socket.on("close", () => sockets.delete(socket));
     socket.on("data", (bytes: Buffer) => {
-      // Frames that come in two reads are missed: their requests get no answer, which is a case, too.
+      // A frame split across two reads is missed. Its request gets no response, which is also a useful test case.
       const frames = framesOf(isBegun ? bytes : bytes.subarray(PREFACE.length));
       isBegun = true;
       for (const { type, id } of frames) {
@@ -52,7 +52,7 @@ export async function badEndpoint(random: Random): Promise<BadEndpoint> {
 
 const ASKED_AT_ONCE = 8;
 
-/** Asks for what bad endpoints answer, in both versions of HTTP. What comes of it does not matter. */
+/** Keeps sending HTTP/1.1 and HTTP/2 requests to the misbehaving endpoints, and ignores the results. */
 export function askBadEndpoints(port: number): { stop(): void } {
   let isStopped = false;
   const agent = new Agent({ keepAlive: true });

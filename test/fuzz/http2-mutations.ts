@@ -18,7 +18,7 @@ import { type Frame, frameBytes } from "../support/proxy/http2-frames.ts";
 
 const NUMBERS = [0, 1, 127, 128, 16_384, 65_535, 65_536, MAX_WINDOW, 2 ** 32 - 1];
 
-/** Pieces of header blocks that mean much: indexes, sizes of the table, numbers without an end. */
+/** HPACK fragments with special meaning: indexes, table size updates and unterminated integers. */
 const BLOCK_PIECES = [
   "be",
   "bf",
@@ -32,16 +32,16 @@ const BLOCK_PIECES = [
   "1f80808000",
 ];
 
-/** Of one kind, in a row; the agent closes connections that go on with it. */
+/** The maximum number of identical frames in a flood. The agent closes connections that keep flooding. */
 const MOST_REPEATED = 200;
 
-/** Frames of a valid exchange with up to four changes, as bytes. @param id of the stream that they are about. */
+/** Serializes the frames of a valid exchange with up to four mutations. @param id the stream id to use */
 export function mutatedFrames(valid: readonly Frame[], id: number, random: Random): Buffer {
   let frames = valid.map((frame) => (frame.id === 0 ? frame : { ...frame, id }));
   const changes = Math.floor(random() * 5);
   for (let i = 0; i < changes; i++) frames = changed(frames, id, random);
   const bytes = Buffer.concat(frames.map(frameBytes));
-  // A length that is not true makes nonsense of all that follows, so it is rare.
+  // A wrong frame length corrupts all later frames, so this mutation is rare.
   if (random() < 0.02 && bytes.length > 2) bytes[2] = below(256, random);
   return bytes;
 }
@@ -73,7 +73,7 @@ function changed(frames: readonly Frame[], id: number, random: Random): Frame[] 
   }
 }
 
-/** Other streams of the same connection, and numbers that no client may use. */
+/** Picks the id of another stream on the connection, or an id that clients must not use. */
 function otherId(id: number, random: Random): number {
   const ids = [0, id + 1, id + 2, Math.max(1, id - 2), Math.max(1, id - 20), MAX_WINDOW];
   return pick(ids, random) ?? 0;
@@ -100,7 +100,7 @@ function changedPayload(payload: Buffer, random: Random): Buffer {
   }
 }
 
-/** A header block in two frames, or data in two. */
+/** Splits a HEADERS or DATA frame into two frames. */
 function split(frame: Frame, random: Random): Frame[] {
   const at = below(frame.payload.length + 1, random);
   const isBlock = frame.type === HEADERS;

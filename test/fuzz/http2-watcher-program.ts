@@ -1,24 +1,24 @@
 /**
- * Endpoints that keep to the rules, and a client that does, too: it asks all the time, and says how long its
- * slowest answer took. In a process of its own, so that the fuzzer does not delay it.
+ * Runs well-behaved endpoints and a well-behaved client, which sends requests continuously and reports its highest
+ * latency. It runs in its own process, so the fuzzer cannot delay it.
  */
 import { connect, createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { startServer } from "../support/proxy/proxy.ts";
 
-/** What the program says: its ports at first, then what its client saw, when it is asked. */
+/** The state that the watcher program sends to its parent: its ports and its client's results. */
 export interface WatcherState {
   readonly http1Port: number;
   readonly http2Port: number;
-  /** Streams that the endpoint of HTTP/2 has open. */
+  /** The number of open streams at the HTTP/2 endpoint. */
   readonly openStreams: number;
   readonly asked: number;
   readonly slowMsMax: number;
   readonly failures: readonly string[];
 }
 
-/** Begins to ask at the port, forgets how long answers took so far, tells, or stops. */
+/** A command for the watcher program: start requests to a port, reset the highest latency, report state, or stop. */
 export type WatcherOrder = { readonly askAt: number } | "forget" | "tell" | "stop";
 
 const PAUSE_MS = 2;

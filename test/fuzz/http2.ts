@@ -8,23 +8,22 @@ import { FuzzClient, recordedRequests } from "./http2-clients.ts";
 import { askBadEndpoints, badEndpoint } from "./http2-endpoints.ts";
 import type { WatcherOrder, WatcherState } from "./http2-watcher-program.ts";
 
-/** What came of many changed exchanges. */
 export interface Http2Report {
   cases: number;
-  /** Exceptions of the agent, requests of a good client that failed, and what is left over at the end. */
+  /** Counts agent exceptions, failed requests of the well-behaved client, and resources leaked at the end. */
   crashes: number;
-  /** The slowest answer that a good client got meanwhile, in milliseconds. */
+  /** The highest latency that the well-behaved client saw during the run. */
   slowMsMax: number;
-  /** Of the crashes, in words. */
+  /** Descriptions of the crashes. */
   readonly examples: string[];
 }
 
 const CLIENTS = 12;
 
-/** What a process does for the first time waits for its code. */
+/** Latency is not measured during these first cases, because code is slow on its first execution. */
 const WARM_UP_CASES = 20_000;
 
-/** Sends changed frames to an agent, and lets endpoints answer with such, until `isOver`. */
+/** Sends mutated frames to an agent, from both clients and endpoints, until `isOver` returns true. */
 export async function fuzzHttp2(
   random: Random,
   isOver: (cases: number) => boolean,
@@ -61,7 +60,7 @@ export async function fuzzHttp2(
   return { cases: cases(), crashes: examples.length, slowMsMax: seen.slowMsMax, examples };
 }
 
-/** Once all clients are gone, nothing of what they asked may be left. */
+/** Returns the requests, streams or sockets that leaked after all clients disconnected. */
 async function leftOvers(
   agent: ChildProcess,
   watcher: ChildProcess,
@@ -77,7 +76,7 @@ async function leftOvers(
   const areSocketsClosed = async () => {
     const { sockets } = await ask<AgentState>(agent, "tell");
     left = `${sockets} sockets`;
-    // Those to the good endpoints are kept for the next request.
+    // Connections to the two well-behaved endpoints stay open for reuse.
     return sockets <= 2;
   };
   try {

@@ -45,7 +45,7 @@ const ODD_TEXTS = [
   ],
 ];
 
-/** As JSON texts, because some are too deep for `JSON.stringify`. */
+/** Edge-case values as JSON text, because some are nested too deeply for `JSON.stringify`. */
 const ODD_VALUES = [
   ...[
     "null",
@@ -97,7 +97,7 @@ export function mutatedJson(random: Random, message: unknown): string {
   return random() < 0.05 ? mutatedBytes(random, Buffer.from(text)).toString() : text;
 }
 
-/** A copy that is cut short, or has one byte or one 32-bit number replaced. */
+/** Returns a copy that is truncated, or has one byte or one 32-bit number replaced. */
 export function mutatedBytes(random: Random, bytes: Buffer): Buffer {
   const at = Math.floor(random() * bytes.length);
   const copy = Buffer.from(bytes);

@@ -1,13 +1,13 @@
 /**
- * Where the agent and Node's parser read the same bytes differently, and why that is right. Each kind is a
- * rule in words, with the words by which the parser that refuses says so; no input stands here.
+ * An accepted difference between the agent's HTTP parser and Node's. `rule` gives the justification, and `fault`
+ * matches the error message of the parser that rejects the input. Specific inputs are not listed.
  */
 interface ListedDifference {
   readonly rule: string;
   readonly fault: RegExp;
 }
 
-/** The agent refuses what Node's parser takes. */
+/** Input that the agent rejects and Node's parser accepts. */
 export const REFUSED_BY_WEIR: readonly ListedDifference[] = [
   {
     rule: "HTTP/1.1 names exactly one host: in Node that is the server's matter, not the parser's",
@@ -27,23 +27,23 @@ export const REFUSED_BY_WEIR: readonly ListedDifference[] = [
   { rule: "a trailer decides nothing about its request", fault: /cannot be a trailer/ },
 ];
 
-/** Node's parser refuses what the agent passes on. */
+/** Input that Node's parser rejects and the agent forwards. */
 export const REFUSED_BY_NODE: readonly ListedDifference[] = [
   { rule: "any token is a method", fault: /method/ },
   { rule: "a target is the endpoint's matter", fault: /\burl\b/ },
   { rule: "chunk extensions are passed on unread", fault: /chunk extensions/ },
 ];
 
-/** Node's parser refuses answers that the agent passes on. */
+/** Responses that Node's parser rejects and the agent forwards. */
 export const RESPONSES_REFUSED_BY_NODE: readonly ListedDifference[] = [
   ...REFUSED_BY_NODE,
   { rule: "an answer before the answer ends no connection", fault: /Data after/ },
 ];
 
-/** Node's parser refuses nothing here: it takes what follows for the body. Source: RFC 9112, 6.3. */
+/** Node's parser reports no error here: it treats the bytes after a 1xx response as its body. Source: RFC 9112, 6.3. */
 export const INTERIM_WITHOUT_BODY = "an interim response has no body, whatever length it names";
 
-/** @returns the rule that covers a refusal, or `undefined`. */
+/** @returns the rule that explains a parser error, or `undefined`. */
 export function listedRule(listed: readonly ListedDifference[], fault: string): string | undefined {
   return listed.find((difference) => difference.fault.test(fault))?.rule;
 }

@@ -7,14 +7,13 @@ import { fuzzHttp2 } from "./http2.ts";
 
 const USAGE = "usage: npm run fuzz -- http|http2|registries [--seconds N] [--seed N] [--json]";
 
-/** Between two looks at the clock. */
+/** The number of cases between two checks of the deadline. */
 const CASES_AT_ONCE = 10_000;
 
-/** What a run found. */
 interface Findings {
   readonly figures: Readonly<Record<string, number>>;
   readonly examples: readonly string[];
-  /** For people: what the figures are made of. */
+  /** A human-readable breakdown of the figures. */
   readonly details: readonly string[];
   readonly isClean: boolean;
 }
@@ -56,7 +55,7 @@ async function main(): Promise<number> {
     allowPositionals: true,
     options: {
       seconds: { type: "string", default: "60" },
-      // Another one each time, and printed, so that a find can be repeated.
+      // The default seed differs on each run, and is printed so that a failure can be reproduced.
       seed: { type: "string", default: String(Date.now() % 2 ** 31) },
       json: { type: "boolean", default: false },
     },

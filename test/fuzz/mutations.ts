@@ -1,6 +1,6 @@
 import type { Random } from "../../src/core/model/random.ts";
 
-/** Whole, valid requests: what mutations begin with. */
+/** Complete, valid requests that serve as seeds for mutation. */
 const REQUESTS = [
   "GET / HTTP/1.1\r\nHost: a.weir\r\n\r\n",
   "GET /a?b=c HTTP/1.1\r\nHost: a.weir:80\r\nUser-Agent: x/1\r\nAccept: */*\r\nConnection: keep-alive\r\n\r\n",
@@ -14,7 +14,7 @@ const REQUESTS = [
   "DELETE /d HTTP/1.1\r\nHost: a.weir\r\nConnection: close, x-a\r\nX-A: 1\r\nTE: trailers\r\n\r\n",
 ];
 
-/** Whole, valid responses, some with answers before the answer. */
+/** Complete, valid responses, some preceded by an interim (1xx) response. */
 const RESPONSES = [
   "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
   "HTTP/1.1 404 Not Found\r\nDate: now\r\nSet-Cookie: a=b\r\nContent-Length: 0\r\nConnection: keep-alive\r\n\r\n",
@@ -24,7 +24,7 @@ const RESPONSES = [
   'HTTP/1.1 304 Not Modified\r\nETag: "x"\r\nContent-Length: 9\r\n\r\n',
 ];
 
-/** Texts that decide how a message is read. */
+/** Fragments that affect how a message is parsed. */
 const PIECES = [
   "\r\n",
   "\r",
@@ -51,13 +51,13 @@ const PIECES = [
   "HTTP/1.0",
 ];
 
-/** A request or two, with up to four changes: most can still be read. */
+/** Returns one or two requests with up to four mutations. Most results can still be parsed. */
 export function mutatedRequests(random: Random): Buffer {
   const second = random() < 0.3 ? pick(REQUESTS, random) : "";
   return mutated(pick(REQUESTS, random) + second, REQUESTS, random);
 }
 
-/** A response with up to four changes. */
+/** Returns a response with up to four mutations. */
 export function mutatedResponse(random: Random): Buffer {
   return mutated(pick(RESPONSES, random), RESPONSES, random);
 }
@@ -88,7 +88,7 @@ function changed(text: string, others: readonly string[], random: Random): strin
   }
 }
 
-/** Puts a line of one message into another one. */
+/** Inserts a random line from one of `others` into `text`. */
 function withLine(text: string, others: readonly string[], random: Random): string {
   const lines = pick(others, random).split("\r\n");
   const at = text.indexOf("\r\n", Math.floor(random() * text.length));

@@ -1,4 +1,4 @@
-/** What tests use of Node's parser; Node itself has no types for it. */
+/** Types for the parts of Node's internal HTTP parser that tests use. Node publishes no types for it. */
 declare module "node:_http_common" {
   type Callback = (...args: never[]) => unknown;
 
@@ -12,7 +12,7 @@ declare module "node:_http_common" {
     static readonly kLenientNone: number;
     [event: number]: Callback;
     initialize(type: number, resource: object, maxHeadBytes: number, leniency: number): void;
-    /** @returns how many bytes were read, or why it read no further. */
+    /** @returns the number of bytes parsed, or the parse error. */
     execute(bytes: Uint8Array): number | Error;
   }
 

@@ -1,7 +1,7 @@
 import common from "node:_http_common";
 import type { Message, Reading } from "./reading.ts";
 
-/** Node's own parser, without the server around it. It is no documented API, and only tests use it. */
+/** Node's HTTP parser, without the server. It is an undocumented API that only tests use. */
 const { HTTPParser } = common;
 
 type Fields = readonly string[];
@@ -28,7 +28,7 @@ let pending: string[] = [];
 let pendingTarget = "";
 
 parser[ON_HEADERS] = (fields: Fields, target: string) => {
-  // Long heads come in parts, and so do trailers.
+  // Long header sections and trailers arrive in several parts.
   pending.push(...fields);
   pendingTarget += target;
 };
@@ -64,7 +64,7 @@ parser[ON_MESSAGE_COMPLETE] = () => {
   pendingTarget = "";
 };
 
-/** What Node's parser makes of these bytes. */
+/** Parses the bytes with Node's HTTP parser. */
 export function readWithNode(bytes: Buffer, kind: "request" | "response"): Reading {
   messages = [];
   pending = [];

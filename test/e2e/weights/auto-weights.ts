@@ -18,15 +18,15 @@ const SLOTS = 8;
 const TIMES_MS = [300, 100, 100, 100, 100];
 const UTILISATION = 0.7;
 
-/** No queue grows, however long the weights take. */
+/** Low enough that no queue grows, however long the weights take to adapt. */
 const SMALL_UTILISATION = 0.3;
 
-/** With static weights the slow instance's queue grows for as long as this lasts, and so does the p99. */
+/** The measurement window. With static weights, the slow instance's queue and the p99 grow throughout it. */
 const WINDOW_MS = 5_000;
 const SETTLE_MS = 30_000;
 const STEADY_MS = 15_000;
 
-/** Longer than a replica takes to continue the computation. */
+/** The observation time after a replica is killed: longer than another replica needs to resume computing weights. */
 const AFTER_LOSS_MS = 12_000;
 
 const MAX_P99_RATIO = 0.5;
@@ -34,7 +34,7 @@ const MAX_SWING = 0.2;
 
 type Weights = readonly number[];
 
-/** HAProxy, which knows only weights, sends an open-loop load to five instances of which one is three times slower. */
+/** Tests automatic weights: HAProxy sends an open-loop load to five instances, one of them three times slower. */
 export async function autoWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
   const servers = cluster.addresses.join(",");
   const args = [servers, SERVICE, ...[SLOTS, ...TIMES_MS].map(String)];
@@ -136,7 +136,7 @@ async function computerOf(stage: Stage, cluster: Cluster): Promise<string> {
   return /replica (\S+)$/.exec(weights)?.[1] ?? "";
 }
 
-/** The weights that each replica gives its clients, twice a second. */
+/** Samples the weights that each replica serves to its clients, twice a second. */
 async function sample(replicas: readonly Replica[], forMs: number): Promise<Weights[]> {
   const samples: Weights[] = [];
   for (const untilMs = performance.now() + forMs; performance.now() < untilMs; await delay(500))

@@ -1,7 +1,7 @@
 import { Pool } from "undici";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
-/** Requests at random moments, each sent whether or not earlier ones were answered. Times are `performance.now()`. */
+/** Sends requests at random times, without waiting for earlier responses. Times use `performance.now()`. */
 export class OpenLoop {
   requests = 0;
   readonly failures: string[] = [];
@@ -21,7 +21,7 @@ export class OpenLoop {
     }, 2);
   }
 
-  /** Of the requests that were due between two times, counted from then. Call it after `finish`. */
+  /** The p99 latency, measured from the scheduled send time, of requests in the window. Call it after `finish`. */
   p99Ms(fromMs: number, untilMs: number): number {
     const times = this.#sent
       .filter(({ dueAtMs }) => dueAtMs >= fromMs && dueAtMs < untilMs)
@@ -29,7 +29,7 @@ export class OpenLoop {
     return times.sort((a, b) => a - b)[Math.ceil(0.99 * times.length) - 1] ?? Number.NaN;
   }
 
-  /** Waits for the requests in flight. */
+  /** Stops sending, and waits for the requests in flight. */
   async finish(): Promise<void> {
     clearInterval(this.#timer);
     if (!this.#pool.closed) await this.#pool.close();

@@ -1,7 +1,7 @@
 import type { Cluster } from "../harness/cluster.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** What one part of the run found. */
+/** The result of one part of the weights scenario. */
 export interface Part {
   readonly requests: number;
   readonly failures: readonly string[];

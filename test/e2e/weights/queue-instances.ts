@@ -1,4 +1,4 @@
-/** Instances with bounded concurrency that report their own figures: `queue-instances.ts SERVERS SERVICE SLOTS MS...`. */
+/** Starts instances with bounded concurrency that report their load: `queue-instances.ts SERVERS SERVICE SLOTS MS...`. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -13,7 +13,7 @@ for (const [index, ms] of times.entries()) {
   const server = createServer((_request, response) => {
     const work = (): void => {
       busy += 1;
-      // Between half and one and a half times the mean.
+      // The processing time is between 0.5 and 1.5 times the mean.
       setTimeout(finish, Number(ms) * (0.5 + Math.random()));
     };
     const finish = (): void => {

@@ -20,7 +20,7 @@ const GRPC_SERVICE = "echo";
 const VERSIONS = { a: "v1", b: "v2", c: "v2" };
 const CLIENTS = ["agent", "envoy", "haproxy", "grpcio"];
 
-/** What an operator types after `weir weight SERVICE`, and the weights that follow. */
+/** Arguments for `weir weight SERVICE`, and the expected weights after each command. */
 const CHANGES = [
   { args: ["a", "300"], weights: { a: 300, b: 100, c: 100 } },
   { args: ["--label", "version=v2", "600"], weights: { a: 300, b: 600, c: 600 } },
@@ -28,15 +28,15 @@ const CHANGES = [
   { args: ["a", "--reset"], weights: { a: 100, b: 0, c: 600 } },
 ];
 
-/** `requests` of each client, for each change: grpcio draws at random, and its smallest share then varies by 5 %. */
+/** `requests` is per client and change. grpcio picks at random; at this count its smallest share varies by 5 %. */
 const FULL = { changes: CHANGES, requests: 2_500, requestsPerSecond: 1_200 };
 const SMALL = { changes: CHANGES.slice(0, 2), requests: 800, requestsPerSecond: 450 };
 const MAX_SHARE_ERROR = 0.2;
 
-/** Responses so far, by `CLIENT INSTANCE`. */
+/** The number of responses so far, keyed by `CLIENT INSTANCE`. */
 type Counts = Map<string, number>;
 
-/** Operators change weights while an agent, Envoy, HAProxy and grpcio send requests, each through another replica. */
+/** Changes weights while an agent, Envoy, HAProxy and grpcio send requests, using different replicas. */
 export async function setWeights(stage: Stage, cluster: Cluster, scale: Scale): Promise<Part> {
   const { changes, requests, requestsPerSecond } = scale.isSmall ? SMALL : FULL;
   const [first, second, third] = cluster.replicas as [Replica, Replica, Replica];
@@ -122,7 +122,7 @@ function keepCalling(caller: GrpcCaller) {
   return { counts, failures, finish };
 }
 
-/** @returns of each client, the largest relative error of a share; 1 for any request to an instance of weight 0 */
+/** @returns each client's largest relative error in traffic share; a request to an instance of weight 0 counts as 1 */
 async function shareErrors(
   count: () => Promise<Counts>,
   weights: Readonly<Record<string, number>>,

@@ -8,7 +8,7 @@ import { needs } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { weights } from "./weights.ts";
 
-test("every kind of client follows the weights that are set, and a slow instance loses weight by itself", async (context) => {
+test("every kind of client follows configured weights, and a slow instance's weight drops automatically", async (context) => {
   const tools = [findNatsServer(), findNginx(), findHaproxy()];
   context.skip(tools.includes(undefined), "nats-server, nginx or haproxy is not installed");
   await needs(context, pythonPrograms, envoyBinary);

@@ -7,7 +7,7 @@ import { setWeights } from "./set-weights.ts";
 
 const PARTS = { set: setWeights, auto: autoWeights };
 
-/** Weights that operators set, and weights that follow load, with three replicas. `--only set|auto` runs one part. */
+/** Tests manual and load-based weights with three replicas. `--only set|auto` runs one part. */
 export function weights(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { only } = scale;
   const chosen = Object.entries(PARTS).filter(([name]) => only === undefined || name === only);

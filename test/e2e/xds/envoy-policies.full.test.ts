@@ -22,7 +22,7 @@ function withEnvoy(name: string, body: (fleet: EnvoyFleet, stage: Stage) => Prom
 
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
-/** Who responds to so many requests, in alphabetical order. */
+/** Sends `count` requests. @returns the names of the responding instances, sorted and comma-separated */
 async function reached(request: (i: number) => Promise<{ body: string }>, count = 30) {
   const names = new Set<string>();
   for (let i = 0; i < count; i++) names.add((await request(i)).body);

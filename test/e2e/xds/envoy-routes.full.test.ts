@@ -37,7 +37,7 @@ const RULES = [
   }),
 ];
 
-test("Envoy follows a service's rules, and fails no request while a rule gets a cluster", async (context) => {
+test("Envoy follows a service's route rules, and no request fails while a rule change adds an Envoy cluster", async (context) => {
   await needs(context, envoyBinary);
   await Stage.run(() => undefined, scenario);
 });

@@ -14,7 +14,7 @@ import { runOf } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 import { startEnvoy } from "../harness/xds-clients.ts";
 
-/** What a request with the header `x_user`, and one for `/a%2Fb`, get under each setting. */
+/** The expected responses, under each setting, to a request with the header `x_user` and to a request for `/a%2Fb`. */
 const VARIANTS = [
   { settings: "", underscore: "400", slash: "307 /a/b" },
   {
@@ -34,7 +34,7 @@ function outcomeOf({ status, headers, body }: Awaited<ReturnType<typeof ask>>): 
   return status === 200 ? String(body) : `${status} ${headers.location ?? ""}`.trim();
 }
 
-test("Envoy routes what comes from outside as docs/tasks/xds.md writes it down", async (context) => {
+test("an Envoy gateway routes external requests as documented in docs/tasks/xds.md", async (context) => {
   await needs(context, envoyBinary);
   await Stage.run(
     () => undefined,
@@ -79,7 +79,7 @@ test("Envoy routes what comes from outside as docs/tasks/xds.md writes it down",
   );
 });
 
-/** An instance that answers with its service, the path that it was asked for, and the header `x_user`. */
+/** Starts an instance that responds with its service name, the request path and the header `x_user`. */
 async function serve(stage: Stage, controlPlane: string, service: string): Promise<void> {
   const server = createServer(({ url, headers }, response) =>
     response.end(`${service} ${url} ${headers["x_user"] ?? ""}`.trim()),

@@ -16,7 +16,7 @@ import { Stage } from "../harness/stage.ts";
 
 const until = (what: string, isTrue: () => Promise<boolean>) => waitUntil(what, isTrue);
 
-test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain is over", async (context) => {
+test("gRPC for Python hashes on a header, and keeps sessions until sessionDrain expires", async (context) => {
   await needs(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });

@@ -13,7 +13,7 @@ import { applyRoutes, labelsOf } from "../routes/versions.ts";
 
 const v = (version: string) => ({ subset: { version } });
 
-test("gRPC's own clients follow the rules that they can, and are not confused by the others", async (context) => {
+test("gRPC xDS clients follow the route rules that they support, and ignore the other rules", async (context) => {
   await needs(context, pythonPrograms);
   await Stage.run(() => undefined, scenario);
 });

@@ -11,8 +11,8 @@ import { startXdsClients } from "../harness/xds-clients.ts";
 const SERVICE = "echo";
 
 /**
- * Clients that find a service by xDS call it, unary and streaming, while its instances are drained and replaced one after
- * another. Nothing repeats a call in the libraries, and none may fail.
+ * xDS clients make unary and streaming calls to a service while its instances are drained and replaced one by one. The
+ * client libraries do not retry, and no call may fail.
  */
 export function xdsDeploy(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {

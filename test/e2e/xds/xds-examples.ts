@@ -6,7 +6,7 @@ import { runIn, terminalEnvironment } from "../../support/programs/npm.ts";
 import type { ControlPlane } from "../harness/control-plane.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** Runs the programs of docs/tasks/xds.md as the page says. @returns what was wrong */
+/** Runs the example programs as described in docs/tasks/xds.md. @returns the problems found */
 export async function runExamples(
   stage: Stage,
   plane: ControlPlane,

@@ -5,7 +5,7 @@ import { needs } from "../harness/needs.ts";
 import { SMALL_SCALE } from "../harness/scale.ts";
 import { xds } from "./xds.ts";
 
-test("gRPC programs and Envoy, none of them made for Weir, follow a service by xDS", async (context) => {
+test("unmodified gRPC programs and Envoy follow changes to a service through xDS", async (context) => {
   await needs(context, pythonPrograms, envoyBinary);
   const { result, shortfalls } = await xds(SMALL_SCALE, () => undefined);
   expect(shortfalls).toEqual([]);

@@ -18,14 +18,13 @@ import { runExamples } from "./xds-examples.ts";
 
 const SERVICE = "echo";
 
-/** Everything that changes reaches a client within milliseconds, or seconds where it has to connect again. */
+/** A change reaches a client within milliseconds, or within seconds if the client has to reconnect. */
 const CHANGE_TIMEOUT_MS = 20_000;
 
-/** Calls that look for a change, and those that must all be right after it. */
 const LOOK = 20;
 const PROOF = 400;
 
-/** How far a share may be from what weights say. Clients of gRPC choose localities at random. */
+/** The allowed deviation of a traffic share from its weight. gRPC clients choose localities at random. */
 const MAX_DEVIATION = 0.1;
 
 interface Setting {
@@ -38,12 +37,12 @@ interface Setting {
   situations: number;
 }
 
-/** What each instance should answer of all calls, from 0 to 1. */
+/** The expected share of calls for each instance, from 0 to 1. */
 type Shares = Readonly<Record<string, number>>;
 
 /**
- * Clients that were not made for Weir find a service by xDS while what users do happens to it: it starts, grows, changes
- * weights, fails over, drains, vanishes and returns, and its control plane dies.
+ * Unmodified xDS clients follow a service through its lifecycle: it starts, scales up, changes weights, fails over,
+ * drains, disappears and returns, and its control plane crashes.
  */
 export function xds(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -98,7 +97,7 @@ async function vanishesAndReturns(setting: Setting): Promise<void> {
   await expectShares(setting, "when an instance is back", { c: 1 });
 }
 
-/** The control plane stands in for a broken instance: it accepts connections, and knows none of the methods. */
+/** Uses the control plane as the broken instance: it accepts connections, but implements none of the methods. */
 async function ejectsAnOutlier(setting: Setting): Promise<void> {
   const { registrar, plane } = setting;
   const broken = { name: "broken", port: Number(plane.address.split(":").at(-1)), pid: 0 };
@@ -106,7 +105,7 @@ async function ejectsAnOutlier(setting: Setting): Promise<void> {
   await registrar.register(broken);
   await expectAll(setting, when, async (client) => {
     await until(client, when, ({ failures }) => failures.length > 0);
-    // Java is sent no outlier detection.
+    // Java clients receive no outlier detection configuration.
     if (client.name === "java-client") return undefined;
     await until(client, when, ({ failures }) => failures.length === 0);
     return undefined;
@@ -115,7 +114,7 @@ async function ejectsAnOutlier(setting: Setting): Promise<void> {
   await expectShares(setting, "after the outlier left", { c: 1 });
 }
 
-/** Calls without the key are hashed by their client. No client rejects parameters that it cannot follow. */
+/** Checks that calls without the hash key are hashed per client, and that no client rejects unsupported parameters. */
 async function hashes(setting: Setting): Promise<void> {
   await apply(setting, "source_hash?hashOn=header:x-user&session=cookie:home");
   const when = "with source_hash";
@@ -152,7 +151,7 @@ function apply({ stage, plane }: Setting, balancing: string): Promise<void> {
   return applyPolicy(stage, plane, SERVICE, balancing);
 }
 
-/** Every client's calls fail at once, and say that the service is not there. */
+/** Expects every client's calls to fail immediately with "unavailable". */
 function expectNoInstance(setting: Setting, when: string): Promise<void> {
   const isRefused = ({ failures }: GrpcReport): boolean =>
     failures.length === LOOK && failures.every((line) => /unavailable/i.test(line));
@@ -162,7 +161,7 @@ function expectNoInstance(setting: Setting, when: string): Promise<void> {
   });
 }
 
-/** Every client calls these instances and no others, each as often as it should, and no call fails. */
+/** Expects every client to call only these instances, in the given shares, without failures. */
 function expectShares(setting: Setting, when: string, shares: Shares): Promise<void> {
   const isRight = ({ answered, failures }: GrpcReport): boolean =>
     failures.length === 0 &&
@@ -195,7 +194,7 @@ async function until(
   });
 }
 
-/** @param check returns what is wrong, or rejects */
+/** @param check resolves to a description of the problem, if any; a rejection also counts as a problem */
 async function expectAll(
   setting: Setting,
   when: string,
