@@ -227,7 +227,7 @@ export class LocalInstances {
     if (!isDeepStrictEqual(rest, former)) this.#relabel(served);
   }
 
-  /** The health check may find the application on loopback instead of the configured address. */
+  /** Records where the health check reached the application, which may be loopback instead of the configured address. */
   #located(served: ServedInstance, located: LocalInstance): void {
     const { ports, review } = served;
     const former = review.labels;
@@ -244,7 +244,10 @@ export class LocalInstances {
     this.#plane.relabel(key, { defaults, instance: { ...instance, metadata } });
   }
 
-  /** Waits for one of the service's new instances first, because a drain does not wait when no other instance can take over. */
+  /**
+   * Drains and removes an instance. First waits for a replacement to serve, because a drain without one ends
+   * immediately.
+   */
   async #remove(local: InboundInstance, started: readonly InboundInstance[]): Promise<void> {
     const { clock } = this.#deps;
     const { drainDeadline } = this.#config();

@@ -29,7 +29,7 @@ import { MeshProxy } from "./mesh-proxy.ts";
 import type { Change } from "./ports/change.ts";
 import type { ProxyConfig, ProxyPlan, ProxyTraits } from "./settings.ts";
 
-/** Machines that boot together wait this long for their control plane. */
+/** How long a join waits for the control plane, which may be booting at the same time. */
 const JOIN_PATIENCE_MS = 60_000;
 
 /** Options that depend on how the process was started. */
@@ -42,7 +42,7 @@ export interface StartOptions {
   readonly identity?: MeshIdentity | undefined;
 }
 
-/** What the proxies of one process share. */
+/** The resources that all proxies of one process share. */
 export interface Runtime {
   readonly softwareVersion: string;
   readonly log: Log;
@@ -78,7 +78,7 @@ export async function openRuntime(
   return { softwareVersion, log, security, admission, changes: new ChangeQueue(), cache, joined };
 }
 
-/** Uses the replicas that are stored with an identity, unless the settings name a control plane. */
+/** Uses the replica addresses saved with the identity, unless the settings name a control plane. */
 export function withKnownReplicas<Config extends ProxyConfig>(
   config: Config,
   joined: Pick<JoinedIdentity, "controlPlane"> | undefined,
@@ -88,10 +88,10 @@ export function withKnownReplicas<Config extends ProxyConfig>(
     : config;
 }
 
-/** What a role decides about one proxy. */
+/** The options that the agent's role sets for one proxy. */
 export interface ProxyOptions {
   readonly traits: ProxyTraits;
-  /** The identity that the proxy shows to the control plane. */
+  /** The identity with which the proxy authenticates to the control plane. */
   readonly member: MeshIdentity | undefined;
   /** The identity for mutual TLS between agents. Default: `member`. */
   readonly identity?: MeshIdentity | undefined;
@@ -104,7 +104,7 @@ export interface ProxyOptions {
 /** The listeners that a role needs under one configuration. */
 export interface RoleListeners {
   readonly requests: readonly ListenerSpec[];
-  /** In addition to the admin port and the metrics port. */
+  /** Additional admin listeners, besides the admin port and the metrics port. */
   readonly admin?: readonly ListenerSpec[];
   readonly mayMoveAdmin: boolean;
 }
@@ -195,7 +195,7 @@ export async function openProxy(
       );
       await proxy.prepare(plan, requests, change);
       const settings = () => ({ plan, id: proxy.id, addresses: proxy.listeners.addresses });
-      // Workers bind the ports that the primary has bound, so they can only follow a committed change.
+      // Workers bind the same ports as the primary, so they are updated only after the commit.
       change.onRetire(async () => {
         if (!change.isStart) return workers?.reload(settings());
         if (workers) await cleanup.waitFor(workers.start(settings()));
@@ -227,7 +227,7 @@ function ownCertificate(
   return own && tls.cert ? [{ name: `file:${tls.cert}`, expiresAtMs: own.expiresAtMs }] : [];
 }
 
-/** The code for workers is loaded only by agents that have some. */
+/** Imports the worker code lazily, so that agents without workers do not load it. */
 async function newWorkers(
   { softwareVersion, log }: Runtime,
   traits: ProxyTraits,

@@ -21,7 +21,6 @@ import type { Change } from "./ports/change.ts";
 import { type ProxyConfig, type ProxyPlan, type ProxyTraits, perProcess } from "./settings.ts";
 import { type TraceDependencies, TraceExport } from "./trace-export.ts";
 
-/** The outside world of a proxy. */
 export interface ProxyDependencies
   extends DataPlaneDependencies,
     InstanceDependencies,
@@ -33,7 +32,7 @@ export interface ProxyDependencies
   readonly workers?: TappedWorkers | undefined;
 }
 
-/** What another part of the agent adds to a proxy's readiness and metrics. */
+/** A component that contributes to a proxy's readiness and metrics. */
 export interface StatusSource {
   whyNotReady?(): readonly string[];
   closedUpstreams?(): ReadonlyMap<ServiceKey, boolean>;
@@ -41,8 +40,8 @@ export interface StatusSource {
 }
 
 /**
- * A data plane with its listeners, local instances and admin pages. It has one identity, and lives as long as that identity is
- * served: configurations come and go through `prepare`.
+ * A data plane with its listeners, local instances and admin pages. A proxy has one identity for its whole lifetime;
+ * `prepare` changes its configuration.
  */
 export class MeshProxy {
   readonly plane: DataPlane;
@@ -51,7 +50,7 @@ export class MeshProxy {
   readonly instances: LocalInstances;
   /** The listeners for the role's requests. The port of the first one is part of the default agent id. */
   readonly listeners = new ListenerSet(() => this.#config.closeTimeout);
-  /** The listeners for admin pages. The control plane learns the addresses of the keys `admin` and `metrics`. */
+  /** The admin listeners. The addresses under the keys `admin` and `metrics` are reported to the control plane. */
   readonly adminListeners = new ListenerSet();
   readonly #deps: ProxyDependencies;
   readonly #accessLog: AccessLog;
@@ -110,7 +109,7 @@ export class MeshProxy {
     return this.#id;
   }
 
-  /** `host:port` as bound; `""` without an admin port. */
+  /** The bound `host:port` of the admin port; `""` if there is none. */
   get adminAddress(): string {
     return this.adminListeners.addresses.get("admin") ?? "";
   }
@@ -144,12 +143,12 @@ export class MeshProxy {
     });
   }
 
-  /** Adds the state of another part to the readiness and the metrics. */
+  /** Registers a component that contributes to readiness and metrics. */
   addStatus(source: StatusSource): void {
     this.#statusSources.push(source);
   }
 
-  /** What the proxy still needs before it can handle requests; empty when it is ready. */
+  /** Returns the reasons why the proxy cannot handle requests yet; empty when it is ready. */
   whyNotReady(): string[] {
     const whyShutOut = this.#deps.identity?.whyUnusable?.();
     return [
@@ -195,7 +194,6 @@ export class MeshProxy {
     return trafficPage(services, this.#deps.clock.nowMs());
   }
 
-  /** The pages of the admin port. */
   pages(): PlainRoutes {
     const { clock, softwareVersion } = this.#deps;
     return adminPages({
@@ -214,7 +212,7 @@ export class MeshProxy {
   }
 
   /**
-   * Drains and deregisters the local instances, while requests are still served. Only the first call has an effect.
+   * Drains and deregisters the local instances, but keeps serving requests. Only the first call has an effect.
    * @param drainMs 0 for instances that have already exited
    */
   leave(drainMs = this.#config.drainDeadline): Promise<void> {
@@ -234,7 +232,7 @@ export class MeshProxy {
     await Promise.all([this.listeners.close(), this.instances.close()]).finally(cancel);
   }
 
-  /** Shows the request port that was bound, because `weir check` must not test a port that another agent holds. */
+  /** Reports the actually bound request port, so that `weir check` does not test another agent's port. */
   #effectiveSettings(): SettingSource[] {
     const bound = this.listeners.addresses.get("listen");
     return this.#config.sources.map((one) => {

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { planReload, type Reloaded } from "../../../config/reload.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** The configuration that a reload leads to, and what to tell the operator. */
+/** The configuration after a reload, and which settings were applied or need a restart. */
 export interface ReloadPlan<Config> extends Reloaded {
   readonly settings: Config;
 }
@@ -14,11 +14,11 @@ const SETTING_OF: Readonly<Record<string, string>> = {
   sparesUndeclared: "timeouts",
 };
 
-/** Reloadable settings that must wait while a field that they depend on needs a restart. */
+/** Maps a field to the reloadable settings that are deferred while a change of that field awaits a restart. */
 export type Dependents = Readonly<Record<string, readonly string[]>>;
 
 const DEPENDENTS: Dependents = {
-  // Service names were completed with the new namespace.
+  // Unqualified service names in these settings were resolved with the new namespace.
   namespace: ["subscribe", "services"],
   subscribeAll: ["subscribe"],
   // A new address may be safe only with the new certificate or tokens.
@@ -27,7 +27,7 @@ const DEPENDENTS: Dependents = {
 };
 
 /**
- * Decides which of the wanted settings a running proxy takes.
+ * Decides which of the new settings a running proxy can apply.
  * @param live the settings that can change without a restart
  */
 export function planProxyReload<Config extends ProxyConfig>(
@@ -41,7 +41,7 @@ export function planProxyReload<Config extends ProxyConfig>(
   const held = [DEPENDENTS, dependents]
     .flatMap(Object.entries<readonly string[]>)
     .flatMap(([name, names]) => (differs(name) ? names : []));
-  // Addresses that came from a join token are stored with the identity, so the token may change or go.
+  // Addresses from a join token are saved with the identity, so changing or removing the token needs no restart.
   const isDiscovered = running.isControlPlaneDefault && wanted.isControlPlaneDefault;
   const { controlPlane } = isDiscovered ? running : wanted;
   const { settings, applied, needRestart } = planReload(

@@ -16,13 +16,13 @@ export interface ProxyConfig
   readonly traces: string | undefined;
   readonly drainDeadline: number;
   readonly closeTimeout: number;
-  /** See `DataPlaneConfig`. */
+  /** Exempts calls to undeclared services from the default request timeout. See `DataPlaneConfig`. */
   readonly sparesUndeclared?: boolean;
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];
 }
 
-/** What a role asks of a proxy under one configuration, apart from listeners. It can be sent to a worker process. */
+/** A proxy's desired state apart from its listeners. It can be sent to a worker process. */
 export interface ProxyPlan {
   readonly config: ProxyConfig;
   readonly routes?: readonly PathRoute[];
@@ -38,7 +38,10 @@ export interface ProxyTraits {
   readonly gatewayRoute?: ServiceKey | undefined;
 }
 
-/** The settings of each process of an agent. Default limits apply to each process, and an operator's connection limits to all together. */
+/**
+ * Returns the data plane settings of one process. Default limits apply per process; configured connection limits are
+ * shared.
+ */
 export function perProcess(config: ProxyConfig): DataPlaneConfig {
   return {
     ...config,
@@ -47,7 +50,7 @@ export function perProcess(config: ProxyConfig): DataPlaneConfig {
   };
 }
 
-/** The number of processes that share a limit. */
+/** Returns how many processes share a limit: all workers if the setting is explicit, otherwise 1. */
 export function sharersOf(config: ProxyConfig, name: string): number {
   return isSet(config, name) ? config.workers : 1;
 }

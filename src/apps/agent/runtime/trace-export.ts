@@ -7,7 +7,6 @@ import type { SpanWriter } from "../../../ports/span-writer.ts";
 import type { Change } from "./ports/change.ts";
 import type { ProxyConfig } from "./settings.ts";
 
-/** The outside world of `TraceExport`. */
 export interface TraceDependencies extends Pick<TracingOptions, "clock" | "random"> {
   /** @returns `undefined` without a URL, or if the URL cannot be used */
   openSpans(url: string | undefined): Promise<SpanWriter | undefined>;

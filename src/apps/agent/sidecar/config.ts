@@ -12,7 +12,7 @@ export interface SidecarConfig extends ApplicationConfig {
   readonly sidecar: PodSettings;
 }
 
-/** A probe that follows the pod reads a state to which the kubelet has already applied its thresholds. */
+/** The probe settings for mirroring pod readiness. The thresholds are 1, because the kubelet has applied its own. */
 const FOLLOWING = { intervalMs: 250, thresholds: { rise: 1, fall: 1 } };
 
 /** @param entries the settings of `config.instances`, in the same order */
@@ -31,7 +31,7 @@ export function sidecarConfig(
   };
 }
 
-/** The application may listen only on the pod's address. An instance without its own probe follows the pod's readiness. */
+/** Adapts an instance to its pod: the application may listen only on the pod IP, and health defaults to pod readiness. */
 function inPod(
   local: InboundInstance,
   entry: InboundInstanceSettings | undefined,
@@ -45,7 +45,7 @@ function inPod(
   return { ...found, probe: { ...probe, ...FOLLOWING, target } };
 }
 
-/** `kubectl debug --copy-to` drops the labels, so that the copy gets no requests. Without a UID, a missing label proves nothing. */
+/** Detects a `kubectl debug --copy-to` pod by its missing label. Without a UID, a missing label is inconclusive. */
 export function isDebugCopy({ uid, label }: PodSettings): boolean {
   return Boolean(uid) && label === "";
 }

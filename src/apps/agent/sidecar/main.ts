@@ -23,10 +23,10 @@ import type { SidecarSettings } from "./pod-probes.ts";
 import { followSelection } from "./selection.ts";
 import { type SidecarOptions, startSidecar } from "./sidecar.ts";
 
-/** A replica of an earlier release gives a pod only the name of its account. */
+/** The rejoin interval while a service certificate is missing: older replicas certify only the pod's account name. */
 const REJOIN_MS = 30_000;
 
-/** The other containers of the pod were given these addresses when the pod was created. */
+/** Settings that cannot be reloaded, because the pod's other containers received these addresses at creation. */
 const IN_POD_SPEC = ["listen", "admin", "upstream"];
 
 /** Starts the agent of a pod. @throws MeshError */
@@ -60,7 +60,6 @@ export async function startPodAgent(
   return { ...agent, reload: followSelection(health, config, agent.reload, log) };
 }
 
-/** Follows the readiness of the agent's pod. */
 function followPodHealth(
   { sidecar, controlPlane, instances }: SidecarConfig,
   identity: KeptIdentity | undefined,
@@ -97,7 +96,7 @@ async function openKubeletPort(
   agent: Pick<SidecarOptions, "isReady" | "isConnected" | "isServing" | "leave">,
   cleanup: CleanupStack,
 ): Promise<void> {
-  // The volume outlives a restart of the container.
+  // Removes a stale leave file, because the volume survives a container restart.
   rmSync(leaveFile, { force: true });
   const fileOf = (step: string): string => join(dirname(leaveFile), step);
   const steps = {

@@ -44,7 +44,7 @@ function aPod(probes: object[], needsKubelet = false) {
   return { health, program, asked, hear, isHealthyAfter };
 }
 
-it("follows the kubelet's verdict, and does not probe beside it", async () => {
+it("pod health follows the kubelet's result, and the agent runs no probes of its own", async () => {
   const { hear, asked, isHealthyAfter } = aPod([READY]);
   const seen = [await isHealthyAfter(30)];
   for (const state of ["ready", "not-ready", "ready"]) {
@@ -54,7 +54,7 @@ it("follows the kubelet's verdict, and does not probe beside it", async () => {
   expect([seen, asked]).toEqual([[false, true, false, true], []]);
 });
 
-it("stays out and marked while its Service selects others, also without a present verdict", async () => {
+it("a pod stays unhealthy and labelled unselected while its Service selects other pods, even without a current result", async () => {
   const { hear, health, isHealthyAfter } = aPod([READY]);
   const config = agentConfigFrom({ flags: { service: "site", port: "80" }, env: {} });
   const marks: unknown[] = [];
@@ -80,7 +80,7 @@ it.each([
   [{}, "orders.weir", 15_000],
   [{ timeouts: { request: "15s" } }, "orders:8080", 15_000],
   [{ services: [{ name: "orders", timeout: "2s" }] }, "orders:8080", 2_000],
-])("with the settings %j, waits for %s for %d ms", (settings, host, timeoutMs) => {
+])("with the sidecar settings %j, a request to %s has a timeout of %d ms", (settings, host, timeoutMs) => {
   const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave" };
   const fileText = JSON.stringify({ ...settings, sidecar });
   const config = agentConfigFrom({ flags: {}, env: {}, fileText });
@@ -90,7 +90,7 @@ it.each([
   );
 });
 
-it("registers nothing in a copy of a pod that lacks the label", () => {
+it("the sidecar of a debug copy without the agent label registers no instances", () => {
   const instancesWith = (label: string, uid = "1") => {
     const sidecar = { host: "10.0.0.2", port: 15_003, leaveFile: "/leave", label, uid };
     const fileText = JSON.stringify({ sidecar });
@@ -100,7 +100,7 @@ it("registers nothing in a copy of a pod that lacks the label", () => {
   expect(instancesWith("", "")).toHaveLength(1);
 });
 
-it("goes on from the last verdict with the pod's period and threshold, at the pod's address", async () => {
+it("without a current kubelet result, the agent probes the pod IP with the pod's period and threshold", async () => {
   const { hear, asked, program, isHealthyAfter } = aPod([READY]);
   hear("ready");
   program.pages["/ready"] = 500;
@@ -115,7 +115,7 @@ it.each([
   [["ready", "unknown"], true],
   [["unavailable"], true],
 ])(
-  "with a command as its probe, and no present verdict after %j, is healthy: %s",
+  "a pod with an exec probe and the stale kubelet results %j is healthy: %s",
   async (states, is) => {
     const { hear, isHealthyAfter } = aPod([PORT], true);
     for (const state of states) hear(state, false);
@@ -123,7 +123,7 @@ it.each([
   },
 );
 
-it("waits for a startup probe once, for a delay, and for as many successes as the kubelet", async () => {
+it("the agent's pod probes honour the startup probe, initial delay and success threshold", async () => {
   const startup = { ...READY, http: "/up", isStartup: true, interval: "1s" };
   const { hear, program, isHealthyAfter } = aPod([startup, { ...READY, delay: "40s", rise: 2 }]);
   hear("unavailable", false);
@@ -138,14 +138,14 @@ it.each([
   ["/broken", false],
   ["/ready", false],
   ["https://login.example.com/", true],
-])("with a redirect to %s is healthy: %s", async (location, is) => {
+])("a pod whose probe redirects to %s is healthy: %s", async (location, is) => {
   const { hear, program, isHealthyAfter } = aPod([READY]);
   program.pages["/ready"] = location;
   hear("unavailable", false);
   expect(await isHealthyAfter(1)).toBe(is);
 });
 
-it("needs an open port after each restart of a program without a probe", async () => {
+it("an application without a probe is unhealthy after a restart until its port is open", async () => {
   const { hear, health, program, isHealthyAfter } = aPod([PORT]);
   hear("ready");
   expect(await isHealthyAfter(0)).toBe(true);
@@ -160,7 +160,7 @@ it("needs an open port after each restart of a program without a probe", async (
   ]);
 });
 
-it("lets a pod become ready that waits for a gate, or passes its probe with a closed port", async () => {
+it("a pod may become ready with an unhealthy instance if it waits for a gate or its port stays closed", async () => {
   const { hear, health, program, isHealthyAfter } = aPod([READY]);
   hear("gated");
   expect([await isHealthyAfter(0), health.isHeldBack]).toEqual([false, true]);

@@ -5,21 +5,21 @@ import type { Log } from "../../../ports/log.ts";
 import type { ProbeResult, Prober, ProbeTarget } from "../../../ports/prober.ts";
 import { PodProbes, type ProbeDependencies, type SidecarSettings } from "./pod-probes.ts";
 
-/** Longer than the search for a program that listens on another address. */
+/** How long a port must stay closed before `isHeldBack` applies; longer than the search for the application's address. */
 const CLOSED_MS = 10_000;
 
-/** In this time, callers learn that its Service selects others, and end their tunnels to it. */
+/** How long a deselected pod keeps serving, so that callers can learn of the change and close their tunnels. */
 const UNSELECTED_GRACE_MS = 3_000;
 
-/** A pod that is selected again must be healthy before callers turn back to it. */
+/** How long a reselected pod keeps its unselected label, so that it is healthy before callers return. */
 const RESELECTED_MS = 1_000;
 
 const ONLY_PORT =
   "the pod's readiness depends on a command or a gate, and the kubelet's verdict cannot be had, so an open port counts as ready";
 
 /**
- * Makes a pod's instance as healthy as the kubelet finds the pod. A replica tells that verdict; without one, the agent's
- * copies of the probes go on from the last. It passes all other probes on.
+ * Derives an instance's health from the kubelet's readiness result, which a replica relays. Without a current result,
+ * the agent runs the pod's probes itself, starting from the last result. Other probes are passed through.
  */
 export class PodHealth implements Prober {
   readonly #settings: SidecarSettings;
@@ -27,12 +27,12 @@ export class PodHealth implements Prober {
   /** Called when `isMarked` has changed. */
   onSelection: (() => void) | undefined;
   #heard: PodReadiness | undefined;
-  /** Why its Service sends it nothing. It stays until a replica knows better. */
+  /** Set while the Kubernetes Service does not select this pod. Only a current result from a replica clears it. */
   #unselected: { readonly why: string; readonly servesUntilMs: number } | undefined;
   #markedUntilMs: number | undefined;
   #wasReady: boolean | undefined;
   #own: PodProbes | undefined;
-  /** Where the port has accepted a connection since the pod last became ready. */
+  /** The host at which the port accepted a connection since the pod last became ready. */
   #openAt: string | undefined;
   #programHost: string = LOOPBACK;
   #isFound = false;
@@ -43,12 +43,15 @@ export class PodHealth implements Prober {
     this.#deps = deps;
   }
 
-  /** Whether callers are to leave it to Kubernetes. */
+  /** Whether the instances are labelled as unselected, so that callers route through Kubernetes instead. */
   get isMarked(): boolean {
     return this.#markedUntilMs !== undefined;
   }
 
-  /** Whether the pod must become ready although its instance is not healthy: a gate may wait for that, and its own probe may need no open port. */
+  /**
+   * Whether the pod may become ready despite an unhealthy instance: it is unselected, gated, or ready with a closed
+   * port.
+   */
   get isHeldBack(): boolean {
     if (this.#unselected || (this.#heard?.current && this.#heard.state === "gated")) return true;
     const { probes = [], needsKubelet = false } = this.#settings;
@@ -81,7 +84,7 @@ export class PodHealth implements Prober {
     this.#programHost = target.host;
     if (problem !== undefined) {
       [this.#openAt, this.#closedSinceMs] = [undefined, undefined];
-      // A refusal starts the search for the program's address.
+      // Returning a refused connection starts the search for the application's address.
       const opened = this.#isFound ? undefined : await prober.probe(target, timeoutMs, signal);
       this.#isFound ||= opened?.ok === true;
       return opened?.isRefused ? opened : { ok: false, detail: problem, isStarting: true };

@@ -20,15 +20,15 @@ export interface ProbeDependencies {
 
 const WAITING: ProbeResult = { ok: false, detail: "its probe has not passed yet" };
 
-/** The agent's copies of a pod's probes, from one point in time on. */
+/** Runs a pod's probes in the agent while the kubelet's result is unavailable. */
 export class PodProbes {
   readonly #deps: ProbeDependencies;
   readonly #monitor: HealthMonitor;
   readonly #failing = new Map<string, string>();
 
   /**
-   * @param programHost where the service's own port is checked
-   * @param wasReady at that time; its startup probes and delays are then over
+   * @param programHost returns the host at which the service's own port is checked
+   * @param wasReady whether the pod was already ready; if so, startup probes and initial delays are skipped
    */
   constructor(
     { host, probes = [] }: SidecarSettings,
@@ -46,14 +46,14 @@ export class PodProbes {
       if (!wasReady) this.#changed(String(i), probe, "unhealthy", WAITING.detail);
       const hostOf = probe.container === undefined ? programHost : () => host;
       const prober = this.#proberOf(wasReady ? 0 : probe.delay, hostOf);
-      // For the kubelet, the first success counts no more than later ones.
+      // As in the kubelet, the full success threshold also applies to the first transition to ready.
       const unready = { ...UNPROVEN, isProven: probe.rise > 1 };
       const plan = { ...probePlan(probe, host, probe.port), prober };
       this.#monitor.add(String(i), plan, wasReady ? PROVEN : unready);
     }
   }
 
-  /** `undefined` while all pass. */
+  /** The error of a failing probe; `undefined` while all probes pass. */
   get problem(): string | undefined {
     return this.#failing.values().next().value;
   }
@@ -71,7 +71,7 @@ export class PodProbes {
     if (probe?.isStartup) this.#monitor.remove(key);
   }
 
-  /** The agent does not see a container start, so a delay runs from its first accepted connection. */
+  /** The agent cannot see a container start, so the initial delay counts from the first accepted connection. */
   #proberOf(delayMs: number, hostOf: () => string): Prober {
     const { clock, prober } = this.#deps;
     let dueAtMs = delayMs === 0 ? Number.NEGATIVE_INFINITY : undefined;
@@ -91,7 +91,7 @@ export class PodProbes {
   }
 }
 
-/** The kubelet follows redirects within the pod, and takes any other for a success. */
+/** Probes like the kubelet: follows redirects within the pod, and treats other redirects as success. */
 async function asKubelet(
   prober: Prober,
   first: ProbeTarget,

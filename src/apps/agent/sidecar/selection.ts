@@ -9,8 +9,8 @@ type Reload = RunningAgent["reload"];
 type AgentConfig = Parameters<Reload>[0];
 
 /**
- * Marks the pod's instances while its Service selects other pods, so that callers can turn to those through Kubernetes.
- * @returns a reload that keeps the mark
+ * Labels the pod's instances while its Service selects other pods, so that callers reach those through Kubernetes.
+ * @returns a reload function that preserves the label
  */
 export function followSelection(
   health: Pick<PodHealth, "isMarked" | "onSelection">,

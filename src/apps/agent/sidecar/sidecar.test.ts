@@ -24,7 +24,7 @@ function aSidecar(steps = new Set<string>()) {
   return { clock, state, drain, status };
 }
 
-it("lets the program start when the agent is ready, and the pod count once it has served", async () => {
+it("/started passes when the agent is ready, and /serving stays passing once the instances have served", async () => {
   const { state, status } = aSidecar();
   const both = async () => [await status("/started"), await status("/serving")];
   expect(await both()).toEqual([503, 503]);
@@ -36,7 +36,7 @@ it("lets the program start when the agent is ready, and the pod count once it ha
   expect(await both()).toEqual([200, 200]);
 });
 
-it("holds back a new pod without a control plane, but not one whose agent has restarted", async () => {
+it("without a control plane, the probes fail for a new pod but pass after an agent restart", async () => {
   const steps = new Set<string>();
   const both = async (facts: object) => {
     const { state, status } = aSidecar(steps);
@@ -48,7 +48,7 @@ it("holds back a new pod without a control plane, but not one whose agent has re
   expect(await both({ isConnected: false })).toEqual([200, 200]);
 });
 
-it("holds the program's hook until the drain is over, also when that hook comes first", async () => {
+it("/drained responds only after the drain, even if it is requested before the drain starts", async () => {
   const { clock, state, drain, status } = aSidecar();
   const hook = status("/drained");
   state.isAsked = true;
@@ -58,7 +58,7 @@ it("holds the program's hook until the drain is over, also when that hook comes 
   expect([await hook, state.leaves]).toEqual([200, 1]);
 });
 
-it("stays in the mesh when only the program's hook runs, as before a restart of its container", async () => {
+it("/drained alone starts no drain, as when only the application's container restarts", async () => {
   const { clock, state, status } = aSidecar();
   const hook = status("/drained");
   clock.advance(5_000);

@@ -5,25 +5,25 @@ import { repeat } from "../../../timing/repeat.ts";
 
 const POLL_MS = 100;
 
-/** The hooks of all containers start together; this is the time for the agent's own to start on a busy node. */
+/** How long `/drained` waits for the agent's own stop hook, which may start late on a busy node. */
 const LEAVE_EXPECTED_MS = 5_000;
 
 export interface SidecarOptions {
   readonly clock: Clock;
   readonly isReady: () => boolean;
   readonly isConnected: () => boolean;
-  /** What this pod has reached. It outlives the agent, whose restart then needs no control plane. */
+  /** The startup steps that the pod has completed. They are persisted, so an agent restart needs no control plane. */
   readonly steps: { has(step: string): boolean; add(step: string): void };
-  /** Whether callers can reach all of its instances. */
+  /** Whether callers can reach all of the pod's instances. */
   readonly isServing: () => boolean;
   readonly isAskedToLeave: () => boolean;
-  /** Drains the instances; requests of the program are still served. */
+  /** Drains the instances. The application's outgoing requests are still served. */
   readonly leave: () => Promise<void>;
 }
 
 /**
- * What a kubelet asks of an agent in a pod. It asks from outside the pod and without credentials, so these pages
- * change nothing and reveal nothing. The request to leave comes from within the agent's container.
+ * Creates the pages for the kubelet's probes and hooks. The kubelet calls without credentials, so the pages change and
+ * reveal nothing. The request to drain comes from within the agent's container.
  */
 export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; stop(): void } {
   const { clock, isReady, isConnected, isServing, isAskedToLeave, leave, steps } = options;
@@ -40,11 +40,11 @@ export function startSidecar(options: SidecarOptions): { pages: AdminRoutes; sto
   });
   const answer = (isSo: boolean) => ({ status: isSo ? 200 : 503, body: isSo ? "yes\n" : "no\n" });
   const pages: AdminRoutes = {
-    // A pod that the control plane refuses, or cannot hear, must not replace one that works.
+    // A pod that is rejected by the control plane, or cannot reach it, must not replace a working pod.
     "/started": () => answer(hasReached("connected", isConnected()) && isReady()),
-    // It holds back a rolling update until the new pod is in the mesh. Later faults are the business of the program's probe.
+    // Blocks a rolling update until the new pod is in the mesh. The application's own probe covers later failures.
     "/serving": () => answer(hasReached("served", isServing())),
-    // The kubelet also runs a program's hook before it restarts only that container; then no drain begins.
+    // The kubelet also runs this hook when it restarts only the application's container; no drain starts in that case.
     "/drained": async () => {
       await Promise.race([leaving.promise, pause(clock, LEAVE_EXPECTED_MS)]);
       await left;

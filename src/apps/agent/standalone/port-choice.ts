@@ -1,7 +1,7 @@
 import type { ApplicationConfig } from "../application/config.ts";
 import type { PortChoice } from "../application/main.ts";
 
-/** What decides about an agent's ports, apart from its settings. */
+/** The inputs to `choosePorts` other than the settings. */
 export interface Circumstances {
   readonly hasCommand: boolean;
   readonly hasIdentity: boolean;
@@ -12,11 +12,12 @@ export interface Circumstances {
 /**
  * Decides which ports an agent may replace with free ones.
  *
- * Ports from a flag or a file are fixed, because other programs rely on them. For an agent with a command, `WEIR_*` variables
- * count as defaults: they often apply to a whole machine, and the command finds its agent through its own environment.
+ * Ports from a flag or a file are fixed, because other programs rely on them. With a command, `WEIR_*` variables count
+ * as defaults: they often apply to a whole machine, and the command gets the agent's address from its environment.
  *
- * The request port lends the agent's identity to every local caller. An agent with an identity therefore leaves the default port
- * to others if it has a command or has left the port before, and insists on the port if it exists only for callers that expect it there.
+ * Any local caller of the request port uses the agent's identity. An agent with an identity therefore avoids the
+ * default port if it has a command or has yielded the port before, and requires the default port if it has no
+ * instances.
  */
 export function choosePorts(
   config: ApplicationConfig,

@@ -2,7 +2,10 @@ import { isUpstreamAddress } from "../../../core/routing/upstream.ts";
 import type { LocalNetwork } from "../../../ports/local-network.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 
-/** Warnings for the ports of a program that another agent holds for an upstream, which the program's own error does not say. */
+/**
+ * Warns about application ports that another agent has bound for an upstream; the application's bind error would not
+ * say so.
+ */
 export async function takenPorts(
   { instances }: ApplicationConfig,
   network: LocalNetwork,

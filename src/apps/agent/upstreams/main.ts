@@ -21,7 +21,7 @@ import { type CaptureOptions, captureRules, tableOf } from "./core/capture-rules
 import { accepts, capture, defaultGateways, KeptCapture } from "./io/capture.ts";
 import { type OwnHosts, ownHosts, restorerOf, systemHosts, writeHosts } from "./io/hosts-file.ts";
 
-/** What a role decides about upstreams. */
+/** The upstream options that the agent's role sets. */
 export interface UpstreamOptions {
   readonly hasCommand: boolean;
   readonly isInPod: boolean;
@@ -42,10 +42,10 @@ export class Upstreams {
   placed: readonly PlacedUpstream[] = [];
   /** Set when the command needs a hosts file of its own, and can have one. */
   hosts: OwnHosts | undefined;
-  /** The names that lead the command to a listener. */
+  /** The host names that resolve to one of the agent's listeners for the command. */
   direct: readonly string[] = [];
   readonly #options: UpstreamOptions;
-  /** Comes from the first configuration, because running applications keep the addresses that they have resolved. */
+  /** The address salt. It is fixed at startup, because running applications keep the addresses they have resolved. */
   readonly #salt: string;
   readonly #capture: KeptCapture;
 
@@ -59,7 +59,7 @@ export class Upstreams {
   async place(config: ApplicationConfig, change: Change): Promise<PlacedUpstream[]> {
     const placing = placingOf(config, this.#salt);
     const own = new Set(this.placed.map(({ listen }) => listen));
-    // A reload may release a port of this process. If it does not, the listener fails to bind, as it would at a start.
+    // Skips the bind test for this process's own ports, which the reload may release. Otherwise the later bind fails.
     const isOwn = (listen = ""): boolean =>
       own.has(listen) || (!change.isStart && isHeldByThisProcess(listen));
     const untried = placeUpstreams(config.upstream, placing).filter(({ listen }) => !isOwn(listen));
@@ -133,7 +133,10 @@ export class Upstreams {
       log.warn({}, OWN_NAME);
   }
 
-  /** Writes the hosts file for an application that a supervisor starts. @returns how the application gets the file */
+  /**
+   * Writes the hosts file for an application that a supervisor starts. @returns advice for the warning about unresolved
+   * names
+   */
   #saveHosts(placed: readonly PlacedUpstream[], change: Change): string {
     const { cache, log } = this.#options;
     const path = hostsPathIn(cache);
@@ -155,7 +158,7 @@ export class Upstreams {
   }
 }
 
-/** Sets the rules of `--capture`, and leaves them in place. @throws MeshError */
+/** Installs the rules of `--capture` permanently. @throws MeshError */
 export async function captureFor(config: ApplicationConfig, isInPod: boolean): Promise<void> {
   await capture(
     captureRules(
@@ -188,7 +191,7 @@ function ownPortsOf({ instances }: ApplicationConfig): number[] {
   return instances.flatMap(({ instance }) => instance.ports.map(({ port }) => port));
 }
 
-/** The value that keeps the upstream addresses of the agents on one machine apart. */
+/** Returns the salt that gives each agent on a machine distinct upstream addresses. */
 function saltOf(config: ApplicationConfig, hasCommand: boolean, isInPod: boolean): string {
   const { id, listen, capture: isCaptured, upstream } = config;
   if (isInPod) return "";
@@ -231,7 +234,10 @@ async function refusalsOf(
   return refusals;
 }
 
-/** @throws MeshError when a name leads to the program itself */
+/**
+ * Warns about upstream names that do not resolve to the agent. @throws MeshError if a name resolves to the program
+ * itself
+ */
 function reportUnresolved(
   unresolved: readonly PlacedUpstream[],
   { hosts }: Placing,

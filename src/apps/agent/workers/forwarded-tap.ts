@@ -4,7 +4,7 @@ import type { Clock } from "../../../ports/clock.ts";
 
 const BATCH_MS = 100;
 
-/** Sends a worker's requests to the primary's tap, while a program looks at their service. */
+/** Forwards a worker's request records to the primary's tap while their service is being tapped. */
 export class ForwardedTap {
   readonly #clock: Clock;
   readonly #send: (records: readonly AccessRecord[]) => void;

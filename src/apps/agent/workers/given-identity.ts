@@ -23,7 +23,7 @@ export class GivenIdentity implements MeshIdentity {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** What has not changed stays the same object. */
+  /** Replaces the credentials. Unchanged parts keep their object identity. */
   replace({ svids, trust }: Credentials): void {
     const former = this.#credentials;
     this.#credentials = {

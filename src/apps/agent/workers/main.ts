@@ -1,4 +1,4 @@
-/** A further process of an agent with `--workers`. It knows only its primary. */
+/** The entry point of a worker process (`--workers`). A worker gets all state from the primary process. */
 import { systemNameResolver } from "../../../io/host-lookup.ts";
 import "../../../io/no-debugger.ts";
 import { proberByKind } from "../../../client/prober-by-kind.ts";

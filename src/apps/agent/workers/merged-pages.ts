@@ -10,12 +10,12 @@ import type { MeshProxy } from "../runtime/mesh-proxy.ts";
 import type { ToPrimary, WorkerProcess } from "./ports/messages.ts";
 import type { WorkerPool } from "./worker-pool.ts";
 
-/** The admin pages that count requests, for all processes of an agent. */
+/** The admin pages whose counters are merged across all processes of an agent. */
 export class MergedPages<Settings> {
   readonly #proxy: MeshProxy;
   readonly #pool: () => WorkerPool<Settings> | undefined;
   readonly #lastMetrics = new Map<WorkerProcess<Settings>, readonly MetricFamily[]>();
-  /** What the workers that have exited had counted at their last scrape. */
+  /** The metrics of exited workers, as of their last scrape. */
   #ended: readonly MetricFamily[] = [];
 
   constructor(proxy: MeshProxy, pool: () => WorkerPool<Settings> | undefined) {

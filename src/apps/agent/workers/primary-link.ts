@@ -7,7 +7,10 @@ import type { ServiceTraffic } from "../../../core/telemetry/traffic-report.ts";
 import type { Uplink, UplinkOptions } from "../../../data-plane/uplink.ts";
 import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
 
-/** A worker's source of endpoints. The primary has judged versions and digests, so each change is taken as a settled snapshot. */
+/**
+ * A worker's source of endpoints. The primary has checked versions and digests, so each change is applied as a settled
+ * snapshot.
+ */
 export class PrimaryLink implements Uplink {
   readonly state: ConnectionState = { isConnected: true, address: "", replicaId: "", problem: "" };
   readonly lastHeardAtMs = undefined;
@@ -52,7 +55,7 @@ export class PrimaryLink implements Uplink {
   changed(change: ServiceChange): void {
     const { table } = this.options;
     const { key, sequence, record } = change;
-    // What was on its way when the service was forgotten builds on a list that is gone.
+    // Ignores a delta that was in flight during an unsubscribe, because its base endpoint list was deleted.
     if (table.entry(key) !== undefined && (change.isWhole || this.#endpoints.has(key))) {
       const named = { ...splitServiceKey(key), version: sequence, settled: true };
       if (record !== undefined) table.apply({ type: "service", ...named, ...record }, 0);

@@ -11,7 +11,7 @@ interface PoolPermits {
   share: number | undefined;
 }
 
-/** One process's side of the `PermitLedger`. It asks for one permit at a time, and returns each when its connection closes. */
+/** The per-process client of `PermitLedger`. Requests one permit at a time, and returns each when its connection closes. */
 export class ProcessPermits implements ConnectionPermits {
   readonly #send: (request: PermitRequest) => void;
   readonly #pools = new Map<string, PoolPermits>();

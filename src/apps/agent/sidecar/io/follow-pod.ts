@@ -8,10 +8,13 @@ import {
 import type { Clock } from "../../../../ports/clock.ts";
 import type { MeshIdentity } from "../../../../ports/mesh-identity.ts";
 
-/** A replica answers within 25 s. */
+/** The timeout of the readiness long poll, which a replica answers within 25 s. */
 const POLL_TIMEOUT_MS = 35_000;
 
-/** Asks one replica after the other what the kubelet finds of this pod. @returns stops that */
+/**
+ * Long-polls the replicas in turn for the kubelet's readiness result for this pod. @returns a function that stops
+ * polling
+ */
 export function followPod(
   identity: MeshIdentity,
   addresses: readonly string[],
@@ -30,7 +33,7 @@ export function followPod(
     hear(readiness);
     cancel = clock.after(backoff.nextMs(), start);
   };
-  /** @returns the answer of a replica that cannot tell; another one may */
+  /** @returns the response of a replica that cannot provide the readiness, so that the next replica is tried */
   const follow = async (): Promise<PodReadiness> => {
     connection = dial(addresses[turn++ % addresses.length] ?? "");
     for (let known: PodReadiness | undefined; ; backoff.reset()) {
@@ -50,7 +53,7 @@ export function followPod(
   };
 }
 
-/** A replica of an earlier release lacks the method. */
+/** Converts an RPC error to a readiness state. UNIMPLEMENTED means that the replica runs an earlier release. */
 function withoutAnswer({ code, message: detail }: MeshError): PodReadiness {
   const isOlder = code === "UNIMPLEMENTED";
   return { state: isOlder ? "unavailable" : "unknown", detail, current: false };

@@ -5,7 +5,7 @@ import { storageFailed } from "../../../../io/file/storage-error.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { CacheDirectory } from "../../runtime/io/state-directory.ts";
 
-/** Empty files, of which an agent writes one at its first start. */
+/** The names of empty marker files. An agent writes one of them at its first start. */
 const OWNED = "default-port-owned";
 const YIELDED = "default-port-yielded";
 
@@ -14,7 +14,10 @@ export function hasYieldedDefaultPort({ path }: CacheDirectory): boolean {
   return existsSync(join(path, YIELDED));
 }
 
-/** Records the result of the first start, so that a reboot in another order does not give the port another identity. */
+/**
+ * Records whether the agent got the default port at its first start, so that boot order cannot change the port's
+ * identity.
+ */
 export function recordDefaultPort(cache: CacheDirectory, isOwned: boolean, log: Log): void {
   if (!cache.mayWrite() || [OWNED, YIELDED].some((name) => existsSync(join(cache.path, name))))
     return;

@@ -12,7 +12,7 @@ const OPTIONS = {
   allowed: ["10.0.0.0/8", "fd00::/8"],
 };
 
-test("names are redirected and local ports are not; exceptions come before the refusal", () => {
+test("capture rules redirect named upstreams but not local ports, and list exceptions before the reject rule", () => {
   const { script, proofAddress } = captureRules(OPTIONS);
   expect(script.match(/\S.*dport.*/g)).toEqual([
     "ip daddr 127.129.0.1 tcp dport 5432 dnat ip to 127.130.0.9:15004",
@@ -23,7 +23,7 @@ test("names are redirected and local ports are not; exceptions come before the r
   ]);
 });
 
-test("other rules of the same agent replace its table, and have another proof", () => {
+test("changed capture rules replace the agent's table, and have a different proof address", () => {
   const [before, after] = [captureRules(OPTIONS), captureRules({ ...OPTIONS, closedPorts: [] })];
   expect(after.script).toContain(`delete table inet ${before.table}\n`);
   expect(after.script).not.toContain("reject");

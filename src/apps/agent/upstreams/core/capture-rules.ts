@@ -4,17 +4,17 @@ import { loopbackAddress } from "../../../../core/routing/upstream.ts";
 import { CAPTURE_PORT, type PlacedUpstream } from "../../../../core/routing/upstream-places.ts";
 
 export interface CaptureOptions {
-  /** The same at each start of an agent, so that it replaces its own rules. */
+  /** A value that is stable across an agent's restarts, so that the agent replaces its own rules. */
   readonly salt: string;
   readonly upstreams: readonly PlacedUpstream[];
   readonly closedPorts: readonly number[];
-  /** Networks that may connect to those. */
+  /** The networks that may still connect to `closedPorts`. */
   readonly allowed: readonly string[];
 }
 
 export interface CaptureRules {
   readonly table: string;
-  /** For `nft -f`, which applies all of it or nothing. */
+  /** The script for `nft -f`, which applies it atomically. */
   readonly script: string;
   /** A connection to this address's `PROOF_PORT` arrives at its `CAPTURE_PORT` exactly when these rules are in force. */
   readonly proofAddress: string;
@@ -22,7 +22,7 @@ export interface CaptureRules {
 
 export const PROOF_PORT = 15_005;
 
-/** The rules contain only addresses and numbers that the settings have validated, and no name. */
+/** Builds the nftables rules. They contain only validated addresses and numbers, never names. */
 export function captureRules({
   salt,
   upstreams,

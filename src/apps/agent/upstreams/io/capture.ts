@@ -15,12 +15,12 @@ import {
   PROOF_PORT,
 } from "../core/capture-rules.ts";
 
-/** Not on the path of ordinary users. */
+/** An absolute path, because /usr/sbin is not in the PATH of ordinary users. */
 const NFT = "/usr/sbin/nft";
 
 const PROOF_TIMEOUT_MS = 5_000;
 
-/** A check is one connection on loopback. */
+/** The interval between checks of the rules. A check costs one loopback connection. */
 const CHECK_MS = 1_000;
 
 const GONE =
@@ -34,7 +34,7 @@ export class KeptCapture {
   readonly #log: Log;
   #options: CaptureOptions | undefined;
   #rules: CaptureRules | undefined;
-  /** `undefined` while the rules are those of `weir capture`. */
+  /** Removes the rules; `undefined` if `weir capture` set them instead of this process. */
   #remove: (() => void) | undefined;
   /** Serializes changes and checks, so that a check never restores rules that a reload is replacing. */
   readonly #work = new SerialQueue();
@@ -85,7 +85,7 @@ export class KeptCapture {
     });
   }
 
-  /** Leaves the rules as they are, whatever happens to them. */
+  /** Stops checking and restoring the rules, without removing them. */
   stopChecking(): void {
     this.#isChecking = false;
     clearTimeout(this.#timer);
@@ -130,8 +130,8 @@ export class KeptCapture {
 }
 
 /**
- * Sets the rules, unless `weir capture` has done so for an agent without privileges.
- * @returns removes what this process has set, unless a successor has replaced it; `undefined` if it has set nothing
+ * Installs the rules, unless `weir capture` has done so for an agent without privileges.
+ * @returns a function that removes the rules unless a successor replaced them; `undefined` if this process set none
  * @throws MeshError
  */
 export async function capture(rules: CaptureRules): Promise<(() => void) | undefined> {
@@ -167,7 +167,7 @@ export async function accepts(address: HostPort): Promise<boolean> {
   return (await tcpProber.probe(target, PROOF_TIMEOUT_MS, new AbortController().signal)).ok;
 }
 
-/** With most network plugins, the kubelet's probes come from there. */
+/** Returns the default gateway addresses, from which the kubelet's probes come with most network plugins. */
 export function defaultGateways(): string[] {
   const routes = readFileSync("/proc/net/route", "utf8").matchAll(/^\S+\t0{8}\t(?!0{8})(\w{8})/gm);
   return Array.from(routes, ([, hex = ""]) => Buffer.from(hex, "hex").reverse().join("."));

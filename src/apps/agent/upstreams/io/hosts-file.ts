@@ -34,7 +34,7 @@ export function systemHosts(): Map<string, string> {
   return hosts;
 }
 
-/** The machine's hosts file, with these names at these addresses and no others. */
+/** Returns the machine's hosts file with `entries` added, replacing any other mapping of their names. */
 export function hostsText(entries: ReadonlyMap<string, readonly string[]>): string {
   const own = new Set([...entries.values()].flat());
   const others = systemText()
@@ -47,7 +47,7 @@ export function hostsText(entries: ReadonlyMap<string, readonly string[]>): stri
         .filter((word) => !own.has(word.toLowerCase())),
     )
     .filter((words) => words.length > 1);
-  // glibc takes a name with a final dot for another one, and would ask the name server.
+  // glibc treats a name with a trailing dot as a different name, and would query DNS for it.
   const rooted = Array.from(entries, ([address, names]) => [
     address,
     ...names.map((name) => `${name}.`),
@@ -88,17 +88,19 @@ function systemText(): string {
   }
 }
 
-/** How to start a program that sees a hosts file of its own. */
+/** A private hosts file for a child program. */
 export interface OwnHosts {
-  /** To be put before its command. The program keeps its process id, its user and its environment. */
+  /** Returns the wrapper to put before the program's command. The program keeps its pid, user and environment. */
   prefix(env: Readonly<Record<string, string | undefined>>): string[];
-  /** Once the program has ended. */
+  /** Deletes the hosts file. Call it after the program has exited. */
   remove(): void;
 }
 
 /**
- * Tries it with a lookup, since containers and some systems forbid it, and a name service cache ignores it.
- * @param ownPorts on which the program must still be able to listen @returns or why it does not work
+ * Creates a private hosts file and tests it with a lookup: containers may forbid the mount, and a name service cache
+ * ignores it.
+ * @param ownPorts the ports on which the program must still be able to listen
+ * @returns the hosts file, or the reason why it does not work
  */
 export function ownHosts(
   entries: ReadonlyMap<string, readonly string[]>,
@@ -120,7 +122,7 @@ export function ownHosts(
   }
 }
 
-/** Root needs no user namespace, in which it could not change its user any more, as nginx and PostgreSQL do. */
+/** Root gets no user namespace, because nginx and PostgreSQL could not switch users inside one. */
 function wrapperFor(file: string): string[] {
   const mount = ["--mount", "--propagation", "slave", "sh", "-c", MOUNT, "weir", file];
   if (process.getuid?.() === 0) return ["unshare", ...mount];
@@ -128,7 +130,7 @@ function wrapperFor(file: string): string[] {
   return ["unshare", "--map-current-user", "--keep-caps", ...mount, ...dropping];
 }
 
-/** In a user namespace no capability counts for the machine's network, neither an inherited one nor that of the program's file. */
+/** Rejects privileged ports, because in a user namespace no capability applies to the host network. */
 function checkPorts(ports: readonly number[]): void {
   if (process.getuid?.() === 0) return;
   const firstFree = existsSync(FIRST_FREE_PORT)
@@ -155,7 +157,7 @@ function checkLookup(
     throw new Error(stderr.trim().split("\n")[0] || "lookups ignore that file");
 }
 
-/** Some shells drop variables whose names have dots or hyphens. */
+/** Re-exports variables whose names have dots or hyphens, because some shells drop them. */
 function keptVariables(env: Readonly<Record<string, string | undefined>>): string[] {
   const odd = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name));
   return odd.length === 0 ? [] : ["env", "--", ...odd.map(([name, value]) => `${name}=${value}`)];

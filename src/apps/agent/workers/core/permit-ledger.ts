@@ -3,12 +3,12 @@ export type PermitRequest =
   | { readonly type: "want-permit"; readonly key: string; readonly limit: number }
   | { readonly type: "return-permit"; readonly key: string };
 
-/** `share` is how many connections the process may keep while others wait. It is `undefined` when no other process waits. */
+/** `share` is how many connections the process may keep while other processes wait; `undefined` if none waits. */
 export type PermitNotice =
   | { readonly type: "permit"; readonly key: string }
   | { readonly type: "permit-share"; readonly key: string; readonly share: number | undefined };
 
-/** A process, as the function that sends it a message. The function must not call the ledger before it returns. */
+/** Identifies a process by the function that sends it a message. The function must not call the ledger synchronously. */
 export type PermitProcess = (notice: PermitNotice) => void;
 
 interface Account {
@@ -19,7 +19,7 @@ interface Account {
 interface PoolAccounts {
   limit: number;
   readonly accounts: Map<PermitProcess, Account>;
-  /** In order of arrival. */
+  /** The processes that wait for a permit, in order of arrival. */
   readonly waiting: Set<PermitProcess>;
 }
 
@@ -41,7 +41,7 @@ export class PermitLedger {
     this.#settle(key, pool);
   }
 
-  /** The connections of a process have ended with it. */
+  /** Releases the permits of a process that has exited. */
   ended(process: PermitProcess): void {
     for (const [key, pool] of this.#pools) {
       pool.waiting.delete(process);
@@ -67,7 +67,7 @@ export class PermitLedger {
   }
 }
 
-/** With fewer connections than processes, the share is 0, and the processes take turns. */
+/** Notifies each process of its share. With fewer connections than processes, the share is 0 and they take turns. */
 function tellShares(key: string, { limit, accounts, waiting }: PoolAccounts): void {
   for (const [process, account] of accounts) {
     const othersWait = waiting.size > (waiting.has(process) ? 1 : 0);

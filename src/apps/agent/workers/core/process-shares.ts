@@ -1,7 +1,7 @@
 import { shareOf } from "../../../../core/limits/division.ts";
 import type { LimitDemand, LimitName, LimitShare } from "../../../../core/limits/limit-spec.ts";
 
-/** One process's demand for a rate, shared or not. */
+/** One process's demand for a rate limit, whether or not agents share the limit. */
 export interface ProcessDemand extends LimitDemand {
   readonly rate: number;
   readonly isShared: boolean;
@@ -13,7 +13,7 @@ export function nameOf({ service, limit, key }: LimitName): string {
 
 export type AgentDemand = ProcessDemand & { readonly processCount: number };
 
-/** The demand of the whole agent, by `nameOf`. */
+/** Sums the demand of all processes, keyed by `rateLimitKey`. */
 export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string, AgentDemand> {
   const sums = new Map<string, AgentDemand>();
   for (const one of [...all].flat()) {
@@ -29,7 +29,7 @@ export function agentDemand(all: Iterable<readonly ProcessDemand[]>): Map<string
 
 /**
  * Divides an agent's part of each rate among its processes, as the control plane divides a rate among agents.
- * @param parts the agent's shares of shared rates, by `nameOf`; it has all of the others
+ * @param parts the agent's share of each shared rate, keyed by `rateLimitKey`; a missing entry means 1
  */
 export function processShares(
   own: readonly ProcessDemand[],

@@ -2,7 +2,7 @@ import { fork } from "node:child_process";
 import { extname } from "node:path";
 import type { ToPrimary, WorkerProcess } from "../ports/messages.ts";
 
-/** In the bundle, all files are in one folder. */
+/** The worker's entry file: `main.ts` in the sources, or a sibling file in the bundle. */
 const ENTRY = new URL(
   extname(import.meta.url) === ".ts" ? "../main.ts" : "./agent-worker.js",
   import.meta.url,
@@ -25,7 +25,7 @@ export function forkWorker<Settings>(
   return {
     pid: child.pid ?? 0,
     ended,
-    // A message for a worker that has just ended is lost with it.
+    // Send errors are ignored, because the worker may have just exited.
     send: (message) => void child.send?.(message, () => undefined),
     kill: () => void child.kill("SIGKILL"),
   };

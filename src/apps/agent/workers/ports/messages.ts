@@ -11,7 +11,7 @@ import type { Svid } from "../../../../ports/mesh-identity.ts";
 import type { PermitNotice, PermitRequest } from "../core/permit-ledger.ts";
 import type { ProcessDemand } from "../core/process-shares.ts";
 
-/** A service as the primary routes to it, against what this worker was sent before. */
+/** An update to a service's routing state, relative to the last update sent to this worker. */
 export interface ServiceChange {
   readonly type: "service";
   readonly key: ServiceKey;
@@ -19,7 +19,7 @@ export interface ServiceChange {
   readonly sequence: number;
   readonly record: Pick<ServiceUpdate, "defaults" | "resources"> | undefined;
   readonly exists: boolean;
-  /** Whether `upserts` replaces all that was sent before. */
+  /** Whether `upserts` is a full snapshot instead of a delta. */
   readonly isWhole: boolean;
   readonly upserts: readonly Endpoint[];
   readonly removed: readonly string[];
@@ -31,7 +31,7 @@ export interface Credentials {
   readonly trust: Trust;
 }
 
-/** What the primary can ask a worker, with the type of each answer. */
+/** The queries that the primary can send to a worker, with the response type of each. */
 export interface Answers {
   readonly metrics: readonly MetricFamily[];
   readonly traffic: TrafficCounters;
@@ -58,11 +58,11 @@ export type ToWorker<Settings> =
   | { readonly type: "tap"; readonly service: string }
   | { readonly type: "stop" };
 
-/** Requests in flight to endpoints that drain or have left. */
+/** A worker's counts of requests in flight to draining or removed endpoints. */
 export interface Busy {
   readonly type: "busy";
   readonly key: ServiceKey;
-  /** Of the change that requests now follow; 0 when only counts changed. */
+  /** The sequence number of the last applied service change; 0 if only the counts changed. */
   readonly sequence: number;
   readonly counts: readonly (readonly [Endpoint, number])[];
 }
@@ -72,13 +72,13 @@ export type ToPrimary =
   | PermitRequest
   | { readonly type: "listening" }
   | { readonly type: "subscribe" | "unsubscribe"; readonly key: ServiceKey }
-  /** Once a second, also when it is empty. */
+  /** Sent once a second, even without traffic. */
   | { readonly type: "traffic"; readonly traffic: readonly ServiceTraffic[] }
   | { readonly type: "demand"; readonly demands: readonly ProcessDemand[] }
   | { readonly type: "answer"; readonly id: number; readonly answer: Answers[Question] }
   | { readonly type: "tapped"; readonly records: readonly unknown[] };
 
-/** One worker, as the primary sees it. Messages arrive in order, until it has ended. */
+/** The primary's handle to a worker. Messages are delivered in order until the worker exits. */
 export interface WorkerProcess<Settings> {
   readonly pid: number;
   readonly send: (message: ToWorker<Settings>) => void;
