@@ -109,7 +109,7 @@ export async function startGateway(stage: Stage, name: string, more: object) {
       await start("--take-over");
       await end(former, "SIGTERM");
     },
-    /** Of the certificate that a client gets; `undefined` unless it is valid for the host. */
+    /** The serial of the served certificate, or `undefined` if the certificate is not valid for the host. */
     async serialFor(servername: string, ca: string): Promise<string | undefined> {
       const socket = connectTls({ host: "127.0.0.1", port: https, servername, ca });
       return once(socket, "secureConnect")
@@ -122,7 +122,7 @@ export async function startGateway(stage: Stage, name: string, more: object) {
 
 export type Gateway = Awaited<ReturnType<typeof startGateway>>;
 
-/** HAProxy, which passes connections to the gateways in turn: HTTP with a PROXY header of version 1, HTTPS with version 2. */
+/** Starts HAProxy with round robin over the gateways. It sends PROXY v1 headers for HTTP and v2 for HTTPS. */
 export async function startBalancer(stage: Stage, httpPort: number, gateways: readonly Gateway[]) {
   const [httpsPort, controlPort] = [await freePort(), await freePort()];
   const section = (scheme: "http" | "https", port: number, header: string) => [

@@ -6,10 +6,10 @@ import { text } from "node:stream/consumers";
 const PER_SECOND = 100;
 const PATIENCE_MS = 20_000;
 
-/** Services must learn of this address, though a balancer stands between. */
+/** The client's source address, which services must see even through the load balancer. */
 const VISITOR = "127.0.0.3";
 
-/** Steady requests that verify the certificate; every second one opens a connection. */
+/** Sends HTTPS requests at a steady rate and verifies the certificate. Every second request uses a new connection. */
 export class Visitors {
   readonly hosts: string[];
   readonly failures: string[] = [];

@@ -1,4 +1,4 @@
-/** Ordinary bursts, of which a proxy with default settings must serve every request. */
+/** Request bursts that a proxy with default settings must serve without failures. */
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Stage } from "../harness/stage.ts";
@@ -7,7 +7,7 @@ import { type Send, tcpClient } from "./clients.ts";
 import { Instance } from "./instance.ts";
 import type { Caller, Spoken } from "./scenarios.ts";
 
-/** Longer than Weir's request timeout, so that the proxy decides. */
+/** The client timeout. Longer than Weir's request timeout, so that the proxy times out first. */
 const PATIENCE_MS = 20_000;
 
 const OVERLOAD = { requests: 3_000, pauseMs: 200, runMs: 10, maxMs: 8_000 };
@@ -20,7 +20,7 @@ export interface Burst extends Called {
 
 type Kind = (way: Way, count: number) => Promise<number>;
 
-/** Starts the instances of the bursts. */
+/** Starts an instance for each burst, and returns the bursts ready to run. */
 export function prepareBursts(stage: Stage, isSmall: boolean): Promise<Burst[]> {
   const burst = async (
     name: string,
@@ -52,7 +52,7 @@ async function served(send: Send, count: number): Promise<number> {
   return names.filter((name) => name !== undefined).length;
 }
 
-/** All connections stay open until each has had its reply, as those of a database pool do. */
+/** Holds all connections open until each has a reply, like a database pool. @returns how many stayed open */
 async function heldConnections({ proxy }: Way, count: number): Promise<number> {
   const sockets: Socket[] = [];
   const send = tcpClient(proxy?.port ?? 0, (socket) => sockets.push(socket));
@@ -62,7 +62,7 @@ async function heldConnections({ proxy }: Way, count: number): Promise<number> {
   return open.length;
 }
 
-/** The proxy gets a twentieth of the time while a batch arrives. The burst follows after one idle second. */
+/** Limits the proxy to 5 % of the time (SIGSTOP) during a batch, then sends the burst after one idle second. */
 async function afterOverload({ send, proxy }: Way, count: number): Promise<number> {
   const endMs = performance.now() + OVERLOAD.maxMs;
   let isDone = false;

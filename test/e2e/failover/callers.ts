@@ -1,4 +1,4 @@
-/** Starts Weir's callers with default settings. */
+/** Starts Weir's agents, gateway and library with default settings. */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Mesh } from "../../../src/apps/library/main.ts";
@@ -25,14 +25,14 @@ export interface Called {
 
 export interface Way {
   readonly send: Send;
-  /** `undefined` for the library. */
+  /** The proxy's port and process, or `undefined` if the library sends the requests. */
   readonly proxy?: { readonly port: number; readonly program: Program };
 }
 
 /** A join token names at most this many services. */
 const SERVICES_PER_AGENT = 16;
 
-/** @returns the way to each service, by its name */
+/** @returns the client for each service, keyed by service name */
 export async function startCallers(
   stage: Stage,
   all: readonly Called[],

@@ -1,4 +1,4 @@
-/** Clients that send one request each, and never retry. */
+/** Clients that send one request per call and never retry. */
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
 import { Client, credentials } from "@grpc/grpc-js";
@@ -11,7 +11,7 @@ export type Send = (patienceMs: number) => Promise<string | undefined>;
 
 const METHOD = "/failover.Service/Call";
 
-/** A client of a proxy's port. @param closesConnections spreads the requests over the workers of an agent */
+/** Creates a client for a proxy's port. @param closesConnections spreads the requests over an agent's workers */
 export function clientOf(
   stage: Stage,
   protocol: Spoken,
@@ -26,7 +26,7 @@ export function clientOf(
   return httpClient(dispatcher, `http://127.0.0.1:${port}`, host);
 }
 
-/** Every fifth request is a POST, which a proxy may not repeat. */
+/** Creates an HTTP client. Every fifth request is a POST, which a proxy must not retry. */
 export function httpClient(dispatcher: Dispatcher, origin: string, host: string): Send {
   let count = 0;
   return async (patienceMs) => {
@@ -42,7 +42,7 @@ export function httpClient(dispatcher: Dispatcher, origin: string, host: string)
   };
 }
 
-/** @param served gets each connection after its reply */
+/** @param served called with each connection after its reply arrives */
 export function tcpClient(port: number, served: (socket: Socket) => void): Send {
   return (patienceMs) =>
     new Promise((resolve) => {
@@ -83,7 +83,7 @@ function grpcClient(stage: Stage, port: number, host: string): Send {
     });
 }
 
-/** A channel of grpc-js, which the library in this process balances. */
+/** Creates a grpc-js client that is load-balanced by the Weir library in this process. */
 export function channelClient(stage: Stage, service: string): Send {
   const options = { "grpc.enable_http_proxy": 0 };
   const client = new Client(`weir:${service}`, credentials.createInsecure(), options);

@@ -1,4 +1,4 @@
-/** Every request that can be served is served: failures in many combinations, and ordinary bursts, beside Envoy and HAProxy. */
+/** Compares Weir's request success rate with Envoy's and HAProxy's under instance failures and request bursts. */
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import { type Run, runOf, type Scale } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
@@ -19,7 +19,7 @@ const MAX_AT_ONCE = 16;
 
 const FULL: Timing = { settleMs: 10_000, measureMs: 10_000 };
 
-/** It ends before the second trial of an ejected instance, so that the traffic returns soon. */
+/** Short timings that end before an ejected instance's second trial, so that its traffic returns quickly. */
 const SMALL: Timing = { settleMs: 6_000, measureMs: 4_000 };
 
 type Ways = ReadonlyMap<"weir" | Peer, ReadonlyMap<string, Way>>;

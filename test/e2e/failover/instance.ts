@@ -12,17 +12,17 @@ export interface InstanceSpec {
   readonly protocol: Spoken;
   /** Default: `primary`. */
   readonly role?: "primary" | "backup" | "fallback";
-  /** How long each response takes. Default: no time. */
+  /** The delay before each response. Default: 0. */
   readonly delayMs?: number;
 }
 
-/** A server in this process that responds with its name, until it is given a fault. */
+/** An in-process server that responds with its name, and supports fault injection. */
 export class Instance {
   readonly spec: InstanceSpec;
   readonly port: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  /** A frozen process does not close its side of a connection either. */
+  /** Sockets that are held half-open, as a suspended process would leave them. */
   readonly #frozen: Socket[] = [];
   #fault: Fault | undefined;
 
@@ -71,7 +71,7 @@ export class Instance {
     else setTimeout(respond, delayMs, false);
   }
 
-  /** The library of HTTP/2 owns its socket, and its clients cancel single streams. */
+  /** Holds a socket half-open. Skipped for gRPC: node:http2 owns the socket, and clients cancel single streams. */
   #freeze(socket: Socket | undefined): void {
     if (socket === undefined || this.spec.protocol === "grpc") return;
     socket.allowHalfOpen = true;

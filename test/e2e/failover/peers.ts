@@ -11,17 +11,17 @@ import { clientOf } from "./clients.ts";
 export const PEERS = ["envoy", "haproxy"] as const;
 export type Peer = (typeof PEERS)[number];
 
-/** Neither peer counts a request whose client has left, so their own timeouts must come first. */
+/** Shorter than the client timeout, because Envoy and HAProxy do not count cancelled requests as failures. */
 const TIMEOUT_MS = 1_500;
 
-/** Services that respond slowly get the request timeout of Weir. */
+/** Weir's default request timeout, which the other proxies use for slow services. */
 const SLOW_TIMEOUT_MS = 15_000;
 
 interface Placed extends Called {
   readonly port: number;
 }
 
-/** @returns the way to each service, by its name */
+/** @returns the client for each service, keyed by service name */
 export async function startPeer(
   stage: Stage,
   peer: Peer,
@@ -48,7 +48,7 @@ async function commandOf(peer: Peer, path: string): Promise<string[]> {
   return [binary, "-db", "-f", path];
 }
 
-/** The peers have no fallback services, so those instances are backups. */
+/** Envoy and HAProxy have no fallback services, so fallback instances are configured as backups. */
 function serversOf({ instances }: Called) {
   return instances.map(({ spec, port }) => ({
     port,

@@ -1,8 +1,8 @@
-/** Draws the scenarios of the failover run. */
+/** Generates the failover scenarios, with pairwise coverage of the factors. */
 import { POLICY_NAMES, type PolicyName } from "../../../src/core/balancing/policy.ts";
 import { seededRandom } from "../../support/determinism/seeded-random.ts";
 
-/** `failing` of the `primaries` fail. Backups have priority 1, and fallbacks belong to another service. */
+/** Instance counts per layout. `failing` counts primaries; backups have priority 1; fallbacks are another service. */
 export const LAYOUTS = {
   two: { primaries: 2, failing: 1, backups: 0, fallbacks: 0 },
   ten: { primaries: 10, failing: 3, backups: 0, fallbacks: 0 },
@@ -11,13 +11,13 @@ export const LAYOUTS = {
   fallback: { primaries: 5, failing: 5, backups: 0, fallbacks: 1 },
 } as const;
 
-/** A TCP instance has no status, so with `500` it closes the connection without a reply. */
+/** Injectable faults. TCP has no status codes, so for `500` a TCP instance closes the connection without a reply. */
 export const FAULTS = ["refuses", "resets", "hangs", "500"] as const;
 
-/** `recovers` has one of the faults, and ends it early. */
+/** `recovers` injects a random fault and clears it early. */
 const FAILURES = [...FAULTS, "recovers"] as const;
 
-/** The protocols with which each caller is tried. */
+/** The protocols that are tested for each kind of caller. */
 export const CALLERS = {
   "agent-http1": ["http1"],
   "agent-grpc": ["grpc"],
@@ -30,7 +30,7 @@ export const CALLERS = {
 
 const MIN_SCENARIOS = 60;
 
-/** More draws find a scenario with more new pairs, so that fewer scenarios cover all pairs. */
+/** Random candidates per scenario. With more candidates, fewer scenarios are needed to cover all factor pairs. */
 const DRAWS = 200;
 
 export type Fault = (typeof FAULTS)[number];
@@ -69,7 +69,7 @@ export function pairsOf({ policy, layout, failure, caller }: Combination): strin
   return values.flatMap((a, i) => values.slice(i + 1).map((b) => `${a} ${b}`));
 }
 
-/** The first scenarios have the most new pairs, so a small run takes those. */
+/** Generates scenarios that cover all factor pairs. Early ones cover the most, so a small run uses a prefix. */
 export function drawScenarios(seed: number): Scenario[] {
   const random = seededRandom(seed);
   const oneOf = <T>(values: readonly T[]): T => values[Math.floor(random() * values.length)] as T;

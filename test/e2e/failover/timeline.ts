@@ -1,23 +1,23 @@
-/** One scenario from its first request until its traffic has returned. */
+/** Runs one failover scenario: warm-up, fault, measurement and recovery. */
 import { setTimeout as delay } from "node:timers/promises";
 import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Send } from "./clients.ts";
 import type { Instance } from "./instance.ts";
 import { LAYOUTS, type Scenario } from "./scenarios.ts";
 
-/** Clients give up long before the default request timeout, as many real ones do. A hang can be observed only then. */
+/** The client timeout. Far below the default request timeout, as for many real clients. It also detects hangs. */
 const PATIENCE_MS = 2_000;
 
 const WARM_UP_MS = 2_000;
 
-/** A scenario that recovers does so after this share of the settling time. */
+/** The fraction of the settling time after which a `recovers` scenario clears its fault. */
 const RECOVERS_AFTER = 0.3;
 
-/** The longest ejection, and time for a health check to pass. */
+/** How long traffic may take to return: the longest ejection, plus time for a health check to pass. */
 const MAX_RETURN_MS = 40_000;
 
 export interface Timing {
-  /** From the first observable failure to the measurement. */
+  /** The time from the first observable failure to the start of the measurement. */
   readonly settleMs: number;
   readonly measureMs: number;
 }
@@ -28,7 +28,7 @@ export interface Sender {
 }
 
 export interface Outcome {
-  /** Of the measured requests, for each sender. */
+  /** The success rate during the measurement, per sender. */
   readonly successPercents: readonly number[];
   /** Whether the first sender's requests reach the recovered instances again. */
   readonly hasReturned: boolean;
@@ -39,7 +39,7 @@ interface Sample {
   readonly instance: string | undefined;
 }
 
-/** @param senders Weir comes first */
+/** @param senders the first sender must be Weir's */
 export async function play(
   scenario: Scenario,
   instances: readonly Instance[],
@@ -52,7 +52,7 @@ export async function play(
     await delay(WARM_UP_MS);
     const countAt = ({ spec }: Instance, sinceMs = 0): number =>
       samples.filter(({ atMs, instance }) => atMs >= sinceMs && instance === spec.name).length;
-    // Under a hashing policy, only one instance has requests that could fail.
+    // Fails the busiest primaries, because a hashing policy sends all requests to one instance.
     const { primaries, failing: count } = LAYOUTS[scenario.layout];
     const failing = instances
       .slice(0, primaries)
@@ -82,7 +82,7 @@ export async function play(
   }
 }
 
-/** The load is open, so that hanging requests do not reduce the number of those that count. */
+/** Starts an open-loop load, so that hanging requests do not reduce the number of samples. */
 function startLoad({ send, perSecond }: Sender) {
   const samples: Sample[] = [];
   const running = new Set<Promise<unknown>>();

@@ -12,13 +12,13 @@ import { Stage } from "../harness/stage.ts";
 const SERVICE = "echo";
 const AUTHORITY = "echo.weir";
 
-/** How far an instance's share of calls on one connection may be from equal. */
+/** The allowed deviation of an instance's share of one connection's calls from an equal share. */
 const MAX_SHARE_DEVIATION_PERCENT = 10;
 
 /**
- * Clients of other languages call a gRPC service through one agent, unary and streaming, while its
- * instances are drained and replaced one after another. Nobody repeats a call, and none may fail.
- * Before that, calls on one connection must go to all instances alike, by `round_robin`.
+ * Python and Go clients make unary and streaming gRPC calls through one agent while the instances are drained and
+ * replaced one by one. Retries are off, and no call may fail. First checks that `round_robin` spreads the calls of one
+ * connection evenly.
  */
 export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
@@ -47,7 +47,7 @@ export function grpc(scale: Scale, say: (line: string) => void): Promise<Run> {
   });
 }
 
-/** Nobody needs Go to work on this project. */
+/** Builds the Go programs, or returns `undefined` on failure, because Go is optional for contributors. */
 function goIfPossible(stage: Stage): Promise<GrpcPrograms | undefined> {
   return goPrograms().catch((error: unknown) => {
     stage.note(`Go's client and servers are left out: ${error}`);
@@ -56,9 +56,9 @@ function goIfPossible(stage: Stage): Promise<GrpcPrograms | undefined> {
 }
 
 interface Outcome {
-  /** Of the calls that were to be shared equally, one for each client. */
+  /** Each client's report of the even-distribution phase. */
   readonly equal: readonly GrpcReport[];
-  /** Of the calls during replacements, one for each client. */
+  /** Each client's report of the calls made during the replacements. */
   readonly steady: readonly GrpcReport[];
   readonly drains: readonly Drain[];
 }
@@ -93,11 +93,11 @@ async function summarise(
   return runOf("grpc", figures, shortfalls);
 }
 
-/** How far the instance that is farthest from an equal share is away from it. */
+/** The largest deviation of any instance's call count from an equal share. */
 function deviationPercent({ calls, answered }: GrpcReport, instances: number): number {
   const equalShare = (calls["Unary"] ?? 0) / instances;
   const counts = Object.values(answered);
-  // One that was never called is not in the list.
+  // `answered` omits instances that received no calls.
   while (counts.length < instances) counts.push(0);
   return Math.max(...counts.map((count) => (Math.abs(count - equalShare) / equalShare) * 100));
 }

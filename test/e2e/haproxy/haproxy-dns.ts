@@ -19,10 +19,10 @@ import {
 } from "../harness/scale.ts";
 import { Stage } from "../harness/stage.ts";
 
-/** Nothing tells when HAProxy has let go of an instance that left DNS: docs/tasks/dns.md says within two seconds. */
+/** The wait for HAProxy to stop using an instance removed from DNS: at most 2 s, per docs/tasks/dns.md. */
 const GRACE_MS = 3_000;
 
-/** HAProxy finds the instances by DNS, while all of them are replaced. What fails is a figure, and no shortfall. */
+/** Replaces all instances while HAProxy discovers them by DNS. Failed requests are counted but do not fail the run. */
 export function haproxyByDns(scale: Scale, say: (line: string) => void): Promise<Run> {
   return Stage.run(say, async (stage) => {
     const [port, dnsPort] = [await freePort(), await freePort()];

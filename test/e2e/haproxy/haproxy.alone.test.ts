@@ -5,7 +5,7 @@ import { SMALL_SCALE } from "../harness/scale.ts";
 import { haproxy } from "./haproxy.ts";
 
 test.skipIf(findHaproxy() === undefined || findNginx() === undefined)(
-  "a rolling deploy behind HAProxy, each instance killed when its drain is SAFE, fails no request",
+  "a rolling deploy behind HAProxy fails no request if each instance is killed after a SAFE drain",
   async () => {
     const { result, shortfalls } = await haproxy(SMALL_SCALE, () => undefined);
     expect(shortfalls).toEqual([]);

@@ -29,15 +29,15 @@ import {
 import { Stage } from "../harness/stage.ts";
 import { haproxyByDns } from "./haproxy-dns.ts";
 
-/** A generator that could not keep up proves less than it says. */
+/** The fraction of the target request rate that the load generator must reach for the run to be valid. */
 const MIN_RATE_SHARE = 0.8;
 
 type Plane = Pick<ControlPlane, "address" | "registry">;
 
 interface Planes {
-  /** Takes registrations and drains. */
+  /** The replica that receives registrations and drains. */
   readonly plane: Plane;
-  /** Tells `weir haproxy` of them. */
+  /** The replica that `weir haproxy` watches. */
   readonly watched: Plane;
   settled(): Promise<void>;
   /** Kills the replica that `weir haproxy` is connected to. */
@@ -52,9 +52,9 @@ interface Setting {
 }
 
 /**
- * HAProxy alone stands before the instances, and `weir haproxy` keeps its servers. All instances are replaced one after
- * another, each killed the instant that its drain is SAFE, while `weir haproxy` loses its replica. No request may fail. A full
- * run repeats it with DNS instead, to compare.
+ * Replaces all instances one by one behind HAProxy, whose servers `weir haproxy` manages. Each instance is killed as
+ * soon as its drain is SAFE. No request may fail. A full run also kills the replica that `weir haproxy` watches, and
+ * repeats the deploy with DNS for comparison.
  */
 export async function haproxy(scale: Scale, say: (line: string) => void): Promise<Run> {
   const { result, shortfalls } = await byRuntimeApi(scale, say);
@@ -94,7 +94,7 @@ function byRuntimeApi(scale: Scale, say: (line: string) => void): Promise<Run> {
   });
 }
 
-/** Small runs have one replica and keep it: after the death of one, no drain is SAFE for half a minute. */
+/** Starts the control plane. Small runs use one replica and never kill it, because that blocks drains for 30 s. */
 async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
   const { settleAfter, replicaDies } = scale;
   if (!replicaDies) {
@@ -113,7 +113,7 @@ async function startPlanes(stage: Stage, scale: Scale): Promise<Planes> {
   };
 }
 
-/** @returns where HAProxy takes requests */
+/** @returns the URL at which HAProxy listens */
 export async function startHaproxy(
   stage: Stage,
   { address }: Pick<Plane, "address">,

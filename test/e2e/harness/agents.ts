@@ -6,12 +6,12 @@ import type { Program, Stage } from "./stage.ts";
 
 export interface Agent {
   readonly id: string;
-  /** Where requests go: `http://127.0.0.1:PORT`. */
+  /** The proxy's URL: `http://127.0.0.1:PORT`. */
   readonly origin: string;
-  /** `http://127.0.0.1:PORT` of `/ready` and `/metrics`. */
+  /** The base URL of `/ready` and `/metrics`. */
   readonly adminOrigin: string;
   readonly program: () => Program;
-  /** Starts it again with the same config, once the former process has ended, and waits for `/ready`. */
+  /** Restarts the agent with the same config and waits for `/ready`. The previous process must have exited. */
   restart(): Promise<void>;
 }
 
@@ -19,11 +19,11 @@ export interface AgentOptions {
   readonly id: string;
   /** `HOST:PORT` of the control plane. */
   readonly controlPlane: string;
-  /** More lines of its config file, as JSON (which is YAML). */
+  /** Additional settings for the agent's config file. */
   readonly config?: Readonly<Record<string, unknown>>;
-  /** Where it listens; loopback when left out. */
+  /** The host on which the agent listens. Default: loopback. */
   readonly host?: string;
-  /** A command that runs it elsewhere, for example in a network namespace. */
+  /** A wrapper command, for example to run the agent in a network namespace. */
   readonly within?: readonly string[];
 }
 
@@ -73,7 +73,7 @@ export async function metrics(agent: Agent): Promise<Sample[]> {
   return samples;
 }
 
-/** Sum of all agents' retries so far. */
+/** The total number of retries across the agents. */
 export async function retriesOf(agents: readonly Agent[]): Promise<number> {
   const pages = await Promise.all(agents.map(metrics));
   const counters = pages.flat().filter((sample) => sample.name === "weir_agent_retries_total");

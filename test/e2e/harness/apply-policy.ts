@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { ControlPlane } from "./control-plane.ts";
 import type { Stage } from "./stage.ts";
 
-/** Runs `weir policy apply`. @param balancing as in a policy file: a text, or its fields */
+/** Runs `weir policy apply`. @param balancing a string or an object, as in a policy file */
 export async function applyPolicy(
   stage: Stage,
   plane: ControlPlane,

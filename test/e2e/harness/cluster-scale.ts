@@ -1,21 +1,21 @@
 import type { Population } from "./population.ts";
 
-/** How large a run of several replicas is, and how long its faults last. */
+/** The size and timing of a fault test with several replicas. */
 export interface TrialScale {
   readonly population: Population;
   readonly requestsPerSecond: number;
   readonly changesPerSecond: number;
-  /** Before each fault. */
+  /** The fault-free period before each fault. */
   readonly calmMs: number;
-  /** Longer than anybody should wait: what differs then is reported. */
+  /** How long to wait for the replicas to agree before their differences are reported. */
   readonly agreeTimeoutMs: number;
-  /** What the mesh has to keep after each heal. */
+  /** The maximum time that the mesh may take to converge after each fault is healed. */
   readonly convergeLimitMs: number;
 }
 
 export interface ReplicasScale extends TrialScale {
   readonly agents: number;
-  /** How long each replica is dead. */
+  /** The downtime of each killed replica. */
   readonly killedMs: readonly number[];
   readonly natsDownMs: number;
   readonly frozenMs: number;
@@ -27,10 +27,10 @@ export interface NatsOutageScale extends TrialScale {
 }
 
 export interface PartitionScale extends TrialScale {
-  /** How many kinds of cuts there are, one after another. */
+  /** The number of different network partitions that are tested in sequence. */
   readonly cuts: number;
   readonly cutMs: number;
-  /** Ids that every side claims during each cut. */
+  /** The number of instance ids that are registered on all sides of each partition. */
   readonly conflicts: number;
 }
 
@@ -68,14 +68,14 @@ const SMALL: TrialScale = {
   changesPerSecond: 25,
   calmMs: 500,
   agreeTimeoutMs: 60_000,
-  // Tests judge no duration.
+  // Generous, because small runs do not assert on timing.
   convergeLimitMs: 60_000,
 };
 
 export const FULL_REPLICAS: ReplicasScale = {
   ...FULL,
   agents: 3,
-  // One of them for longer than it takes its peers to call it dead.
+  // One downtime is long enough for the peers to declare the replica dead.
   killedMs: [1_000, 20_000, 5_000],
   natsDownMs: 3_000,
   frozenMs: 30_000,
@@ -104,7 +104,7 @@ export const SMALL_NATS_OUTAGE: NatsOutageScale = {
   natsDownMs: 2_000,
 };
 
-/** Shorter leases stand for longer cuts: what is orphaned is adopted and probed before the network heals. */
+/** Short leases simulate long partitions: orphaned instances are adopted and probed before the network heals. */
 export const FULL_PARTITION: PartitionScale = {
   ...FULL,
   population: { ...FULL_POPULATION, services: 100, watchers: 60, leaseMs: 5_000 },

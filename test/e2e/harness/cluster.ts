@@ -15,38 +15,38 @@ import { answer, reconnected } from "./control-plane.ts";
 import { restartMuteServers, withNatsState } from "./nats-meta-group.ts";
 import type { Program, Stage } from "./stage.ts";
 
-/** A restarted replica settles after its longest restored lease; the rest is patience with a busy machine. */
+/** Covers the longest restored lease, after which a restarted replica settles, plus a margin for a busy machine. */
 const SETTLE_TIMEOUT_MS = 90_000;
 
-/** grpc-js waits up to two minutes between connects; a server that is back is wanted at once. */
+/** Shortens the grpc-js reconnect backoff (up to two minutes by default) to reach restarted servers quickly. */
 const CLIENT_OPTIONS = {
   "grpc.initial_reconnect_backoff_ms": 200,
   "grpc.max_reconnect_backoff_ms": 1_000,
   "grpc.use_local_subchannel_pool": 1,
 };
 
-/** Nobody waits for a frozen replica longer than this. */
+/** Limits how long a call to a suspended replica can block. */
 const CALL_TIMEOUT_MS = 5_000;
 
-/** One `weir server` process of a cluster, and what can be done to it. */
+/** A handle to one `weir server` process of a cluster, with methods that inject faults. */
 export interface Replica {
   readonly id: string;
-  /** Of its gRPC door. */
+  /** The address of the gRPC API. */
   readonly address: string;
-  /** Of its HTTP door: `/healthz /readyz /metrics`. */
+  /** The address of the HTTP listener for `/healthz`, `/readyz` and `/metrics`. */
   readonly adminAddress: string;
   readonly registry: RegistryServiceClient;
   readonly admin: AdminServiceClient;
   readonly program: () => Program;
-  /** SIGKILL, and waits for the end. */
+  /** Sends SIGKILL and waits for the process to exit. */
   kill(): Promise<void>;
-  /** On the same ports with the same state, once the former process has ended; waits until it serves. */
+  /** Restarts the exited replica with the same ports and state, and waits until it serves. */
   restart(moreArgs?: readonly string[]): Promise<void>;
-  /** SIGSTOP: it answers nobody, and its sockets stay open. */
+  /** Sends SIGSTOP: the replica stops responding, but its sockets stay open. */
   freeze(): void;
-  /** SIGCONT. */
+  /** Sends SIGCONT. */
   thaw(): void;
-  /** Nothing passes between it and NATS any more, without a word to either. */
+  /** Silently drops all traffic between the replica and NATS. */
   cut(): void;
   heal(): void;
 }
@@ -54,23 +54,23 @@ export interface Replica {
 export interface Cluster {
   readonly nats: readonly NatsServerProcess[];
   readonly replicas: readonly Replica[];
-  /** Addresses of all replicas, as agents are given them. */
+  /** The gRPC addresses of all replicas, for use in agent configs. */
   readonly addresses: readonly string[];
 }
 
 export interface ClusterOptions {
   readonly replicas?: number;
-  /** More than one form a NATS cluster; replica N connects to server N modulo their count. */
+  /** The number of NATS servers. Several form a cluster; replica N connects to server N modulo the count. */
   readonly natsServers?: number;
   /** The shipped NATS version by default. */
   readonly natsProgram?: PinnedProgram;
-  /** `--settle-after`; the default when left out. */
+  /** The value of `--settle-after`. Omit it for the server's default. */
   readonly settleAfter?: string | undefined;
   /** More arguments of `weir server`, for example `["--policy-copies", "1"]`. */
   readonly args?: readonly string[];
 }
 
-/** Starts NATS and the replicas, each behind a relay of its own, and waits until all of them serve. */
+/** Starts NATS and the replicas, and waits until they serve. Each replica reaches NATS through its own TCP relay. */
 export async function startCluster(stage: Stage, options: ClusterOptions = {}): Promise<Cluster> {
   const nats = await startNats(stage, options.natsServers ?? 1, options.natsProgram);
   const replicas = await Promise.all(
@@ -96,7 +96,7 @@ async function startNats(
       hasJetStream: true,
       hasMonitor: count > 1,
       logPath: stage.logFor(`nats-${index + 1}`),
-      // Without advertising, a client knows the one server that it was told, and can be cut off.
+      // With `no_advertise`, a client knows only its configured server, so a test can cut it off.
       config:
         count === 1
           ? ""
@@ -131,11 +131,11 @@ async function startRelayed(
 
 export interface ReplicaOptions extends Pick<Replica, "id" | "address" | "adminAddress" | "cut"> {
   readonly heal: () => void;
-  /** `--nats` */
+  /** The NATS URL, passed as `--nats`. */
   readonly nats: string;
   readonly settleAfter?: string | undefined;
   readonly args?: readonly string[];
-  /** A command that runs it elsewhere, for example in a network namespace. */
+  /** A wrapper command, for example to run the replica in a network namespace. */
   readonly within?: readonly string[];
 }
 
@@ -171,7 +171,7 @@ export async function startReplica(stage: Stage, options: ReplicaOptions): Promi
   };
 }
 
-/** Clients of one replica's public API, closed with the run. */
+/** Creates clients for one replica's public API, which are closed with the stage. */
 function clientsOf(stage: Stage, address: string): Pick<Replica, "registry" | "admin"> {
   const registry = new RegistryServiceClient(address, credentials.createInsecure(), CLIENT_OPTIONS);
   const admin = new AdminServiceClient(address, credentials.createInsecure(), CLIENT_OPTIONS);
@@ -183,7 +183,7 @@ function clientsOf(stage: Stage, address: string): Pick<Replica, "registry" | "a
   return { registry, admin };
 }
 
-/** Waits until every replica has heard everybody: from then on its answers are complete. */
+/** Waits until every replica reports that it is settled, so that its responses are complete. */
 export async function waitUntilAllSettled(replicas: readonly Replica[]): Promise<void> {
   await Promise.all(
     replicas.map((replica) =>

@@ -1,6 +1,6 @@
 /**
- * Preloaded into the programs of a run that start from their sources: stripping types is most of their start.
- * Node checks each entry against its source, so none is stale.
+ * Enables Node's compile cache for programs run from source, where type stripping dominates the startup time. Node
+ * validates each entry against its source, so entries are never stale.
  */
 import { enableCompileCache, flushCompileCache } from "node:module";
 import { fileURLToPath } from "node:url";

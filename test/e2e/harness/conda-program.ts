@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 
 /**
- * A program from conda-forge, kept for the next run.
- * @returns its path
- * @throws Error that says how to get it
+ * Installs a program from conda-forge, and caches it for later runs.
+ * @returns the program's path
+ * @throws Error with installation instructions
  */
 export async function condaProgram(name: string, version: string, command = name): Promise<string> {
   const folder = join(tmpdir(), `weir-${name}-${version}-${userInfo().uid}`);

@@ -15,18 +15,18 @@ export interface ControlPlane {
   readonly registry: RegistryServiceClient;
   readonly admin: AdminServiceClient;
   readonly program: () => Program;
-  /** Starts it again on the same ports with the same state directory, once the former process has ended. */
+  /** Restarts the server with the same ports and state directory. The previous process must have exited. */
   restart(): Promise<void>;
 }
 
 export interface ControlPlaneOptions {
-  /** `--settle-after`, for runs that do not want to wait for the default. */
+  /** The value of `--settle-after`, to avoid waiting for the default period. */
   readonly settleAfter?: string | undefined;
-  /** Of its log and its state directory, for a run with several. */
+  /** The name of the log and the state directory, for runs with several servers. */
   readonly name?: string;
   /** More flags of `weir server`. */
   readonly flags?: readonly string[];
-  /** A command that runs it. */
+  /** A wrapper command that launches the server. */
   readonly within?: readonly string[];
 }
 
@@ -49,7 +49,7 @@ export async function startControlPlane(
     });
   };
   await start();
-  // grpc-js waits up to two minutes between connects; a server that is back is wanted at once.
+  // Shortens the grpc-js reconnect backoff (up to two minutes by default) to reach a restarted server quickly.
   const patience = {
     "grpc.initial_reconnect_backoff_ms": 200,
     "grpc.max_reconnect_backoff_ms": 1_000,
@@ -65,7 +65,7 @@ export async function startControlPlane(
   return { address, adminAddress, registry, admin, program: () => program, restart };
 }
 
-/** A client that called a dead server fails every call until its backoff is over, even if the server is back. */
+/** Waits until the clients have reconnected. Calls fail during the backoff, even if the server is back. */
 export async function reconnected(...clients: readonly Client[]): Promise<void> {
   const deadline = Date.now() + START_TIMEOUT_MS;
   await Promise.all(clients.map((client) => promisify(client.waitForReady).call(client, deadline)));
@@ -84,7 +84,7 @@ export function status(plane: ControlPlane): Promise<GetStatusResponse> {
   return answer((callback) => plane.admin.getStatus({}, callback));
 }
 
-/** Until it is settled, no drain is answered SAFE. */
+/** Waits until the server is settled. No drain is reported SAFE before that. */
 export async function waitUntilSettled(plane: ControlPlane): Promise<void> {
   await waitUntil("the server is settled", async () => (await status(plane)).settled);
 }

@@ -1,26 +1,26 @@
 import type { ControlPlane } from "./control-plane.ts";
 import type { Stage } from "./stage.ts";
 
-/** What a run can replace. */
+/** An instance that a test can drain and kill. */
 export interface Replaceable {
   readonly name: string;
-  /** Ends it at once, whatever it does. */
+  /** Kills the instance immediately. */
   kill(): Promise<unknown>;
 }
 
 export interface Drain {
-  /** From the start of `weir drain` to its answer. */
+  /** The time from starting `weir drain` until it printed SAFE. */
   readonly commandMs: number;
-  /** What the server says it waited. */
+  /** The wait time that the server reported. */
   readonly waitedMs: number;
-  /** How many agents it waited for. */
+  /** The number of agents for which the drain waited. */
   readonly agentCount: number;
 }
 
-/** Longer than agents of a replica that died count. */
+/** The drain deadline. Longer than the time for which drains wait for the agents of a dead replica. */
 const DEADLINE = "60s";
 
-/** Kills on the answer itself, not on the end of the command: that is the earliest a script could. */
+/** Runs `weir drain`, and kills the instance as soon as SAFE is printed, the earliest that a script could. */
 export async function drainAndKill(
   stage: Stage,
   plane: Pick<ControlPlane, "address">,

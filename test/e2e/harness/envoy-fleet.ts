@@ -24,7 +24,7 @@ export interface FleetResponse {
   readonly headers: Headers;
 }
 
-/** A control plane and Envoy, set up as docs/tasks/xds.md says: `/NAME` leads to the service of that name. */
+/** A control plane and an Envoy, set up as in docs/tasks/xds.md. The path `/NAME` routes to the service NAME. */
 export class EnvoyFleet {
   readonly plane: ControlPlane;
   readonly #stage: Stage;

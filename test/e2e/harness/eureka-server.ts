@@ -9,12 +9,12 @@ import type { Stage } from "./stage.ts";
 const SOURCES = fileURLToPath(new URL("../../../bench/registries/eureka-server", import.meta.url));
 const START_MS = 120_000;
 
-/** Starts Eureka's own server, from Maven. @returns its URL */
+/** Builds and starts the real Eureka server with Maven. @returns its URL */
 export async function startEureka(stage: Stage): Promise<string> {
   const builds = join(tmpdir(), `weir-eureka-${userInfo().uid}`);
   const [java = "", ...program] = await javaProgram(SOURCES, builds, "Server");
   const port = String(await freePort());
-  // By default a server repeats its answers for 30 s.
+  // By default, Eureka caches its responses for 30 s.
   const fresh = "-Deureka.server.use-read-only-response-cache=false";
   stage.foreign("eureka", [java, fresh, ...program, port]);
   const url = `http://127.0.0.1:${port}/eureka`;

@@ -2,17 +2,17 @@ import { createInterface } from "node:readline/promises";
 import type { GrpcPrograms } from "./grpc-programs.ts";
 import type { Stage, Started } from "./stage.ts";
 
-/** What a client program tells of its calls. */
+/** The call statistics that a gRPC client program reports. */
 export interface GrpcReport {
-  /** How many ended, by kind: `Unary`, `Long` (a megabyte each way), `ServerStream`, `ClientStream`, `BidiStream`. */
+  /** Completed calls by kind: `Unary`, `Long` (1 MB each way), `ServerStream`, `ClientStream`, `BidiStream`. */
   readonly calls: Readonly<Record<string, number>>;
-  /** How many each instance answered as it should. */
+  /** The number of successful calls per instance. */
   readonly answered: Readonly<Record<string, number>>;
   /** One line for each call that failed. */
   readonly failures: readonly string[];
 }
 
-/** A client program with one connection to an agent. It is told a line, and answers with a report. */
+/** Controls a gRPC client program that has one connection to an agent. Each command returns a report. */
 export class GrpcCaller {
   readonly name: string;
   readonly #program: Started;
@@ -26,7 +26,7 @@ export class GrpcCaller {
     this.#lines = createInterface({ input })[Symbol.asyncIterator]();
   }
 
-  /** Makes `count` unary calls, some at a time, and tells of these only. */
+  /** Makes `count` unary calls, several concurrently. The report covers only these calls. */
   equal(count: number): Promise<GrpcReport> {
     return this.#tell(`equal ${count}`);
   }
@@ -40,7 +40,7 @@ export class GrpcCaller {
     return this.#tell("report");
   }
 
-  /** Waits for the calls that are under way, and begins no more. */
+  /** Stops the load and waits for the calls in flight. */
   finish(): Promise<GrpcReport> {
     return this.#tell("finish");
   }

@@ -11,25 +11,24 @@ const run = promisify(execFile);
 
 const SOURCES = fileURLToPath(new URL("../grpc/programs", import.meta.url));
 
-/** Exact versions, so that a run tells of Weir and not of what was published today. */
+/** Pinned versions, so that new releases cannot affect the results. */
 const PYTHON_PACKAGES = ["grpcio==1.86.1", "typing-extensions==4.16.0"];
 
-/** Kept for the next run: a first build with Go takes up to two minutes, and the next one a second. */
+/** Caches builds between runs: the first Go build takes up to two minutes, and later builds take a second. */
 const FOLDER = join(tmpdir(), `weir-grpc-${userInfo().uid}`);
 
-/** A gRPC server and a client that use one language's own implementation. */
+/** The commands for a gRPC server and client that use one language's native gRPC library. */
 export interface GrpcPrograms {
-  /** `python`, for example: names its programs in logs. */
+  /** The language, such as `python`. Used in log names. */
   readonly language: string;
   /**
-   * Answers with `name`, and prints `{"port": N}`.
-   *
+   * Returns the command for a server that responds with `name` and prints `{"port": N}`.
    * @throws Error for node and java, which have a client only.
    */
   serve(name: string): readonly string[];
   /**
-   * Calls through `target`; see `GrpcCaller` for what it can be told. For a target that begins with `xds:`, the variable
-   * GRPC_XDS_BOOTSTRAP names a file that tells where the control plane is.
+   * Returns the command for a client of `target`, controlled by `GrpcCaller`. For an `xds:` target, GRPC_XDS_BOOTSTRAP
+   * must name a file with the control plane's address.
    */
   call(target: string, authority: string): readonly string[];
 }
@@ -56,8 +55,8 @@ export async function goPrograms(): Promise<GrpcPrograms> {
 }
 
 /**
- * Builds the program in a folder, or another package `main` that its go.mod requires.
- * @returns its path @throws Error where Go is missing or cannot reach its modules
+ * Builds the Go program in `sources`, or another `main` package that its go.mod requires.
+ * @returns the binary's path @throws Error if Go is missing or cannot download its modules
  */
 export async function buildGo(sources: string, name: string, main = "."): Promise<string> {
   await mkdir(FOLDER, { recursive: true, mode: 0o700 });

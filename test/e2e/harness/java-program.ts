@@ -5,14 +5,13 @@ import { join } from "node:path";
 import { runIn } from "../../support/programs/npm.ts";
 
 /**
- * Builds a program, unless it is there.
- *
- * @param sources a folder with the program and the `pom.xml` that names its packages.
- * @param builds a folder that keeps the build for the next run.
- * @param main its class.
- * @param properties what its `pom.xml` leaves open.
- * @returns how to start it.
- * @throws Error where Maven or a JDK (17 or newer) is not installed, or Maven cannot reach its packages.
+ * Builds a Java program, unless the build is cached.
+ * @param sources a folder with the program and its `pom.xml`.
+ * @param builds a folder that caches builds between runs.
+ * @param main the main class.
+ * @param properties Maven properties for the `pom.xml`.
+ * @returns the command that starts the program.
+ * @throws Error if Maven or a JDK (17 or newer) is missing, or Maven cannot download its packages.
  */
 export async function javaProgram(
   sources: string,
@@ -32,7 +31,7 @@ export async function javaProgram(
   return ["java", "-cp", `${folder}:${join(folder, "*")}`, main];
 }
 
-/** Into a folder of its own first: two runs may build at the same time, and either may be ended. */
+/** Builds into a temporary folder, because runs may build concurrently or be interrupted. */
 async function build(
   sources: string,
   builds: string,

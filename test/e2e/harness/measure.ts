@@ -1,9 +1,9 @@
 import type { Scale } from "./scale.ts";
 
-/** Only ends a run whose figure never becomes right. */
+/** How long a small run keeps repeating a measurement that fails. */
 const PATIENCE_MS = 90_000;
 
-/** At full scale the first measurement counts. A small run shares its machine with other tests, and repeats a wrong one. */
+/** Measures once at full scale. A small run shares the machine with other tests, so it retries until `isRight`. */
 export async function measured<Figure>(
   { isSmall }: Scale,
   measure: () => Promise<Figure>,

@@ -6,7 +6,7 @@ import type { NatsServerProcess } from "../../support/nats/nats-server.ts";
 /** Two elections of at most 9 s each. A restart that a slow machine causes does no harm. */
 const JOIN_WITHIN_MS = 20_000;
 
-/** About 4 % of the starts on a busy machine lose the race, so this many losses in a row have another cause. */
+/** About 4 % of NATS starts on a busy machine hit the startup race, so more failures in a row have another cause. */
 const MAX_RESTARTS = 4;
 
 /** The part of `/raftz` that is used here. Source: nats-server, `RaftzGroup` in server/monitor.go. */

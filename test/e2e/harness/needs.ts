@@ -1,6 +1,6 @@
 import type { TestContext } from "vitest";
 
-/** Installs the programs of a test, and skips the test with the reason if one cannot be installed. In CI, that skip fails the run. */
+/** Installs a test's programs, or skips the test if an installation fails. In CI, that skip fails the run. */
 export async function needs(context: TestContext, ...programs: (() => Promise<unknown>)[]) {
   const failure = await Promise.all(programs.map((get) => get())).then(() => undefined, String);
   context.skip(failure !== undefined, failure);

@@ -4,7 +4,7 @@ import { startPeriodicTask } from "./periodic-task.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("runs do not overlap, and stopping waits for the current run", async () => {
+test("a periodic task's runs do not overlap, and stopping waits for the current run", async () => {
   const events: string[] = [];
   const stop = startPeriodicTask(100, async () => {
     events.push("begin");
@@ -19,7 +19,7 @@ test("runs do not overlap, and stopping waits for the current run", async () => 
   expect(events).toEqual(["begin", "end", "begin", "end", "stopped"]);
 });
 
-test("stopping reports an earlier failure", async () => {
+test("stopping a periodic task rejects if an earlier run failed", async () => {
   const task = vi.fn().mockRejectedValueOnce(new Error("refused")).mockResolvedValue(undefined);
   const stop = startPeriodicTask(100, task);
   await vi.advanceTimersByTimeAsync(1_000);

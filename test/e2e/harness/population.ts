@@ -1,12 +1,12 @@
-/** How large the mesh of a run is. */
+/** The size of the simulated mesh. */
 export interface Population {
   readonly services: number;
-  /** Of each service. */
+  /** The number of instances per service. */
   readonly instances: number;
-  /** Attach sessions that keep all instances. */
+  /** The number of Attach sessions that hold the instances' leases. */
   readonly clients: number;
   readonly watchers: number;
-  /** That a watcher watches, except the few that watch all. */
+  /** The number of services per watcher. A few watchers watch all services instead. */
   readonly servicesAWatcher: number;
   readonly leaseMs: number;
 }

@@ -7,11 +7,10 @@ import { promisify } from "node:util";
 const run = promisify(execFile);
 
 /**
- * Installs packages into a folder of their own, unless they are there and work.
- *
- * @param packages with exact versions, those included that others need.
- * @param check a program that imports them.
- * @returns how to start a Python that finds them.
+ * Installs Python packages into `folder`, unless a working installation exists.
+ * @param packages pinned versions, including transitive dependencies.
+ * @param check Python code that imports the packages.
+ * @returns the command that starts Python with these packages.
  * @throws Error when python3 or its pip is missing, or the package index cannot be reached.
  */
 export async function pythonWith(
@@ -20,14 +19,14 @@ export async function pythonWith(
   check: string,
 ): Promise<readonly string[]> {
   const python = ["env", `PYTHONPATH=${folder}`, "python3"];
-  // They may be there and not work: Python itself was replaced by a newer one since.
+  // Cached packages may be broken after a Python upgrade.
   if (existsSync(folder))
     await run("env", [...python.slice(1), "-c", check]).catch(() => remove(folder));
   if (!existsSync(folder)) await install(folder, packages);
   return python;
 }
 
-/** Into a folder of its own first: two runs may install at the same time, and either may be ended. */
+/** Installs into a temporary folder first, because runs may install concurrently or be interrupted. */
 async function install(folder: string, packages: readonly string[]): Promise<void> {
   await mkdir(dirname(folder), { recursive: true, mode: 0o700 });
   const unfinished = await mkdtemp(join(dirname(folder), "unfinished-"));
@@ -37,7 +36,7 @@ async function install(folder: string, packages: readonly string[]): Promise<voi
     await rename(unfinished, folder);
   } catch (error) {
     if (!existsSync(folder)) throw error;
-    // The other run was quicker, and its programs may be running from there.
+    // A concurrent run finished first, and may already be using its installation.
     await remove(unfinished);
   }
 }

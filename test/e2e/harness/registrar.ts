@@ -9,13 +9,13 @@ import type { Stage } from "./stage.ts";
 /** A third of the default lease, as a client of the public API would renew. */
 const RENEW_INTERVAL_MS = 5_000;
 
-/** A process on this machine that takes requests. */
+/** A local server process that can be registered as an instance. */
 export interface KeptProcess {
-  /** Unique in its service, and never used again. */
+  /** The instance id. Unique in its service, and never reused. */
   readonly name: string;
   readonly port: number;
   readonly pid: number;
-  /** Left out: the server's default. */
+  /** Defaults to the server's default weight. */
   readonly weight?: number;
   /** Default: 0. */
   readonly priority?: number;
@@ -27,7 +27,7 @@ interface Kept {
   generation: bigint;
 }
 
-/** Registers instances through the public unary calls and keeps their leases, as a small client would. */
+/** Registers instances through the public unary API and renews their leases, like a minimal client. */
 export class Registrar {
   readonly #plane: Pick<ControlPlane, "registry">;
   readonly #service: string;
@@ -71,7 +71,7 @@ export class Registrar {
     );
   }
 
-  /** A dead server is no failure: the next interval tries again. */
+  /** Renews all leases. Ignores an unavailable server, because the next interval retries. */
   async #renew(): Promise<void> {
     const all = [...this.#kept.values()];
     try {

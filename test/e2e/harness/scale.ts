@@ -12,23 +12,23 @@ import {
   SMALL_REPLICAS,
 } from "./cluster-scale.ts";
 
-/** How large a run is. */
+/** The size parameters of the end-to-end runs. */
 export interface Scale {
-  /** Fewer steps, and no figure that depends on the machine's speed is judged. */
+  /** Runs fewer steps, and skips checks that depend on the machine's speed. */
   readonly isSmall: boolean;
   readonly instances: number;
   readonly requestsPerSecond: number;
-  /** How long the control plane is dead in `headless`. */
+  /** The duration of the control plane outage in the `headless` run. */
   readonly headlessMs: number;
-  /** The server's `--settle-after`; `undefined` is its default. */
+  /** The server's `--settle-after`, or `undefined` for the default. */
   readonly settleAfter: string | undefined;
-  /** Of the instances in `kill`. */
+  /** The lease duration of the instances in the `kill` run. */
   readonly leaseMs: number;
-  /** How many hosts, agent included, die at the end of `kill`. */
+  /** The number of hosts, each with its agent, that are killed at the end of the `kill` run. */
   readonly hostDeaths: number;
-  /** Whether a replica is killed in `drain`, for whose agents the drain then waits half a minute. */
+  /** Whether the `drain` run kills a replica. The drain then waits 30 s for that replica's agents. */
   readonly replicaDies: boolean;
-  /** Clients with cookies in `sessions`. */
+  /** The number of clients with cookies in the `sessions` run. */
   readonly sessions: number;
   readonly grpc: GrpcScale;
   readonly xds: XdsScale;
@@ -37,21 +37,21 @@ export interface Scale {
   readonly natsOutage: NatsOutageScale;
   readonly partition: PartitionScale;
   readonly dashboard: DashboardScale;
-  /** Small: one fault instead of twelve. */
+  /** With `isSmall`, the `alarms` run injects one fault instead of twelve. */
   readonly alarms: { readonly isSmall: boolean };
-  /** Small: two fixed faults instead of those of the seed. */
+  /** With `isSmall`, the `nemesis` run injects two fixed faults instead of faults generated from the seed. */
   readonly nemesis: {
     readonly seed: number;
     readonly isSmall: boolean;
     readonly hasOwnNats?: boolean;
   };
-  /** How many service names come and go in `soak`. */
+  /** The number of service names that the `soak` run creates and removes. */
   readonly soakNames: number;
-  /** Of each agent in `deploy`. Default: 1. */
+  /** The number of workers per agent in the `deploy` run. Default: 1. */
   readonly workers?: number;
   /** The one suite that `conformance` runs. Default: all. */
   readonly only?: string | undefined;
-  /** `checkout` replaces the release from the git history. */
+  /** Options of the `upgrade` run. `checkout` is used instead of the previous release from the git history. */
   readonly upgrade?: { readonly checkout: string | undefined; readonly agentsFirst: boolean };
 }
 
@@ -59,29 +59,29 @@ interface DashboardScale {
   /** At most 50. */
   readonly services: number;
   readonly instancesEach: number;
-  /** Where pictures of the views go, for docs/tasks/dashboard.md. Default: none are taken. */
+  /** The folder for the screenshots of docs/tasks/dashboard.md. Default: no screenshots. */
   readonly pictures?: string;
 }
 
 interface GrpcScale {
   readonly instances: number;
-  /** How many calls of each client, on one connection, must be shared equally. */
+  /** The number of calls per client in the check that one connection's calls are spread evenly. */
   readonly equalCalls: number;
-  /** Where Go is installed. Its first build takes up to two minutes. */
+  /** Whether to include the Go programs if Go is installed. The first build takes up to two minutes. */
   readonly withGo: boolean;
 }
 
 interface XdsScale {
-  /** `python`, `node`, `go`, `java` and `envoy`, as far as they are installed. */
+  /** The xDS clients to test, if installed: `python`, `node`, `go`, `java` and `envoy`. */
   readonly clients: readonly string[];
-  /** How many are replaced in `xds-deploy`. */
+  /** The number of instances that the `xds-deploy` run replaces. */
   readonly instances: number;
 }
 
 interface LeaveScale {
-  /** Whether frameworks take part that have to be installed, or only what every machine has. */
+  /** Whether to include frameworks that must be installed first. */
   readonly withInstalled: boolean;
-  /** How often each program is replaced. */
+  /** The number of times that each program is replaced. */
   readonly deploys: number;
 }
 
@@ -108,7 +108,7 @@ export const FULL_SCALE: Scale = {
   soakNames: 100_000,
 };
 
-/** The same in a minute at most, for every run of the tests. */
+/** A reduced scale for the regular test suite. Each run takes at most a minute. */
 export const SMALL_SCALE: Scale = {
   isSmall: true,
   instances: 3,
@@ -131,7 +131,7 @@ export const SMALL_SCALE: Scale = {
   soakNames: 10_000,
 };
 
-/** The last line of a run with `--json`. */
+/** The result that a run with `--json` prints as its last line. */
 export interface RunResult {
   readonly name: string;
   readonly cores: number;
@@ -141,7 +141,7 @@ export interface RunResult {
 
 export interface Run {
   readonly result: RunResult;
-  /** What the run should have shown and did not; empty when all is well. */
+  /** Descriptions of the failed expectations. Empty if the run passed. */
   readonly shortfalls: readonly string[];
 }
 
@@ -158,14 +158,14 @@ export function runOf(
 export const POST_SHARE = 0.2;
 export const BODY_BYTES = 1_024;
 
-/** In flight at any time: two seconds each, so that drains and graceful ends have something to wait for. */
+/** The share of requests that take two seconds, so that drains and graceful shutdowns have requests to wait for. */
 export const SLOW_SHARE = 0.02;
 
-/** Where the load sends its requests: by `Host`, as an application would. */
+/** The service under load, which requests select through the `Host` header. */
 export const SERVICE = "orders";
 export const HOST = "orders.weir";
 
-/** The first failures in words; empty when there are none. */
+/** Formats the first ten failures, one per line. */
 export function failureLines(report: LoadReport): string[] {
   return report.failures.slice(0, 10).map((failure) => {
     const took = failure.endMs - failure.startMs;
@@ -174,7 +174,7 @@ export function failureLines(report: LoadReport): string[] {
   });
 }
 
-/** The rate that was really sent; a generator that could not keep up proves less than it says. */
+/** Returns an error message if the achieved request rate is below `wanted`, which invalidates the run. */
 export function rateShortfall(report: LoadReport, wanted: number): string[] {
   const rate = report.requests / report.seconds;
   return rate >= wanted ? [] : [`the load was ${rate.toFixed(0)} requests/s instead of ${wanted}`];

@@ -2,10 +2,10 @@ import { waitUntil } from "../../support/harness/wait-until.ts";
 import type { Load } from "../../support/load/load.ts";
 import { type Agent, metrics } from "./agents.ts";
 
-/** Every agent has sent a request to a new instance long before, unless it never will. */
+/** Far longer than a working agent needs to send a request to a new instance. */
 const SERVED_TIMEOUT_MS = 20_000;
 
-/** Waits until every agent has relayed an answer of every named instance. */
+/** Waits until every agent has proxied a response from every named instance. */
 export async function waitUntilServed(
   load: Load,
   agents: readonly Agent[],
@@ -25,7 +25,7 @@ export async function waitUntilServed(
   });
 }
 
-/** What the load and the agents saw instead. */
+/** Describes the load's statistics and the agents' metrics, for a timeout error. */
 async function describe(load: Load, agents: readonly Agent[]): Promise<string> {
   const { requests, failed, inFlight, served } = await load.report();
   const lines = [`${requests} requests, ${failed} failed, ${inFlight} in flight`];

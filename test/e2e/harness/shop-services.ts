@@ -1,4 +1,4 @@
-/** The services of a shop: each calls some that come later in the list. */
+/** The services of a sample shop. Each service calls only services later in the list. */
 export const SHOP_SERVICES = [
   ...["web", "mobile", "partners", "back-office"],
   ...["orders", "cart", "catalog", "search", "accounts", "support", "reports"],
@@ -10,7 +10,7 @@ export const SHOP_SERVICES = [
   ...["files", "audit", "calendar", "translations", "holidays"],
 ] as const;
 
-/** What the service at a place of the list calls: a tree, with some calls across it. */
+/** The services called by the service at index `place`. The call graph is a tree with some cross edges. */
 export function calleesOf(place: number, count: number): readonly string[] {
   const places = [2 * place + 4, 2 * place + 5, ...(place % 3 === 0 ? [2 * place + 8] : [])];
   return places.flatMap((callee) => (callee < count ? (SHOP_SERVICES[callee] ?? []) : []));

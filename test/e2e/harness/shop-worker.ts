@@ -1,6 +1,7 @@
 /**
- * The services of a shop in one process, each with its own connection to the mesh, its instances, and calls to others.
- * Arguments: CONTROL_PLANE SERVICES INSTANCES_EACH, or CONTROL_PLANE SERVICE INSTANCE,... for some with a short lease.
+ * Runs a sample shop in one process. Each service has its own mesh connection and instances, and calls other services.
+ * Arguments: CONTROL_PLANE SERVICES INSTANCES_EACH, or CONTROL_PLANE SERVICE INSTANCE,... to register the named
+ * instances with a short lease.
  */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -11,18 +12,18 @@ import { calleesOf, SHOP_SERVICES } from "./shop-services.ts";
 
 const [controlPlane = "", what = "", more = ""] = process.argv.slice(2);
 
-/** Between two calls of the busiest pair, and of the idlest. */
+/** The minimum and maximum mean interval between calls from one service to another. */
 const CALL_EVERY_MS = [40, 1_500] as const;
 
-/** An instance that was killed leaves the lists while the run still looks. */
+/** Short enough for a killed instance to expire during the run. */
 const SHORT_LEASE = "5s";
 
-/** An instance that says itself that it cannot serve. */
+/** The instance that reports itself unhealthy. */
 const SICK = "reviews-2";
 
 const random = seededRandom(11);
 
-/** Every twelfth answer of these is a failure. */
+/** Services that fail every twelfth request. */
 const FAULTY: ReadonlySet<string> = new Set(["fraud"]);
 
 async function serve(service: string): Promise<number> {
@@ -46,7 +47,7 @@ async function join(service: string, instances: readonly string[], lease?: strin
   return mesh;
 }
 
-/** Goes on whatever the answers are: the page is to show them. */
+/** Calls a service in a loop. Ignores failures, which are meant to appear on the dashboard. */
 async function callForever(mesh: Mesh, callee: string): Promise<void> {
   const [least, most] = CALL_EVERY_MS;
   const everyMs = least + (most - least) * random();

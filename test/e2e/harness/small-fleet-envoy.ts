@@ -5,7 +5,10 @@ import { Stage } from "./stage.ts";
 const CLIENTS = 20;
 const REQUESTS_EACH = 50;
 
-/** Envoy by xDS, one of three instances crashed and still listed, 20 concurrent clients. Half of them send POST. */
+/**
+ * Sends requests from 20 concurrent clients, half using POST, through Envoy while one of three registered instances is
+ * dead.
+ */
 export async function smallFleetEnvoy(
   say: (line: string) => void = () => undefined,
 ): Promise<{ readonly requests: number; readonly failed: number }> {

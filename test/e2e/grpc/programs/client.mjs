@@ -14,20 +14,20 @@ const SERVICE = "/weir.test.Echo/";
 const PIECES = 20;
 const MS_BETWEEN_PIECES = 50;
 
-/** More than clients and servers take without being asked again. */
+/** A 1 MB message, which exceeds the initial HTTP/2 flow-control window. */
 const LONG = "hello".repeat(200_000);
 
-/** Far longer than any call takes: what hangs is a failure, and what is slow is none. */
+/** Far longer than any call takes, so that hung calls fail but slow calls do not. */
 const DEADLINE_MS = 30_000;
 
-/** A unary call takes a millisecond; without a pause they would leave no room for the rest. */
+/** A unary call takes about 1 ms. Without a pause, unary calls would starve the other kinds. */
 const MS_BETWEEN_CALLS = 5;
 
 const EQUAL_CALLERS = 8;
 
 const eachPiece = Array.from({ length: PIECES }, (_, piece) => `${piece}`);
 
-/** How many are under way at any time, how to call, and what must come back behind the instance's name. */
+/** Per call kind: the concurrency, the function that starts a call, and the expected response payloads. */
 const KINDS = {
   Unary: { callers: 4, start: unary("hello"), wanted: ["hello"] },
   Long: { callers: 1, start: unary(LONG), wanted: [LONG] },
@@ -40,7 +40,7 @@ register();
 const [target, authority] = process.argv.slice(2);
 const plaintext = credentials.createInsecure();
 const transport = process.env.XDS_CREDENTIALS ? new XdsChannelCredentials(plaintext) : plaintext;
-// Nothing in it tries a failed call again.
+// Retries are disabled, so that every failed call is reported.
 const client = new Client(target, transport, {
   "grpc.default_authority": authority,
   "grpc.enable_retries": 0,
@@ -52,7 +52,7 @@ const codec = [(text) => Buffer.from(text), String];
 
 const options = () => ({ deadline: Date.now() + DEADLINE_MS });
 
-/** Makes a call that has one answer. */
+/** Wraps a call with a single response in a promise. */
 function oneAnswer(begin) {
   return new Promise((resolve, reject) => {
     begin((error, answer) => (error ? reject(error) : resolve([answer])));
@@ -111,7 +111,7 @@ async function once(kind, { calls, answered, failures }) {
   calls[kind] = (calls[kind] ?? 0) + 1;
 }
 
-/** Makes so many unary calls, some at a time. */
+/** Makes `count` unary calls from several concurrent callers. */
 async function equal(count) {
   const report = emptyReport();
   const some = async (_, caller) => {
@@ -150,5 +150,5 @@ for await (const line of createInterface({ input: process.stdin })) {
   }
   process.stdout.write(`${JSON.stringify(reported)}\n`);
 }
-// A control plane that cannot be reached would keep the process.
+// Exits explicitly, because reconnecting to an unreachable control plane would keep the process alive.
 process.exit();
