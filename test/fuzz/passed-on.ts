@@ -11,7 +11,7 @@ const ENDPOINT = {
   key: "",
 } as const;
 
-/** The bytes that an endpoint gets of a request. @param body with its framing. */
+/** Returns the bytes that the agent forwards to an endpoint for a request. @param body includes its framing. */
 export function requestPassedOn(head: RequestHead, body: Buffer): Buffer {
   const origin = { host: head.host, address: "192.0.2.1", scheme: "http" } as const;
   const route = { path: head.target, strippedPrefix: "" };
@@ -21,15 +21,15 @@ export function requestPassedOn(head: RequestHead, body: Buffer): Buffer {
   ]);
 }
 
-/** A response on its way through the agent. */
+/** The result of relaying a response through the agent. */
 export interface PassedResponse {
   readonly state: ResponseRelay["state"];
   readonly fault: string;
-  /** What the client gets. */
+  /** The bytes sent to the client. */
   readonly bytes: Buffer;
 }
 
-/** @param random cuts the response into the pieces in which it arrives. */
+/** Relays a response through the agent. @param random splits the response into the chunks in which it arrives. */
 export function responsePassedOn(bytes: Buffer, random: Random): PassedResponse {
   const written: Buffer[] = [];
   const sink = {
@@ -43,7 +43,7 @@ export function responsePassedOn(bytes: Buffer, random: Random): PassedResponse 
   let at = 0;
   while (at < bytes.length && !isOver(relay)) {
     const end = Math.min(bytes.length, at + 1 + Math.floor(random() * bytes.length));
-    // Over the same memory each time, as the connections to endpoints read.
+    // Clear the buffer after each chunk, because endpoint connections reuse their read buffer.
     const shared = Buffer.from(bytes.subarray(at, end));
     relay.received(shared);
     shared.fill(0);

@@ -1,25 +1,25 @@
-/** One message as a parser understood it. */
+/** An HTTP message as a parser interpreted it. */
 export interface Message {
   readonly method: string;
   readonly target: string;
-  /** Of a response; 0 of a request. */
+  /** The response status, or 0 for a request. */
   readonly status: number;
-  /** Name in lower case and value, in their order. */
+  /** Header fields as pairs of lower-case name and value, in their original order. */
   readonly fields: readonly (readonly [string, string])[];
-  /** One character for each byte. */
+  /** The body decoded as Latin-1: one character per byte. */
   readonly body: string;
-  /** Whether its end was seen. */
+  /** Whether the parser reached the end of the message. */
   readonly isWhole: boolean;
 }
 
-/** What a parser made of some bytes. */
+/** The result of parsing a byte sequence. */
 export interface Reading {
   readonly messages: readonly Message[];
-  /** Why it read no further; `""` when it waits for more, or when nothing is left. */
+  /** The reason that parsing stopped; `""` if the parser needs more input or has consumed all input. */
   readonly fault: string;
 }
 
-/** Line by line, to be compared and shown. */
+/** Formats a message as text for comparison and display. */
 export function textOf({ method, target, status, fields, body, isWhole }: Message): string {
   const lines = fields.map(([name, value]) => `${name}: ${value}`);
   const first = status === 0 ? `${method} ${target}` : String(status);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../support/determinism/seeded-random.ts";
 import { fuzzRegistries } from "./registries.ts";
 
-test("changed messages of other registries are read or refused, never an internal error", async () => {
+test("mutated messages of other registries are parsed or rejected, and never cause an internal error", async () => {
   const report = await fuzzRegistries(seededRandom(11), () => true);
   expect(report).toMatchObject({ cases: 430, crashes: 0, examples: [] });
 }, 60_000);

@@ -2,13 +2,13 @@ import type { Random } from "../../src/core/model/random.ts";
 import { registryPorts } from "./registry-ports.ts";
 import { registryStores } from "./registry-stores.ts";
 
-/** Cases of each API for one control plane, so that later requests meet what earlier ones left. */
+/** The cases per API that share one control plane, so that later requests see the state left by earlier requests. */
 const CASES_A_ROUND = 100;
 
-/** Fewer, because each opens a connection. */
+/** Kept low, because each session opens a connection. */
 const SESSIONS_A_ROUND = 10;
 
-/** Only ends a hang. */
+/** A generous timeout that only detects hangs. */
 const STUCK_MS = 20_000;
 
 function unlessStuck(running: Promise<void>): Promise<void> {
@@ -18,7 +18,7 @@ function unlessStuck(running: Promise<void>): Promise<void> {
   });
 }
 
-/** Fuzzes Weir's own readers for Consul, Eureka, Nacos and ZooKeeper. A crash is any failure that is not a refusal. */
+/** Fuzzes Weir's parsers for Consul, Eureka, Nacos and ZooKeeper. Any failure other than a rejection is a crash. */
 export async function fuzzRegistries(random: Random, isOver: () => boolean) {
   const report = {
     cases: 0,

@@ -1,4 +1,4 @@
-/** Valid messages of other registries, for the fuzzer to change. */
+/** Valid messages of other registries, which the fuzzer mutates. */
 
 const CHECK = {
   HTTP: "http://127.0.0.1:1/health",
@@ -74,7 +74,7 @@ export const NACOS_REQUESTS = Object.entries({
   ServiceListRequest: { ...NAME, pageNo: 1, pageSize: 10 },
 });
 
-/** By the names of their formats. */
+/** Sample entries, keyed by format name. */
 export const STORED_ENTRIES = {
   "grpc-go": { Op: 0, Addr: "127.0.0.1:80", Metadata: { team: "shop" } },
   curator: { name: "orders", id: "a", address: "127.0.0.1", port: 80, payload: { team: "shop" } },

@@ -1,4 +1,4 @@
-/** Sends changed requests to one control plane's APIs for Consul, Eureka and Nacos, and reads back what they accepted. */
+/** Sends mutated requests to a control plane's Consul, Eureka and Nacos APIs, and reads back the accepted data. */
 import { openConsulListener } from "../../src/apps/control-plane/compat/consul/consul-listener.ts";
 import { eurekaApi } from "../../src/apps/control-plane/compat/eureka/eureka-api.ts";
 import { fromPayload } from "../../src/apps/control-plane/compat/nacos/io/nacos-server.ts";
@@ -49,7 +49,7 @@ const EUREKA_READS = [
 
 const caller = { name: "fuzzer", peer: "127.0.0.1:40000" };
 
-/** Each case notes its input, and rejects only for an internal error. */
+/** Returns one fuzz case per registry API. A case passes its input to `note`, and rejects only on an internal error. */
 export function registryPorts(random: Random, note: (input: string) => void) {
   const clock = new FakeClock();
   const plane = aControlPlane(clock);
@@ -84,7 +84,7 @@ export function registryPorts(random: Random, note: (input: string) => void) {
     );
     note(`${method} ${JSON.stringify(path)} ${query} ${body}`);
     const accept = pick(random, ["application/json", ""]);
-    // No query waits.
+    // The signal is already aborted, so blocking queries return immediately.
     const request = {
       method,
       path,

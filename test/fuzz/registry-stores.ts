@@ -1,4 +1,4 @@
-/** Feeds the mirror's readers changed responses of Consul, Eureka and ZooKeeper, from fake servers on loopback. */
+/** Sends mutated Consul, Eureka and ZooKeeper responses to the mirror's parsers, from fake servers on loopback. */
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -13,11 +13,11 @@ import { FakeClock } from "../support/determinism/fake-clock.ts";
 import { mutatedBytes, mutatedJson, pick } from "./json-mutations.ts";
 import { CONSUL_HEALTH, EUREKA_LIST, STORED_ENTRIES } from "./registry-messages.ts";
 
-/** What the engine says of a bug. A session may end, but not with such a reason. */
+/** Matches the JavaScript engine errors that indicate a bug. A session must not end with such an error. */
 const INTERNAL =
   /Cannot (read|convert|destructure)|is not (a function|iterable)|call stack|out of range|outside buffer/;
 
-/** Each case notes its input, and rejects only for an internal error. */
+/** Returns one fuzz case per registry store. A case passes its input to `note`, and rejects only on an internal error. */
 export async function registryStores(random: Random, note: (input: string) => void) {
   let body = "";
   const http = createHttpServer((_request, response) => response.end(body));
@@ -70,7 +70,7 @@ async function firstList(store: EntryStore, format: EntryFormatName): Promise<vo
   else if (INTERNAL.test(result)) throw new Error(result);
 }
 
-/** The session, the children of a folder, an event and the data of its one child; then it hangs up. */
+/** Sends a session response, a folder's child list, an event and the child's data, then closes the connection. */
 function answerAsZookeeper(socket: Socket, random: Random, note: (input: string) => void): void {
   const header = (xid: number) => [int(xid), Buffer.alloc(8), int(0)];
   const data = text(mutatedJson(random, STORED_ENTRIES.curator));

@@ -2,10 +2,10 @@ import { HeadFields } from "../../src/io/http1/head-fields.ts";
 import { behindEmptyLines, headAt, RequestHead } from "../../src/io/http1/request-head.ts";
 import type { Message, Reading } from "./reading.ts";
 
-/** Hears of each whole request, and of its body with its framing. */
+/** Called for each complete request. `body` includes its framing. */
 export type OnRequest = (head: RequestHead, message: Message, body: Buffer) => void;
 
-/** What the agent makes of these bytes: as its connections read them, without their sockets. */
+/** Parses the bytes in the same way as the agent's connections, but without a socket. */
 export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): Reading {
   const messages: Message[] = [];
   let at = 0;
@@ -34,7 +34,7 @@ export function readWithWeir(bytes: Buffer, onRequest?: OnRequest): Reading {
   return { messages, fault: "" };
 }
 
-/** Behind the last request of a connection nothing is read. */
+/** The `fault` value when parsing stopped because a request closed the connection. */
 export const CLOSED = "closed";
 
 function joined(bytes: Buffer, runs: readonly number[]): string {

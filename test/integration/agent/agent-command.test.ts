@@ -13,7 +13,7 @@ import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
-/** Listens, and starts with `behind` the same program once more, as a daemon does. */
+/** A server script. With the argument `behind`, it spawns a detached copy of itself, as a daemon does. */
 const SERVER = `
 const [port, behind] = process.argv.slice(2);
 if (behind) {
@@ -30,7 +30,7 @@ function isListening(port: number): Promise<boolean> {
   });
 }
 
-/** `weir agent -- COMMAND` without a control plane, once its program listens. */
+/** Starts `weir agent -- COMMAND` without a control plane, and waits until the program listens. */
 async function started(command: (server: string) => string) {
   const cwd = scratchFolder();
   writeFileSync(join(cwd, "server.cjs"), SERVER);
@@ -49,13 +49,13 @@ test.each([
     command: (server: string) => `sh -c "${server} | cat"; true`,
   },
   { between: "a daemon's way of starting", command: (server: string) => `${server} 600000; true` },
-])("a program behind $between ends with its agent", async ({ command }) => {
+])("a program started through $between exits with its agent", async ({ command }) => {
   const { agent, port } = await started(command);
   await agent.end("SIGTERM");
   expect(await isListening(port)).toBe(false);
 });
 
-test("whatever stands between, all of it ends at once when somebody insists [full]", async () => {
+test("repeated SIGINT immediately terminates the agent's whole process tree [full]", async () => {
   const { agent, port } = await started((server) => `trap "" TERM; ${server} 600000; true`);
   const insisting = setInterval(() => agent.child.kill("SIGINT"), 100);
   await agent.exited;
@@ -63,19 +63,19 @@ test("whatever stands between, all of it ends at once when somebody insists [ful
   expect(await isListening(port)).toBe(false);
 });
 
-test("a program does not outlive an agent that was killed outright [full]", async () => {
+test("a program does not outlive an agent that was killed with SIGKILL [full]", async () => {
   const { agent, port } = await started((server) => `${server}; true`);
   agent.child.kill("SIGKILL");
   await waitUntil("nothing listens", async () => !(await isListening(port)));
 });
 
-test("what a command leaves behind ends with it, and its exit code is the agent's [full]", async () => {
+test("when the command exits, the agent terminates its leftover processes and exits with the same code [full]", async () => {
   const { agent, port } = await started((server) => `${server} 3000; exit 7`);
   expect(await agent.exited).toBe(7);
   expect(await isListening(port)).toBe(false);
 });
 
-test("a program hears one signal, also where npm and others pass it on [full]", async () => {
+test("a program receives SIGTERM only once, even if a wrapper such as npm forwards the signal [full]", async () => {
   const program = `
     process.on("SIGTERM", () => { console.log("asked"); setTimeout(() => process.exit(), 500); });
     setInterval(() => undefined, 1000); console.log("up");`;
@@ -91,7 +91,7 @@ test("a program hears one signal, also where npm and others pass it on [full]", 
   expect(agent.stdout.match(/^asked$/gm)).toEqual(["asked"]);
 });
 
-test("a second agent takes free ports and says so, unless somebody chose its ports [full]", async () => {
+test("a second agent falls back to free ports and logs them, unless its ports were set by flags [full]", async () => {
   const env = { WEIR_LISTEN: `127.0.0.1:${await freePort()}`, WEIR_ADMIN: "127.0.0.1:0" };
   const start = (...args: string[]) => {
     const agent = new WeirProcess(["agent", ...args], { cwd: scratchFolder(), env });
@@ -109,8 +109,9 @@ test("a second agent takes free ports and says so, unless somebody chose its por
 });
 
 /**
- * Starts its arguments at a terminal, closes the terminal once the program listens, and exits with their exit code. The marker must
- * not occur in the agent's log: Node exits with 1 if it loses its terminal while it starts, and the agent would pass that code on.
+ * A Python script that runs its arguments in a terminal, closes the terminal once the program listens, and exits with
+ * the command's exit code. The marker must not occur in the agent's log: Node exits with 1 if it loses its terminal
+ * during startup, and the agent would pass that code on.
  */
 const WINDOW = `
 import os, pty, sys
@@ -122,7 +123,7 @@ os.close(terminal)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
 
 test.skipIf(!hasPython).each(["text", "json", "ecs"])(
-  "closing the terminal ends an agent with a %s log, and its program [full]",
+  "closing the terminal stops an agent with a %s log, and its program [full]",
   async (format) => {
     const port = await freePort();
     const server = `require("http").createServer().listen(${port}, "127.0.0.1", () => console.log("PROGRAM-LISTENS"))`;
@@ -135,7 +136,7 @@ test.skipIf(!hasPython).each(["text", "json", "ecs"])(
 );
 
 test.runIf(hasTool("ps"))(
-  "where there is no /proc, processes are those that ps lists [full]",
+  "the process list can be read from ps, for systems without /proc [full]",
   () => {
     const own = listedProcesses().find(({ pid }) => pid === process.pid);
     expect(own).toMatchObject({ parent: process.ppid, isMarked: false });

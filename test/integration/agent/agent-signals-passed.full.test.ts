@@ -7,14 +7,14 @@ import {
   underLoad,
 } from "../../support/programs/signalled-agent.ts";
 
-describe.skipIf(!hasPython)("with a program", () => {
+describe.skipIf(!hasPython)("an agent that runs a program", () => {
   const PASSED = table([["SIGUSR1"], ["SIGUSR2"], ["SIGALRM"], ["SIGHUP", "--forward-sighup"]]);
   const NOT_DEADLY = table([["SIGWINCH"], ["SIGTTIN"], ["SIGTSTP"]]).filter(
     ({ reaction }) => reaction === "handles",
   );
 
   test.each([...PASSED, ...NOT_DEADLY])(
-    "$signal reaches a program that $reaction it, without a drain",
+    "$signal is forwarded without a drain to a program that $reaction it",
     async ({ signal, flags, reaction }) => {
       const { agent, states, answer } = await underLoad(flags, [signal, reaction, "false"]);
       agent.child.kill(signal);

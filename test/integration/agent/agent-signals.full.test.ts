@@ -14,11 +14,11 @@ import {
 } from "../../support/programs/signalled-agent.ts";
 import { MAIN, WeirProcess } from "../../support/programs/weir-process.ts";
 
-describe.skipIf(!hasPython)("with a program", () => {
+describe.skipIf(!hasPython)("an agent that runs a program", () => {
   test.each(
     table([["SIGTERM"], ["SIGINT"], ["SIGQUIT"], ["SIGUSR1", "--stop-signals", "SIGUSR1"]]),
   )(
-    "$signal drains first, and then reaches a program that $reaction it",
+    "$signal triggers a drain, and is then forwarded to a program that $reaction it",
     async ({ signal, flags, reaction }) => {
       const timeout = reaction === "ignores" ? ["--stop-timeout", "200ms"] : [];
       const { agent, states, answer } = await underLoad(
@@ -75,7 +75,7 @@ test.each([
     between: "a shell that started it with SIGINT ignored",
     line: "sh -c 'echo up; exec sleep 600' & wait",
   },
-])("SIGINT ends a program behind $between, without a kill", async ({ line }) => {
+])("SIGINT stops a program that runs under $between, without SIGKILL", async ({ line }) => {
   const env = { WEIR_CONTROL_PLANE: `127.0.0.1:${await freePort()}` };
   const agent = new WeirProcess(["agent", ...PORTS, "--", "sh", "-c", line], {
     cwd: scratchFolder(),
@@ -89,7 +89,7 @@ test.each([
 const AS_PROCESS_1 = ["--map-root-user", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canUnshare = spawnSync("unshare", [...AS_PROCESS_1, "true"]).status === 0;
 
-/** Leaves an orphan, and has process 1 signalled once that is reaped. */
+/** A script that creates an orphan process, and sends a signal to PID 1 after the orphan is reaped. */
 const LEAVES_ORPHAN = `
 const orphan = require("child_process").execSync("sleep 0.1 >/dev/null 2>&1 & echo $!").toString().trim();
 process.on("SIGUSR1", () => process.kill(1, "SIGQUIT"));
@@ -101,7 +101,7 @@ setInterval(() => {
 }, 20);`;
 
 test.skipIf(!canUnshare)(
-  "as process 1, orphans are reaped, and signals, variables and the exit code pass",
+  "an agent that runs as PID 1 reaps orphans, and forwards signals, environment variables and the exit code",
   async () => {
     const plane = ["--control-plane", `127.0.0.1:${await freePort()}`];
     const weir = [

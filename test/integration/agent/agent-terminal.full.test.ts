@@ -7,7 +7,7 @@ import { MAIN } from "../../support/programs/weir-process.ts";
 
 const canRun = ["python3", "bash"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
 
-/** Runs a command as a job of a shell at a new terminal. Each step waits for a text, and then types keys or resizes. */
+/** A script that runs a command as a shell job in a new terminal. Each step waits for output, then types or resizes. */
 const USER = `
 import fcntl, json, os, pty, struct, sys, termios
 pid, terminal = pty.fork()
@@ -23,7 +23,7 @@ for text, keys in json.loads(sys.argv[1]):
     if keys == "resize": fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 30, 111, 0, 0))
     else: os.write(terminal, keys.encode())`;
 
-/** Echoes lines; the line "prompt" reads one from /dev/tty, as a password prompt does. */
+/** A script that echoes input lines. After the line "prompt", it reads from /dev/tty, as a password prompt does. */
 const PROGRAM = `
 import os, signal, sys
 say = lambda text: os.write(1, (text + "\\n").encode())
@@ -54,7 +54,7 @@ const ORDINARY = [
 ] as const;
 
 test.skipIf(!canRun)(
-  "a service reads its terminal, and follows its size, Ctrl-Z and Ctrl-C",
+  "a service run by an agent reads terminal input, and receives resizes, Ctrl-Z and Ctrl-C",
   async () => {
     const joins = ["--service", "orders", "--port", `${await freePort()}`];
     const said = await typed(joins, [
@@ -68,7 +68,7 @@ test.skipIf(!canRun)(
 );
 
 test.skipIf(!canRun).each([false, true])(
-  "a program that shares the terminal has /dev/tty, and outlives Ctrl-C; as a service: %s",
+  "a program that shares the terminal can open /dev/tty and survives Ctrl-C; registered as a service: %s",
   async (isService) => {
     const joins = ["--service", "orders", "--port", `${await freePort()}`, "--share-terminal"];
     const said = await typed(

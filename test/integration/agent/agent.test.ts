@@ -20,7 +20,7 @@ beforeEach(() => {
   });
 });
 
-/** Stops when the test is over, unless the test did. */
+/** Stops `running` when the test finishes, unless the test has already stopped it. */
 function stopping<T extends { stop(): Promise<void> }>(running: T): T {
   let stopped: Promise<void> | undefined;
   const stop = () => {
@@ -47,7 +47,7 @@ function portOf(address: string): { port: number } {
   return { port: Number(address.slice(address.lastIndexOf(":") + 1)) };
 }
 
-/** Answers with its name; `/slow` once `release` was called. */
+/** Starts a server that responds with its name. Requests for `/slow` wait until `release` is called. */
 async function anApplication(name: string) {
   let release = () => undefined as unknown;
   const released = new Promise<void>((resolve) => {
@@ -99,7 +99,7 @@ function answersWith(agent: { proxy: { port: number } }, name: string) {
 
 const LEASE = { namespace: "default", service: "orders", registrationId: "" };
 
-test("an instance that one agent registers serves requests of another one, until its agent stops", async () => {
+test("an instance registered by one agent serves another agent's requests until its own agent stops", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const provider = await anAgent(server.grpcAddress, instances(application.port));
@@ -110,7 +110,7 @@ test("an instance that one agent registers serves requests of another one, until
   expect([status, headers["x-weir-reason"]]).toEqual([503, "UH"]);
 });
 
-test("an application that dies is taken out by its agent's probe", async () => {
+test("the agent's probe takes a crashed application out of rotation", async () => {
   const server = await aServer();
   const dying = await anApplication("dying");
   const living = await anApplication("living");
@@ -131,7 +131,7 @@ test("an application that dies is taken out by its agent's probe", async () => {
   });
 });
 
-test("a drain is safe only when the agent's last request to the instance is over", async () => {
+test("a drain is safe only after the agent's last request to the instance has finished", async () => {
   const server = await aServer();
   const one = await anApplication("one");
   const two = await anApplication("two");
@@ -165,7 +165,7 @@ test("a drain is safe only when the agent's last request to the instance is over
   expect(bodies.every((answer) => answer.body === "one" || answer.body === "two")).toBe(true);
 });
 
-test("a server that restarts empty takes nothing away while it is not settled [full]", async () => {
+test("agents keep their endpoints while a server that restarted without state is not settled [full]", async () => {
   const listen = `127.0.0.1:${await freePort()}`;
   const first = await aServer({ listen });
   const application = await anApplication("one");
@@ -185,7 +185,7 @@ test("a server that restarts empty takes nothing away while it is not settled [f
   expect((await ask(consumer.proxy)).body).toBe("one");
 });
 
-test("without any control plane an agent serves what an earlier run saved [full]", async () => {
+test("without a control plane, an agent routes to the endpoints that an earlier run saved [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const provider = await anAgent(server.grpcAddress, instances(application.port));
@@ -202,7 +202,7 @@ test("without any control plane an agent serves what an earlier run saved [full]
   await provider.stop();
 });
 
-test("of two agents with one instance id, the older stops and says so [full]", async () => {
+test("if two agents register the same instance id, the older agent reports it as superseded [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const older = await anAgent(server.grpcAddress, instances(application.port));
@@ -218,7 +218,7 @@ test("of two agents with one instance id, the older stops and says so [full]", a
   await answersWith(younger, "one");
 });
 
-test("an agent that asks for everything learns of services that come later [full]", async () => {
+test("an agent that subscribes to all services learns of services that register later [full]", async () => {
   const server = await aServer();
   const all = await anAgent(server.grpcAddress, 'subscribe: ["*"]');
   const application = await anApplication("one");
@@ -229,7 +229,7 @@ test("an agent that asks for everything learns of services that come later [full
   });
 });
 
-test("the admin port shows figures and settings, and no page to strangers [full]", async () => {
+test("the admin port serves metrics and settings, and rejects a foreign Host header [full]", async () => {
   const server = await aServer();
   const application = await anApplication("one");
   const agent = await anAgent(server.grpcAddress, instances(application.port));
@@ -247,7 +247,7 @@ test("the admin port shows figures and settings, and no page to strangers [full]
   expect(stranger.status).toBe(403);
 });
 
-test("an agent that knows nothing is not ready, lives, and says what it waits for", async () => {
+test("an agent without endpoint data is live but not ready, and reports what is missing", async () => {
   const agent = await anAgent("127.0.0.1:1", "subscribe: [orders]");
   const ready = await ask(agent.admin, { path: "/readyz", headers: { host: "localhost" } });
   expect(ready.status).toBe(503);
@@ -262,7 +262,7 @@ test("an agent that knows nothing is not ready, lives, and says what it waits fo
   expect(serving).toMatchObject({ status: 503, body: expect.stringContaining("nothing is known") });
 });
 
-test("an agent whose port is taken says so and leaves nothing behind [full]", async () => {
+test("an agent whose port is in use fails with a clear error and closes its other ports [full]", async () => {
   const server = await aServer();
   const first = await anAgent(server.grpcAddress);
   const admin = `127.0.0.1:${await freePort()}`;

@@ -6,7 +6,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const hasPython = spawnSync("python3", ["--version"]).status === 0;
 
-/** Real clients that know nothing of the mesh. */
+/** Real HTTP clients without any mesh support. */
 const CLIENTS = [
   {
     client: "Node's fetch and http.get",
@@ -27,7 +27,7 @@ const CLIENTS = [
 
 for (const { client, isThere, program } of CLIENTS) {
   test.skipIf(!isThere)(
-    `behind an agent, ${client} reach services by name, and other hosts as before`,
+    `behind an agent, ${client} can reach services by name and other hosts as usual`,
     async () => {
       const { address } = await aControlPlaneServer();
       const inside = await aServer((request, answer) => answer.end(`${request.headers.host};`));
@@ -41,7 +41,7 @@ for (const { client, isThere, program } of CLIENTS) {
         "--control-plane",
         address,
       ];
-      // This machine stands for a host elsewhere, which no_proxy does not name.
+      // Clearing no_proxy makes this machine stand in for a remote host.
       const line = `${program("http://orders.weir/")}; no_proxy= NO_PROXY= ${program(`http://127.0.0.1:${outside.port}/a?b`)}`;
       const agent = new WeirProcess(["agent", ...ports, "--", "sh", "-c", line], {
         cwd: scratchFolder(),

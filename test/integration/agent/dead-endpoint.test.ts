@@ -16,12 +16,12 @@ import { connectThrough } from "../../support/proxy/tunnel.ts";
 import { tcpService, textOf } from "../../support/tcp/tcp-service.ts";
 import { openListener } from "../../support/tcp/tcp-test-listener.ts";
 
-/** A client, and the service that it speaks to. Everything answers "alive". */
+/** A protocol's client and the service that it calls. Every service responds with "alive". */
 interface Way {
   readonly name: string;
   readonly protocol: Protocol;
   serve(): Promise<number>;
-  /** @returns a function that asks once, and resolves with the answer. */
+  /** @returns a function that sends one request and resolves with the response body. */
   client(proxy: TestProxy): Promise<() => Promise<string>>;
 }
 
@@ -85,7 +85,7 @@ const WAYS: readonly Way[] = [
 ];
 
 test.each(WAYS)(
-  "$name: of four endpoints three are dead, and each of them costs one attempt",
+  "$name: if three of four endpoints are dead, each dead endpoint is tried at most once",
   async ({ protocol, serve, client }) => {
     const alive = await serve();
     const dead = [await closedPort(), await closedPort(), await closedPort()];

@@ -31,7 +31,7 @@ function start(signal: AbortSignal) {
     : runAgent(config, "test", { signal });
 }
 
-// The first start joins, loads the code, and creates the timers that libraries keep for the whole process.
+// A warm-up start joins the cluster, loads the code, and creates the process-wide timers of libraries.
 await (await start(new AbortController().signal)).stop();
 
 const HANDLES =
@@ -64,7 +64,7 @@ for (let hasStarted = false; !hasStarted && report.left.length === 0; ) {
   const stop = new AbortController();
   const { signal } = stop;
   let steps = 0;
-  // Every step ends with this check.
+  // Every start-up step ends by calling `throwIfAborted`.
   signal.throwIfAborted = () => {
     if (steps++ === report.interrupted) stop.abort(new Error("the step failed"));
     if (signal.aborted) throw signal.reason;

@@ -23,7 +23,7 @@ async function aGateway(controlPlane: string, settings: object) {
   return gateway.publicUrls.map((url) => Number(new URL(url).port));
 }
 
-test("each port has its own Route, whose backends name ports and statuses", async () => {
+test("each gateway port uses its own Route, whose backends can be named ports or fixed statuses", async () => {
   const plane = await aJoinedMesh();
   const api = connectApi(plane.address);
   onTestFinished(() => api.close());
@@ -76,7 +76,7 @@ test("each port has its own Route, whose backends name ports and statuses", asyn
   expect(head["grpc-status"]).toBe("12");
 });
 
-test("a gateway without an identity calls under the name of its Route, and is known as one", async () => {
+test("a gateway without an identity uses its Route's name as the caller name, and is listed as a gateway", async () => {
   const mesh = await aJoinedMesh();
   await mesh.apply("Route", { rules: [{ backends: [{ service: "orders" }] }] }, { name: "edge" });
   await mesh.beside(undefined, (await aServer((_, response) => void response.end())).port);
@@ -96,7 +96,7 @@ test("a gateway without an identity calls under the name of its Route, and is kn
   expect(page?.body).toEqual({ gateways: ["default/edge"] });
 });
 
-test("a certificate with a host is shown for that host only, whatever its names", async () => {
+test("a certificate with a `host` setting is served only for that host, regardless of its subject names", async () => {
   const plane = await aJoinedMesh();
   const ca = new TestCa(scratchFolder());
   const certificates = [undefined, "*.example.com", "a.example.com"].map((host, i) => ({

@@ -38,7 +38,7 @@ async function aGateway(settings: object, stateDir = scratchFolder()) {
     ...{ mesh, https, http },
     reload: (more: object) => gateway.reload(config({ ...settings, ...more })),
     metrics: async () => (await fetch(`http://${gateway.adminAddress}/metrics`)).text(),
-    /** The common name of the certificate that a client gets. */
+    /** Returns the common name of the certificate that the gateway presents for `servername`. */
     async shown(servername: string, more: ConnectionOptions = {}) {
       const options = { host: "127.0.0.1", port: https, servername, rejectUnauthorized: false };
       const socket = clientSocket(connectTls({ ...options, ...more }));
@@ -56,7 +56,7 @@ function anIssuer() {
     ca.issue({ commonName, names: `DNS:${host}`, ...more });
 }
 
-test("of an RSA and an ECDSA certificate a client gets the one that it supports, and never another site's", async () => {
+test("a gateway serves the RSA or ECDSA certificate that the client supports, and never another site's", async () => {
   const issue = anIssuer();
   const rsa = issue("rsa", HOST, { isRsa: true });
   const certificates = [rsa, issue("ecdsa", HOST), issue("other", "example.org")];
@@ -68,7 +68,7 @@ test("of an RSA and an ECDSA certificate a client gets the one that it supports,
   expect(await shown("example.org", { sigalgs: `${RSA.sigalgs}:${ECDSA.sigalgs}` })).toBe("other");
 });
 
-test("expired and unusable certificates stop no other site, are reported, and can be repaired [full]", async () => {
+test("expired or unusable certificates do not affect other sites, are reported, and can be repaired [full]", async () => {
   const issue = anIssuer();
   const [missing, late] = [join(scratchFolder(), "late.crt"), issue("late", "late.example.com")];
   const old = issue("old", "old.example.org", { days: -1 });
@@ -93,11 +93,11 @@ test("expired and unusable certificates stop no other site, are reported, and ca
   await waitUntil(async () => expect(await shown("late.example.com")).toBe("late"));
 });
 
-test("a gateway none of whose certificates can be read does not start [full]", async () => {
+test("a gateway does not start if it cannot read any of its certificates [full]", async () => {
   await expect(aGateway({ httpsCert: "no.crt", httpsKey: "no.key" })).rejects.toThrow("no.crt");
 });
 
-test("a reload adds and removes certificates, and changes nothing when a new one is unusable [full]", async () => {
+test("a reload adds and removes certificates, and changes nothing if a new certificate is unusable [full]", async () => {
   const issue = anIssuer();
   const [first, added] = [issue("first", HOST), issue("added", "example.org")];
   const { shown, reload, metrics } = await aGateway({ certificates: [first] });
@@ -112,7 +112,7 @@ test("a reload adds and removes certificates, and changes nothing when a new one
 });
 
 test.runIf(IS_LINUX)(
-  "all workers serve saved certificates while the authority is away, and those of a reload [full]",
+  "all workers serve saved certificates while the ACME server is down, and certificates added by a reload [full]",
   async () => {
     const [issue, stateDir] = [anIssuer(), scratchFolder()];
     const directory = `http://127.0.0.1:${await freePort()}/directory`;
@@ -133,7 +133,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("the client's address comes from a PROXY header, but only from a listed balancer", async () => {
+test("a gateway takes the client address from a PROXY header only if a listed load balancer sent it", async () => {
   const certificates = [anIssuer()("shop", HOST)];
   const gateway = await aGateway({ certificates, redirect: false, proxyProtocol: ["127.0.0.1"] });
   await gateway.mesh.beside(undefined, (await aServer(echo)).port);
@@ -150,7 +150,7 @@ test("the client's address comes from a PROXY header, but only from a listed bal
   await waitUntil(async () => expect(await plain(line)).toContain(from("192.0.2.7")));
   expect(await plain("PROXY UNKNOWN\r\n")).toContain(from("127.0.0.1"));
   expect(await plain("")).toBe("");
-  // Only Linux has further loopback addresses without setting them up.
+  // Only Linux provides additional loopback addresses without configuration.
   if (process.platform === "linux") {
     expect(await plain(line, "127.0.0.2")).toMatch(/^HTTP\/1.1 400/);
     expect(await plain("", "127.0.0.2")).toContain(from("127.0.0.2"));
@@ -167,7 +167,7 @@ test("the client's address comes from a PROXY header, but only from a listed bal
   session.close();
 });
 
-test("the challenge of another gateway is answered, and other tokens go to the Route [full]", async () => {
+test("a gateway answers another gateway's ACME challenge, and passes unknown tokens to the Route [full]", async () => {
   const { mesh, http } = await aGateway({ acme: `http://127.0.0.1:${await freePort()}/directory` });
   const challenges = [{ token: "known", answer: "known.thumbprint" }];
   const note = { directory: "", publicKey: "", hosts: [], challenges, serves: [], parcels: [] };

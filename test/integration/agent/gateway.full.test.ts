@@ -76,7 +76,7 @@ async function aGateway(more: object = {}) {
   };
 }
 
-test("a request reaches its service by mutual TLS, with forwarding headers that the client cannot claim", async () => {
+test("a gateway forwards requests over mutual TLS, with forwarding headers that the client cannot spoof", async () => {
   const gateway = await aGateway({ redirect: false });
   const seen = (body: string) =>
     Object.entries(JSON.parse(body).headers).filter(([name]) => /forward|caller/.test(name));
@@ -94,7 +94,7 @@ test("a request reaches its service by mutual TLS, with forwarding headers that 
   expect(await text(socket)).toContain(`location: https://${HOST}/api`);
 });
 
-test("only the rules of its Route are exposed, and errors name nothing inside", async () => {
+test("a gateway exposes only the rules of its Route, and its errors reveal no internal names", async () => {
   const { plain, http, http2, plane, identity } = await aGateway({ redirect: false });
   const statusOf = async (path: string, host = HOST) =>
     (await plain({ path, headers: { host } })).status;
@@ -117,7 +117,7 @@ test("only the rules of its Route are exposed, and errors name nothing inside", 
   );
 });
 
-test("HTTP is redirected, except for ACME and for what a trusted proxy received by HTTPS", async () => {
+test("a gateway redirects HTTP to HTTPS, except for ACME and requests that a trusted proxy received over HTTPS", async () => {
   const direct = await aGateway();
   const headers = { "x-forwarded-proto": "https", "x-forwarded-for": "192.0.2.1" };
   expect(await direct.plain({ path: "/api?a=1", headers })).toMatchObject({
@@ -130,7 +130,7 @@ test("HTTP is redirected, except for ACME and for what a trusted proxy received 
   expect((await behind.plain({ path: "/api", headers })).body).toContain("192.0.2.1, 127.0.0.1");
 });
 
-test("certificates are chosen by name, and replaced files take effect", async () => {
+test("a gateway selects certificates by server name, and reloads replaced certificate files", async () => {
   const { secure, ca, certificates } = await aGateway();
   const namesFor = async (name: string) => {
     const socket = secure(name);
@@ -147,7 +147,7 @@ test("certificates are chosen by name, and replaced files take effect", async ()
   await waitUntil("the new one", async () => (await namesFor("example.org")) === "DNS:example.org");
 });
 
-test("slow and idle clients are disconnected", async () => {
+test("a gateway disconnects slow and idle clients", async () => {
   const { http, secure } = await aGateway({ headTimeout: "200ms", idleTimeout: "200ms" });
   const slow = connect(http, "127.0.0.1");
   slow.write("GET / HTTP/1.1\r\n");
@@ -158,7 +158,7 @@ test("slow and idle clients are disconnected", async () => {
 });
 
 test.runIf(IS_LINUX)(
-  "with two workers, every connection gets the routes and none a proxy",
+  "a gateway with two workers applies its routes on every connection, and never acts as a mesh proxy",
   async () => {
     const { plain } = await aGateway({ workers: 2, redirect: false });
     for (let i = 0; i < 20; i++) {
@@ -169,7 +169,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("the command starts, and names what is missing", async () => {
+test("weir gateway reports missing flags, and starts but is not ready without its Route", async () => {
   const terminal = aTerminal();
   const { exit, err } = await terminal.run("gateway --https 127.0.0.1:0");
   expect(exit).not.toBe(0);
@@ -187,7 +187,7 @@ test("the command starts, and names what is missing", async () => {
   expect((await fetch(url)).status).toBe(404);
 }, 60_000);
 
-test("its metrics say when each of its certificates ends", async () => {
+test("gateway metrics report the expiry time of each certificate", async () => {
   const { admin, certificates } = await aGateway();
   const metrics = await (await fetch(`http://${admin}/metrics`)).text();
   for (const { cert } of certificates)

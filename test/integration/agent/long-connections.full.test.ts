@@ -33,7 +33,7 @@ async function aRegistry() {
   return { address, register, evict };
 }
 
-/** Opens a connection to a database that greets with its name. */
+/** Connects to a fake database, which sends its name as a greeting. */
 async function session(address: string | undefined) {
   const socket = connect(Number(address?.split(":")[1]), "127.0.0.1").on("error", () => {});
   onTestFinished(() => void socket.destroy());
@@ -63,7 +63,7 @@ services: [{ name: db, closeConnectionsOn: [unhealthy, failback] }]`,
   await waitUntil("the standby has no connection", () => standby.sockets.size === 0);
 });
 
-test("an eviction ends WebSockets and streams of agent and library, and lets a request finish", async () => {
+test("an eviction closes WebSockets and streams in the agent and the library, but lets a plain request finish", async () => {
   const { address, register, evict } = await aRegistry();
   const held: ServerResponse[] = [];
   const { server, port } = await aServer((request, response) => {
@@ -108,7 +108,7 @@ test("an eviction ends WebSockets and streams of agent and library, and lets a r
   await waitUntil("the instance has no WebSocket", () => sockets.clients.size === 0);
 });
 
-test("an agent that missed an eviction learns of it with its snapshot", async () => {
+test("an agent that missed an eviction learns of it from its next snapshot", async () => {
   const plane = aControlPlane(new FakeClock());
   for (const id of ["a", "b"]) plane.replica.register(anInput({ id, registrationId: id as never }));
   await plane.replica.evict({

@@ -13,7 +13,7 @@ import { secureCluster } from "../../support/security/secure-cluster.ts";
 
 const at = (port: number) => `127.0.0.1:${port}`;
 
-/** A program that answers with its name and its caller. */
+/** Starts a server that responds with its service and its caller. @returns its entry for `programs` */
 async function anEntry(service: string) {
   const { port } = await aServer(({ headers }, response) =>
     response.end(`${service} for ${String(headers["x-weir-caller"]).split("/").at(-1)}`),
@@ -27,7 +27,7 @@ async function call({ listen }: { listen: string }, host: string): Promise<strin
   return answer?.status === 200 ? String(answer.body) : String(answer?.status ?? "refused");
 }
 
-/** A strict cluster, and an agent that has joined for `web` and `orders`. */
+/** Starts a strict cluster, and a machine agent that has joined it for `web` and `orders`. */
 async function aMachine(programs: object[], common = {}) {
   const cluster = await secureCluster();
   const [cwd, admin] = [scratchFolder(), at(await freePort())];
@@ -74,7 +74,7 @@ async function aMachine(programs: object[], common = {}) {
   };
 }
 
-test("each program calls with its own identity, rules and figures, also after a restart without a control plane", async () => {
+test("each program has its own identity, access rules and metrics, even after a restart without a control plane", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const local = { listen: at(await freePort()) };
   const machine = await aMachine([web, { ...orders, upstream: [`web=${local.listen}`] }]);
@@ -103,7 +103,7 @@ test("each program calls with its own identity, rules and figures, also after a 
 });
 
 test.runIf(IS_LINUX)(
-  "programs come, change and go by a reload, and no request of another one fails [full]",
+  "reloads add, change and remove programs without failing requests of other programs [full]",
   async () => {
     const [web, orders, cart] = [
       await anEntry("web"),
@@ -159,7 +159,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("a program whose port is in use starts when that is free, and keeps no other from starting [full]", async () => {
+test("a program whose port is in use starts when the port is free, and does not block other programs [full]", async () => {
   const holder = await aServer(() => undefined);
   const [web, orders] = [await anEntry("web"), { service: "orders", listen: at(holder.port) }];
   const machine = await aMachine([orders, web]);
@@ -180,7 +180,7 @@ test("a program whose port is in use starts when that is free, and keeps no othe
   expect(await call(orders, "web.weir")).toBe("web for orders");
 });
 
-test("a port passes from one program to another in one reload, with the identity that the file says [full]", async () => {
+test("one reload moves a port from one program to another, and the port uses the new program's identity [full]", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const [first, second, third] = [web.listen, orders.listen, at(await freePort())];
   const machine = await aMachine([web, orders], { insecure: true });
@@ -219,7 +219,7 @@ test("a port passes from one program to another in one reload, with the identity
   expect(await machine.page("/metrics")).toContain("programs_reload_applied 0\n");
 });
 
-test("an open TCP connection of a removed program delays no other change, and ends after closeTimeout [full]", async () => {
+test("an open TCP connection of a removed program delays no other change, and closes after closeTimeout [full]", async () => {
   const [web, orders] = [await anEntry("web"), await anEntry("orders")];
   const [port, localPort] = [await freePort(), await freePort()];
   const echo = createServer((socket) => socket.on("error", () => undefined).pipe(socket));

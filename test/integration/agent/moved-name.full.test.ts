@@ -11,7 +11,7 @@ import { aControlPlaneServer, aMesh } from "../../support/mesh/mesh.ts";
 import { EchoClient } from "../../support/proxy/echo-client.ts";
 import { EchoServer } from "../../support/proxy/echo-server.ts";
 
-/** Plays the name server for `box.test`. */
+/** Stubs DNS lookups of `box.test`. Change `address` on the result to move the name. */
 function aName(address: string): { address: string } {
   const name = { address };
   const real = dns.lookup;
@@ -41,7 +41,7 @@ async function aMachine(name: string, host: string, httpPort: number, grpcPort: 
 }
 
 test.skipIf(process.platform !== "linux")(
-  "steady requests follow a host name to its new machine, and none fails",
+  "continuous requests follow a host name to its new address without failures",
   async () => {
     const name = aName("127.0.0.2");
     const [httpPort, grpcPort] = [await freePort(), await freePort()];

@@ -14,7 +14,7 @@ import { ask } from "../../support/proxy/http-client.ts";
 const LIMIT = 160;
 
 test.runIf(process.platform === "linux")(
-  "an agent that is out of file descriptors says so, and blames no instance",
+  "an agent that runs out of file descriptors reports the cause, and marks no instance unhealthy",
   async () => {
     const { address } = await aControlPlaneServer();
     let probeCount = 0;

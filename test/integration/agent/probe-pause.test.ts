@@ -5,11 +5,11 @@ import { aServer } from "../../support/mesh/mesh.ts";
 
 const TIMEOUT_MS = 1_000;
 
-test("a pause of the probing process, longer than the timeout, fails no healthy instance", async () => {
+test("a probe of a healthy instance succeeds even if the probing process pauses for longer than the timeout", async () => {
   const { port } = await aServer((_, response) => response.end());
   const { signal } = new AbortController();
   const at = { host: "127.0.0.1", port };
-  // Behind the loop's poll for I/O, so that the timers come next.
+  // Continue after the event loop's poll phase, so that timers run next.
   await new Promise(setImmediate);
   const results = Promise.all([
     tcpProber.probe({ ...at, kind: "tcp" }, TIMEOUT_MS, signal),

@@ -65,7 +65,7 @@ test.skipIf(!hasIpv6)("the library registers a server that listens on ::1 only",
 });
 
 test.skipIf(systemNetwork.machine === "")(
-  "loopback of another machine does not lead to a program of this one",
+  "a loopback endpoint of another machine is not routed to a local program on the same port",
   async () => {
     const { address } = await aControlPlaneServer();
     const { port } = await aServer((_, response) => response.end("another program"));

@@ -43,7 +43,7 @@ async function aReloadedAgent(settings: object) {
   };
 }
 
-test("an inbound port stays with the running program until its successor is up, and never passes to another service", async () => {
+test("an inbound port serves the old program until its successor is up, and cannot move to another service", async () => {
   const [inbound, next] = [await anAddress(), await freePort()];
   const first = { service: "app", id: "app", port: await aProgram("first"), inbound };
   const { reload, call } = await aReloadedAgent({ instances: [first] });
@@ -60,7 +60,7 @@ test("an inbound port stays with the running program until its successor is up, 
   await waitUntil(async () => expect(await call()).toBe("second"));
 });
 
-test("a move to a program that does not start can be undone, and a stop then still drains the running program", async () => {
+test("a reload that points to a program that never starts can be undone, and a stop still drains the running program", async () => {
   let finish: (() => void) | undefined;
   const { port } = await aServer(({ url }, response) => {
     if (url === "/slow") finish = () => response.end("finished");
@@ -89,7 +89,7 @@ test("a move to a program that does not start can be undone, and a stop then sti
   await left;
 });
 
-test("a port with a host name changes its service, and no port gets two listeners", async () => {
+test("a reload can change the service of a port bound by host name, and rejects two listeners on one port", async () => {
   const port = await freePort();
   const tcp = (service: string) => ({ tcp: [{ listen: `localhost:${port}`, service }] });
   const { reload } = await aReloadedAgent(tcp("a"));
@@ -111,7 +111,7 @@ test.runIf(IS_LINUX)("a named upstream gets a port that the same reload releases
   expect(agent.upstreams?.placed).toMatchObject([{ listen: expect.stringMatching(/^127\./) }]);
 });
 
-test("a connection that waits for a commit keeps its bytes and its half-close", async () => {
+test("a connection accepted before a listener is committed keeps its data and its half-close", async () => {
   const committed = Promise.withResolvers<void>();
   const options = { name: "test", flag: "", serveAfter: committed.promise };
   const listener = await listen("127.0.0.1:0", options, (socket) => {
@@ -145,7 +145,7 @@ test.runIf(IS_LINUX)(
   },
 );
 
-test("the first start decides which of two identities has the default port, in any later order", async () => {
+test("of two agent identities, the first to start keeps the default port, regardless of later start order", async () => {
   const [{ address: controlPlane }, authority] = [
     await aControlPlaneServer(),
     await testAuthority(),
@@ -162,7 +162,7 @@ test("the first start decides which of two identities has the default port, in a
         drainDeadline: "0s",
         stateDir: join(folder, service),
       };
-      // A free port stands in for the default one, which other tests may hold.
+      // A free port stands in for the default port, which other tests may be using.
       const config = { ...agentConfigFrom({ flags, env: {} }), listen };
       const agent = await runAgent(config, "test", {
         identity: await authority.identity(service),

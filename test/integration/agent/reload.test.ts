@@ -13,7 +13,7 @@ import { WeirProcess } from "../../support/programs/weir-process.ts";
 
 const anAddress = async () => `127.0.0.1:${await freePort()}`;
 
-/** A program with a settings file. */
+/** Starts `weir VERB` with a settings file. @returns a function that rewrites the file and reloads it */
 async function aProgram(verb: string, text: string) {
   const cwd = scratchFolder();
   const file = join(cwd, "weir.yaml");
@@ -22,7 +22,7 @@ async function aProgram(verb: string, text: string) {
   const weir = new WeirProcess([verb, "--config", file], { cwd, env });
   await weir.line(/ is up/);
   await waitUntil(() => expect(weir.stdout).not.toBe(""));
-  /** @returns what the program says of it */
+  /** @returns the program's log output for the reload */
   return async (next: string): Promise<string> => {
     writeFileSync(file, next);
     weir.stderr = "";
@@ -39,7 +39,7 @@ async function aControlPlane() {
   return { listen, settings, page, reload: await aProgram("server", settings) };
 }
 
-test("an agent takes new routes, instances and timeouts while it serves, and keeps them after an invalid file", async () => {
+test("an agent reloads routes, instances and timeouts while serving, and keeps them if a later file is invalid", async () => {
   const { listen: controlPlane, page } = await aControlPlane();
   const serving = async (name: string) =>
     (await aServer((request, response) => request.url === "/app/hang" || response.end(name))).port;
@@ -98,7 +98,7 @@ test("an agent takes new routes, instances and timeouts while it serves, and kee
   expect(await get("/app/hang")).toMatch(/^504 /);
 }, 180_000);
 
-test("a server reads its file and its alarms again, and names what needs a restart", async () => {
+test("a server reloads its settings and alarms files, and lists the settings that need a restart", async () => {
   const { settings, page, reload } = await aControlPlane();
   const alarms = join(scratchFolder(), "alarms.yaml");
   writeFileSync(alarms, `webhook: { url: "http://${await anAddress()}/" }`);
@@ -121,7 +121,7 @@ test("an agent that reopened its Watch for a reload does not delay drains after 
   await waitUntil(async () => expect(await listed()).not.toContain("caller"));
 });
 
-test("an agent whose log reader has gone still reloads [full]", async () => {
+test("an agent still reloads after the reader of its log has closed the pipe [full]", async () => {
   const [cwd, first, second] = [scratchFolder(), await anAddress(), await anAddress()];
   const write = (admin: string) =>
     writeFileSync(join(cwd, "weir.yaml"), `listen: 127.0.0.1:0\nadmin: ${admin}`);
