@@ -82,7 +82,7 @@ test("a replica that does not lead clears nothing until it leads", async () => {
   expect(policies.calls).toEqual(["Policy/default/a 1 term 9", "Policy/default/b 2 term 9"]);
 });
 
-test("a leader that loses its term while it writes stops", async () => {
+test("the janitor stops clearing when its replica loses leadership during a write", async () => {
   policies.meanwhile = () => {
     term = undefined;
   };
@@ -90,7 +90,7 @@ test("a leader that loses its term while it writes stops", async () => {
   expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);
 });
 
-test("a failed write is tried again an hour later", async () => {
+test("the janitor retries a failed write an hour later", async () => {
   policies.meanwhile = () => {
     throw new Error("no quorum");
   };
@@ -105,7 +105,7 @@ test("a failed write is tried again an hour later", async () => {
   ]);
 });
 
-test("after a stop no further write begins", async () => {
+test("the janitor starts no write after it is stopped", async () => {
   policies.meanwhile = () => janitor.stop();
   await pass(3 * HOUR_MS);
   expect(policies.calls).toEqual(["Policy/default/a 1 term 7"]);

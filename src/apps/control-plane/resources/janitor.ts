@@ -4,7 +4,7 @@ import type { Log } from "../../../ports/log.ts";
 import { clearable } from "./core/clearable.ts";
 import type { ResourceStore, SharedStore } from "./ports/resource-store.ts";
 
-/** History that is kept for a month need not be cleared to the minute. */
+/** Hourly is often enough, because history is kept for a month. */
 const INTERVAL_MS = 60 * 60 * 1_000;
 
 export interface JanitorOptions {
@@ -20,9 +20,8 @@ export interface JanitorOptions {
 }
 
 /**
- * Clears the histories of resources that were deleted long ago. Every replica has a janitor, and the leader's works.
- * Two replicas that both believe to lead do no harm: each write names the revision that it was decided for,
- * and carries the term.
+ * Clears the histories of resources that were deleted long ago. Every replica has a janitor, but only the leader's is
+ * active. Two concurrent leaders are harmless: each write is conditional on a revision and carries the term.
  */
 export class Janitor {
   readonly #options: JanitorOptions;
@@ -34,7 +33,7 @@ export class Janitor {
     this.#schedule();
   }
 
-  /** A write under way ends with the store. */
+  /** Stops the schedule. A write in flight ends when the store closes. */
   stop(): void {
     this.#isStopped = true;
     this.#cancel();
@@ -56,7 +55,7 @@ export class Janitor {
     if (leadership.term() === undefined) return;
     let clearedCount = 0;
     for (const over of clearable(store.history.latest(), clock.wallMs())) {
-      // Checked for each: a write may take long enough to lose the lead.
+      // Checked before each write, because leadership may be lost during a slow write.
       const term = leadership.term();
       if (term === undefined || this.#isStopped) break;
       if (await store.shared?.clear(over, term)) clearedCount++;

@@ -49,13 +49,13 @@ test.each([
   [note("b", {}, { kind: "Memo" }), /"Memo" is unknown; use one of Policy, .*Note/],
   [note("b", {}, { etag: "stale" }), /no longer exists/],
   [note("a"), /given twice/],
-])("one bad resource keeps all others from being written: %#", async (bad, message) => {
+])("one invalid resource prevents all others in the request from being written: %#", async (bad, message) => {
   const resources = open();
   await expect(resources.apply([note("a"), bad], ANY)).rejects.toThrow(message);
   expect(resources.store.history.usage.count).toBe(0);
 });
 
-test("the same spec in another order makes no revision, and a repeated request happens once", async () => {
+test("a spec with reordered keys creates no revision, and a repeated request is applied once", async () => {
   const resources = open();
   const request = { ...ANY, requestId: "one" };
   const first = await resources.apply(
@@ -79,7 +79,7 @@ test("a repeated update is not applied again after another change", async () => 
   expect(resources.store.history.lastRevision).toBe(2);
 });
 
-test("concurrent updates of one resource all count", async () => {
+test("concurrent updates of one resource are all applied", async () => {
   const resources = open();
   const add = () =>
     resources.update(NOTE, orders, (spec) => ({ count: (spec?.count ?? 0) + 1 }), ANY);
@@ -101,7 +101,7 @@ test("the number of resources is limited; a deletion makes room", async () => {
   await resources.apply([note("more")], ANY);
 });
 
-test("their total size is limited, and pages stay small", async () => {
+test("the total size of resources is limited, and so is the size of a list page", async () => {
   const plane = aControlPlane(new FakeClock(), { kinds: [NOTE] });
   const text = "x".repeat(MAX_SPEC_BYTES - '{"text":""}'.length);
   await plane.resources.apply(
@@ -113,13 +113,13 @@ test("their total size is limited, and pages stay small", async () => {
   expect([page.items.length, page.nextPageToken]).toEqual([4, "Note/default/s100"]);
 });
 
-test("beside an older replica only balancing policies are taken", async () => {
+test("only balancing policies are accepted while an older replica is running", async () => {
   const resources = open(() => "r2 is older");
   await resources.apply([note("a", { balancing: "random" }, { kind: "Policy" })], ANY);
   await expect(resources.apply([note("a")], ANY)).rejects.toThrow("r2 is older");
 });
 
-test("a wait names the agent that cannot read a kind, and ends when the others have acknowledged", async () => {
+test("a wait reports the agent that cannot read a resource kind, and ends when the others have acknowledged", async () => {
   const clock = new FakeClock();
   const plane = aControlPlane(clock, { kinds: [...RESOURCE_KINDS, NOTE] });
   plane.replica.register(anInput({ id: "a" }));
@@ -152,7 +152,7 @@ test("a wait names the agent that cannot read a kind, and ends when the others h
   expect(await pending("Note", 2)).toBe("old: its release reads no resources; upgrade it");
 });
 
-test("a stored spec that the schema refuses is reported, and the one before stays in force", async () => {
+test("a stored spec that fails the schema is reported, and the previous spec still applies", async () => {
   const plane = aControlPlane(new FakeClock());
   plane.replica.register(anInput({ id: "a" }));
   await plane.resources.store.write(policyChange(orders, "random"));
@@ -161,7 +161,7 @@ test("a stored spec that the schema refuses is reported, and the one before stay
   expect(plane.admin.policyStore.problem).toMatch(/Policy of default\/orders is not in force/);
 });
 
-test("docs/resource.schema.json is that of the kinds", async () => {
+test("docs/resource.schema.json matches the schemas of the resource kinds", async () => {
   const schema = fileSchema(aControlPlane(new FakeClock()).access.resources.kinds(ME));
   await expect(`${JSON.stringify(schema, undefined, 2)}\n`).toMatchFileSnapshot(
     "../../../../docs/resource.schema.json",
@@ -177,7 +177,7 @@ test("docs/resource.schema.json is that of the kinds", async () => {
   ).toEqual([true, false]);
 });
 
-test("a replica without NATS does not say that a resource does not exist", () => {
+test("a replica without a NATS connection does not report a resource as missing", () => {
   const store = memoryStore(new FakeClock());
   const state = { ...store.state, problem: "no connection", problemKind: "disconnected" as const };
   const cutOff = Object.create(store, {

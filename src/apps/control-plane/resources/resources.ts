@@ -26,12 +26,12 @@ import type { Changed, WantedResource } from "./ports/resource-service.ts";
 import type { ResourceStore } from "./ports/resource-store.ts";
 import { checkSpec } from "./specs.ts";
 
-/** Attempts of a read-modify-write that other changes of the resource keep overtaking. */
+/** The maximum number of attempts of a read-modify-write that conflicts with concurrent changes. */
 const MAX_UPDATE_ATTEMPTS = 8;
 
 type Request = Omit<PolicyChangeRequest, "etag">;
 
-/** A valid change. */
+/** A validated change. */
 interface Change {
   readonly key: ResourceKey;
   readonly spec: string | undefined;
@@ -41,16 +41,16 @@ interface Change {
 export interface ResourcesOptions {
   readonly store: ResourceStore;
   readonly kinds: readonly ResourceKind[];
-  /** Why not all replicas have a capability yet; `undefined` when they do. */
+  /** Explains why some replica may lack a capability; `undefined` when all replicas have it. */
   readonly waitingFor: (capability: ReplicaCapability) => string | undefined;
-  /** Why other replicas have resources that this one lacks. Default: none has. */
+  /** Explains why this replica lacks resources that other replicas have. Default: it lacks none. */
   readonly whyLacking?: () => string | undefined;
 }
 
-/** Changes of resources: validated by their kind, checked against the limits, and stored. */
+/** Reads and changes resources. Each change is validated, checked against the limits, and stored. */
 export class Resources {
   readonly store: ResourceStore;
-  /** Those that the API offers. */
+  /** The kinds that the API exposes. */
   readonly kinds: readonly ResourceKind[];
   readonly internalKinds: readonly string[];
   readonly #waitingFor: ResourcesOptions["waitingFor"];
@@ -68,7 +68,7 @@ export class Resources {
     return this.store.state.problem || this.store.state.note;
   }
 
-  /** @param text in any case. @throws MeshError INVALID_ARGUMENT */
+  /** Looks up a kind by name, case-insensitively. @throws MeshError INVALID_ARGUMENT */
   kindOf(text: string, field = "kind"): ResourceKind {
     const kind = this.kinds.find(({ name }) => name.toLowerCase() === text.toLowerCase());
     if (kind !== undefined) return kind;
@@ -78,7 +78,7 @@ export class Resources {
     ]);
   }
 
-  /** Validates all before it writes the first. */
+  /** Validates all resources before writing any. */
   async apply(wanted: readonly WantedResource[], request: Request): Promise<Changed[]> {
     const changes = new Map<ResourceKey, Change>();
     let found: Violations;
@@ -103,7 +103,7 @@ export class Resources {
     return kept.flatMap((one) => one ?? written.splice(0, 1));
   }
 
-  /** A saved copy of the control plane's own state would rewind it. */
+  /** Skips changes of state that the control plane manages, because applying a saved copy would rewind it. */
   #kept({ key, spec, etag }: Change): Changed | undefined {
     const { name, writtenBy } = this.kindOf(splitResourceKey(key).kind);
     const revision = this.store.history.newest(key);
@@ -114,8 +114,8 @@ export class Resources {
   }
 
   /**
-   * Changes a part of a resource, and tries again when another change comes between.
-   * @param change gets the spec in force and returns the new one; `undefined` stands for no resource.
+   * Performs a read-modify-write, and retries after a concurrent change.
+   * @param change receives the current spec and returns the new spec; `undefined` means no resource.
    */
   async update<Spec>(
     kind: ResourceKind<Spec>,
@@ -144,19 +144,19 @@ export class Resources {
     return this.store.history.get(key) ?? this.#missing(key);
   }
 
-  /** Newest first. @throws MeshError RESOURCE_NOT_FOUND */
+  /** Returns the resource's revisions, newest first. @throws MeshError RESOURCE_NOT_FOUND */
   history(key: ResourceKey): readonly Revision[] {
     const history = this.store.history.of(key);
     return history.length > 0 ? history : this.#missing(key);
   }
 
-  /** @throws MeshError NOT_SYNCED while clients would act without resources that are in force elsewhere */
+  /** @throws MeshError NOT_SYNCED while this replica lacks resources that other replicas have */
   checkWhole(): void {
     const why = this.#whyLacking?.();
     if (why !== undefined) throw new MeshError("NOT_SYNCED", why, { retryAfterMs: 2_000 });
   }
 
-  /** To be called before a resource is reported as missing. @throws MeshError NOT_SYNCED while it may exist elsewhere */
+  /** Call before reporting a resource as missing. @throws MeshError NOT_SYNCED while other replicas may have it */
   checkMissing(key: ResourceKey): void {
     this.checkWhole();
     if (this.store.state.problemKind !== "disconnected") return;
@@ -195,7 +195,7 @@ export class Resources {
     return this.#writeOne({ key, spec, etag: request.etag }, request);
   }
 
-  /** @throws MeshError NOT_SYNCED while a replica of an earlier release may be there. */
+  /** @throws MeshError NOT_SYNCED while a replica without this capability may be running. */
   needAllReplicas(capability: ReplicaCapability = "resources"): void {
     const message = this.#waitingFor(capability);
     if (message !== undefined) throw new MeshError("NOT_SYNCED", message, { retryAfterMs: 2_000 });
@@ -203,7 +203,7 @@ export class Resources {
 
   async #write(changes: readonly Change[], request: Request): Promise<Changed[]> {
     this.#admit(changes, request);
-    // All are awaited, so that no write is still under way when the caller hears of a failure.
+    // Await all writes, so that none is still in flight when the caller receives a failure.
     const results = await Promise.allSettled(changes.map((one) => this.#store(one, request)));
     return results.map((result) => {
       if (result.status === "rejected") throw result.reason;
@@ -216,19 +216,19 @@ export class Resources {
     return this.#store(change, request);
   }
 
-  /** Refuses what is known to fail before anything is written. */
+  /** Rejects changes that are known to fail, before anything is written. */
   #admit(changes: readonly Change[], request: Request): void {
     const { history } = this.store;
     const after = { ...history.usage };
     for (const change of changes) {
       const present = history.get(change.key);
-      // The CA waited for all replicas when it was first stored; a revocation must not wait for the one that it shuts out.
+      // The CA waited for all replicas at its first write; a revocation must not wait for the revoked replica.
       const isOffered = this.kinds.some(({ name }) => name === splitResourceKey(change.key).kind);
       const mayWait = !isPlainPolicy(change) && (isOffered || present === undefined);
       if (present?.spec !== change.spec && mayWait)
         this.needAllReplicas(this.#capabilityFor(change));
       this.#checkConflicts(change);
-      // A single write is judged by the store alone, which may know a newer etag than this replica's memory.
+      // Only the store checks the etag of a single write, because it may know a newer etag than this replica.
       const isJudgedHere = request.isValidateOnly || changes.length > 1;
       const isStale = !isExpected(change.etag, present) && !this.#repeated(change.key, request);
       if (isJudgedHere && isStale) throw etagMismatch(change.key, change.etag, present);
@@ -254,7 +254,7 @@ export class Resources {
     }
   }
 
-  /** A deletion needs none of its kind, so that it is possible during a downgrade. */
+  /** A deletion does not need its kind's capability, so that it is possible during a downgrade. */
   #capabilityFor({ key, spec }: Change): ReplicaCapability | undefined {
     if (spec === undefined) return undefined;
     const kind = this.kinds.find(({ name }) => name === splitResourceKey(key).kind);
@@ -280,7 +280,7 @@ export class Resources {
     return { revision, formerSpec };
   }
 
-  /** The result of the first attempt, when this request repeats one. */
+  /** Returns the result of the first attempt if this request is a retry. */
   #repeated(key: ResourceKey, { requestId }: Request): Changed | undefined {
     const { history } = this.store;
     const revision = history.madeBy({ key, changeId: requestId });

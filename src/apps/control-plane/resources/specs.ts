@@ -7,7 +7,7 @@ import { MAX_SPEC_BYTES } from "../../../core/resources/resource.ts";
 import { canonicalJson, depthOf, MAX_SPEC_DEPTH } from "./core/spec-text.ts";
 import type { ResourceKind } from "./kind.ts";
 
-/** Validates a spec. @returns the text to store, or what is wrong, with fields below `spec`. */
+/** Validates a spec. @returns the JSON to store, or the violations, whose field paths start with `spec`. */
 export function checkSpec(kind: ResourceKind, json: string): string | FieldViolation[] {
   const refusal = (description: string): FieldViolation[] => [{ field: "spec", description }];
   const tooLarge = refusal(`is larger than the limit of ${MAX_SPEC_BYTES / 1024} KiB`);
@@ -21,7 +21,7 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   }
   const { data, error } = kind.schema.safeParse(value);
   if (error !== undefined) {
-    // A misspelt field is the cause of the one that is missing.
+    // List unknown fields first, because a misspelt field also causes a missing-field error.
     const rank = ({ code }: z.core.$ZodIssue): number => (code === "unrecognized_keys" ? 0 : 1);
     const issues = error.issues.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_VIOLATIONS);
     return issues.map((issue) => violationOf(kind, issue));
@@ -30,7 +30,7 @@ export function checkSpec(kind: ResourceKind, json: string): string | FieldViola
   return utf8Length(text) > MAX_SPEC_BYTES ? tooLarge : text;
 }
 
-/** What editors check a spec with. */
+/** Returns the JSON Schema with which editors validate a spec. */
 export function jsonSchemaOf({ schema, description }: ResourceKind): object {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: "input", target: "draft-7" });
   return { description, ...rest };

@@ -7,28 +7,28 @@ import type { ResourceStore } from "./ports/resource-store.ts";
 
 export const DIGEST_INTERVAL_MS = 10_000;
 
-/** A replica that has missed three digests is gone, or has no resources. */
+/** A replica that has missed three digests is assumed to have stopped, or to have no resources. */
 const FORGET_AFTER_MS = 3.5 * DIGEST_INTERVAL_MS;
 
-/** A new replica asks within this time of hearing a peer, which is before it becomes ready. */
+/** A new replica requests digests within this time of discovering a peer, before it becomes ready. */
 const ASK_WITHIN_MS = 250;
 
 const report = z.object({
   replicaId: z.string().max(128),
   digest: z.string().max(16),
-  /** JetStream lacks what the sender has. */
+  /** JetStream lacks resources that the sender has. */
   isUntrusted: z.boolean().optional(),
-  /** Asks for the digests of the others now. */
+  /** Asks the other replicas to send their digests immediately. */
   isRequest: z.boolean().optional(),
 });
 
 type Report = z.infer<typeof report>;
 
-/** Another replica's last digest, which was not this one's. */
+/** A mismatch between another replica's last resource digest and this replica's digest. */
 interface Difference {
   readonly digests: string;
   readonly atMs: number;
-  /** The same two digests met twice, so no change was merely under way. */
+  /** The same pair of digests was seen twice, so the mismatch is not due to a change in flight. */
   readonly isLasting: boolean;
   readonly isUntrusted: boolean;
 }
@@ -43,11 +43,11 @@ export interface StoreHealthOptions {
   readonly discovery: { readonly isSettled: boolean };
 }
 
-/** The state of the store, with what it cannot see itself: whether other replicas have the same resources. */
+/** Extends the store's own state with a check that other replicas have the same resources. */
 export class StoreHealth {
   readonly #options: StoreHealthOptions;
   readonly #differences = new Map<string, Difference>();
-  /** It started without a copy, so it cannot tell by itself that JetStream has lost something. */
+  /** This replica started without a local copy, so it cannot detect by itself that JetStream has lost data. */
   #isUnconfirmed: boolean;
 
   constructor(options: StoreHealthOptions) {
@@ -55,7 +55,7 @@ export class StoreHealth {
     this.#isUnconfirmed = options.store.history.lastRevision === 0;
   }
 
-  /** Why this replica must not tell clients what resources there are; `undefined` when it may. */
+  /** Explains why this replica's resources may be incomplete and must not be served; otherwise `undefined`. */
   get whyLacking(): string | undefined {
     if (!this.#isUnconfirmed) return undefined;
     const wasRead = this.#options.store.shared?.wasRead;
@@ -80,7 +80,7 @@ export class StoreHealth {
       : { ...state, problem: delivery.problem, problemKind: "other" };
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the exchange of digests */
   start(): () => void {
     const { peers, store, clock, replicaId } = this.#options;
     if (peers === undefined || store.shared === undefined) return () => undefined;
@@ -107,7 +107,7 @@ export class StoreHealth {
     };
   }
 
-  /** A peer with the same resources confirms this replica; so does settling without a difference. */
+  /** Requests digests until this replica's copy is confirmed by a matching digest, or by settling without a mismatch. */
   #askPeers(topic: Topic<Report>): () => void {
     const { store, clock, replicaId, discovery, hearsSettledPeer } = this.#options;
     let hasAsked = false;

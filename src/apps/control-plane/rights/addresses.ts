@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { isNetwork } from "../../../config/networks.ts";
 import { TrustedProxies as Networks } from "../../../data-plane/request/client-address.ts";
 
-/** Where clouds serve a machine's credentials, and what is no single host. */
+/** Cloud metadata addresses, which serve a machine's credentials, and addresses that are not a single host. */
 const NEVER_BY_DEFAULT = new Networks([
   ...["169.254.0.0/16", "fe80::/10", "fd00:ec2::254", "100.100.100.200"],
   ...["0.0.0.0/8", "::", "224.0.0.0/3", "ff00::/8"],
@@ -12,20 +12,20 @@ const LOOPBACK = new Networks(["127.0.0.0/8", "::1"]);
 
 const METADATA_NAME = /^(metadata|instance-data)(\.(google\.internal|goog|ec2\.internal))?$/;
 
-/** Resolvers read `2130706433` and `0x7f.1` as addresses. */
+/** DNS resolvers interpret names such as `2130706433` and `0x7f.1` as IP addresses. */
 const ENDS_IN_NUMBER = /(^|\.)(\d+|0x[0-9a-f]*)$/;
 
 const HOST_PATTERN = /^(\*\.)?[a-z0-9_]([a-z0-9_.-]*[a-z0-9])?$/;
 
-/** A host is an IP address, a DNS name, or `unix` for any socket. */
+/** Decides whether a caller at `peerHost` may use `host`: an IP address, a DNS name, or `unix` for any socket. */
 export type HostTest = (host: string, peerHost: string) => boolean;
 
-/** Whether `text` may stand in the `allow` of an address rule. */
+/** Whether `text` is a valid entry in the `allow` list of an address rule. */
 export function isAddressPattern(text: string): boolean {
   return text === "*" || isNetwork(text) || (HOST_PATTERN.test(text) && !ENDS_IN_NUMBER.test(text));
 }
 
-/** NAT and load balancers hide a caller's own address, so by default only what is dangerous is refused. */
+/** The default address check. It rejects only dangerous hosts, because NAT and load balancers hide a caller's address. */
 export const isOrdinaryHost: HostTest = (given, peerHost) => {
   const host = normalised(given);
   const isLocalCaller = (): boolean => contains(LOOPBACK, peerHost);

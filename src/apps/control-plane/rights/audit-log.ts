@@ -1,11 +1,11 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { Log } from "../../../ports/log.ts";
 
-/** Clients retry, and strangers choose what they ask for: refusals must not fill the disk. */
+/** The window for rate-limiting logged refusals, so that retries and unknown callers cannot fill the disk. */
 const WINDOW_MS = 60_000;
 const MAX_REFUSALS_A_WINDOW = 200;
 
-/** Only names: no request's content reaches the log, so no secret does. */
+/** Contains only names and no request content, so that secrets never reach the log. */
 export interface AuditEntry {
   readonly identity: string;
   readonly holder: string | undefined;
@@ -44,7 +44,7 @@ export class AuditLog {
     this.#log.warn({ audit: "refused", ...entry, reason }, "a call was refused");
   }
 
-  /** Ends the window when it is due. */
+  /** If the rate-limit window has elapsed, logs the number of suppressed refusals and starts a new window. */
   flush(): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#windowAtMs < WINDOW_MS) return;

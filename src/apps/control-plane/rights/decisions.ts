@@ -4,16 +4,19 @@ import type { Principal } from "../../../ports/authorizer.ts";
 import type { Guard } from "./guard.ts";
 import type { JudgedStream } from "./rights.ts";
 
-/** Beyond this many names, a stream is judged by whether the rules changed at all. */
+/** The number of services tracked per stream. A stream with more is closed at any change of the rules. */
 const MAX_NAMES = 20_000;
 
-/** What a stream was allowed and refused to watch. It ends when one of the answers changes, and its client asks again. */
+/**
+ * Records which services a stream was allowed or denied to watch. If a decision changes, the stream is closed and its
+ * client reconnects.
+ */
 export class Decisions implements JudgedStream {
   readonly caller: Principal;
   readonly end: JudgedStream["end"];
   readonly #guard: Guard;
   #wasAllowed: Map<ServiceKey, boolean> | undefined;
-  /** The rules under which a name did not fit. */
+  /** The rules that applied when `MAX_NAMES` was first exceeded. */
   #overflowedIn: object | undefined;
 
   constructor(guard: Guard, caller: Principal, end: JudgedStream["end"]) {
@@ -28,7 +31,7 @@ export class Decisions implements JudgedStream {
     if (rules === undefined) return refusal;
     this.#wasAllowed ??= new Map();
     if (this.#wasAllowed.size >= MAX_NAMES) this.#overflowedIn ??= rules;
-    // The first answer counts: what it allowed is still being sent.
+    // Keep the first decision, because the data that it allowed is still being sent.
     else if (!this.#wasAllowed.has(key)) this.#wasAllowed.set(key, refusal === undefined);
     return refusal;
   }

@@ -3,7 +3,7 @@ import type { Delivery } from "../resources/delivery.ts";
 import { Rights, type RightsOptions } from "./rights.ts";
 import { RIGHTS } from "./rights-kind.ts";
 
-/** Rights that follow their resources, and the owners of instances. */
+/** Creates a `Rights` object that tracks `Rights` resources and the owners of registered instances. */
 export function followRights(
   options: RightsOptions,
   delivery: Delivery,

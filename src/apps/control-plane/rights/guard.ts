@@ -11,7 +11,7 @@ import type { JudgedStream, Rights } from "./rights.ts";
 
 export interface GuardOptions {
   readonly rights: Rights;
-  /** May refuse what `rights` allows. */
+  /** Can deny a request that `rights` allows. */
   readonly authorizer?: Authorizer;
   /** Counts refused registrations. */
   readonly refusals: Tally<MeshErrorCode>;
@@ -19,7 +19,7 @@ export interface GuardOptions {
   readonly resources: { checkWhole(): void };
 }
 
-/** The checks that every request passes, whatever its protocol. Methods named `allow` throw MeshError. */
+/** The authorization checks for requests of all protocols. The `allow*` methods throw MeshError on denial. */
 export class Guard {
   readonly rights: Rights;
   readonly #options: GuardOptions;
@@ -30,9 +30,9 @@ export class Guard {
   }
 
   /**
-   * Registers one instance if its caller may, as the caller's own.
+   * Authorizes a registration, and registers the instance with the caller as its owner.
    * @param read parses the request; an error of `read` or `register` counts as a refusal
-   * @param isRepeated by this process, for a request whose address was checked when it came
+   * @param isRepeated this process is replaying a request whose address was checked on arrival
    */
   admit(
     caller: Principal,
@@ -52,19 +52,19 @@ export class Guard {
     }
   }
 
-  /** @param action what the audit log says of a change, without any of its content */
+  /** @param action describes a change in the audit log, and must not include its content */
   allow(caller: Principal, verb: Verb, key: ServiceKey, action?: string, kind?: string): void {
     this.checkSure(caller);
     this.#check(caller, { verb, ...splitServiceKey(key), ...(kind && { kind }) }, action);
   }
 
-  /** For all services of one namespace, or of all namespaces with `""`. */
+  /** Authorizes `verb` on all services of one namespace, or of all namespaces if `namespace` is `""`. */
   allowAll(caller: Principal, verb: Verb, namespace = "", action?: string): void {
     this.checkSure(caller);
     this.#check(caller, { verb, namespace: namespace || "*", service: "*" }, action);
   }
 
-  /** For one instance, which may belong to another identity. */
+  /** Authorizes `verb` on one instance, including the check of its owner. */
   allowInstance(caller: Principal, verb: Verb, lease: LeaseKey, action: string = verb): void {
     const record = this.rights.rules && this.#options.replica.registry.find(lease);
     if (record !== undefined && this.may(caller, verb, lease.service))
@@ -72,24 +72,24 @@ export class Guard {
     this.allow(caller, verb, lease.service, `${action} ${lease.instanceId}`);
   }
 
-  /** @throws MeshError NOT_SYNCED while this replica may lack what would refuse the caller */
+  /** @throws MeshError NOT_SYNCED while this replica may lack data that would deny the caller access */
   checkSure(caller: Principal): void {
     const why = this.#options.authorizer?.whyUnsure?.(caller);
     if (why !== undefined) throw unsureOfCaller(why);
   }
 
-  /** For a stream whose client routes by it. @throws MeshError NOT_SYNCED */
+  /** Call before serving routing data. @throws MeshError NOT_SYNCED while this replica lacks resources */
   checkResources(): void {
     this.#options.resources.checkWhole();
   }
 
-  /** Joining needs no right, but its failures belong in the audit log. */
+  /** Records a failed join in the audit log. Joining itself requires no right. */
   refusedJoin(peer: string, why: string): void {
     const caller = { identity: "anonymous", holder: undefined, peer };
     this.rights.audit.refused({ ...caller, verb: "join", target: "*" }, why);
   }
 
-  /** The refusal of `allow`, for a stream that goes on after it. */
+  /** Like `allow`, but returns the error, for a stream that stays open after a denial. */
   refusal(caller: Principal, verb: Verb, key: ServiceKey): MeshError | undefined {
     try {
       this.allow(caller, verb, key);
@@ -100,14 +100,14 @@ export class Guard {
     }
   }
 
-  /** Whether `rights` allows it; nothing is counted or logged. @param key left out for all services */
+  /** Whether `rights` allows the action, without counting or logging it. @param key omitted for all services */
   may(caller: Principal, verb: Verb, key = "*/*" as ServiceKey): boolean {
     return this.rights.judge(caller, { verb, ...splitServiceKey(key) }).isAllowed;
   }
 
   /**
-   * Opens a stream that is judged again when rights change.
-   * @returns the stream, and what to call when it has closed
+   * Opens a stream that is authorized again when rights change.
+   * @returns the session, and a function to call when the stream has closed
    */
   hold<Session>(
     stream: JudgedStream,
@@ -130,7 +130,7 @@ export class Guard {
     if (!isRepeated) this.rights.checkAddress(caller, service, instance.address);
     const place = { service, instanceId: instance.id, registrationId: "" } as const;
     const present = this.#options.replica.registry.find(place);
-    // A silent instance may be kept for a day, and must not hold its id for so long.
+    // A suspect instance may be retained for a day, and must not block its id for that long.
     if (present?.isSuspect === false) this.rights.checkOwner(caller, "register", present);
     const registeredBy = this.rights.claim(caller, service, present);
     return registeredBy ? { ...input, instance: { ...instance, registeredBy } } : input;

@@ -10,12 +10,12 @@ import type { Guard } from "./guard.ts";
 import type { RightsService } from "./ports/rights-service.ts";
 import type { Rights } from "./rights.ts";
 
-/** Consul's clients wait five minutes between their queries. */
+/** The default look-back for unidentified calls. Consul clients wait five minutes between queries. */
 const DEFAULT_WITHIN_SECONDS = 600;
 
 const VERBS: readonly string[] = [...GRANTED_VERBS, "identity"];
 
-/** Explanations of rights. A caller may always ask about itself, or it could not learn why it is refused. */
+/** Creates the API that explains rights. A caller may always query its own rights, to learn why it was denied. */
 export function rightsAccess(
   guard: Guard,
   { rights, clock, replicaId }: { rights: Rights; clock: Clock; replicaId: string },

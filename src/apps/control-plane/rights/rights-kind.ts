@@ -3,7 +3,7 @@ import type { ResourceKind } from "../resources/kind.ts";
 import { isAddressPattern } from "./addresses.ts";
 import { GRANTED_VERBS, type RightsSpec } from "./core/rulebook.ts";
 
-/** Every request is compared with every grant. */
+/** Limited because every request is compared with every grant. */
 const MAX_RULES = 256;
 
 const NAME = "[a-z0-9][-a-z0-9]{0,62}";

@@ -44,7 +44,7 @@ test("an ID of another trust domain has no role", () => {
   expect(guard.may({ name: "spiffe://other/operator/a", peer: "" }, "list")).toBe(false);
 });
 
-test("a refusal names identity, rule and a remedy that works", async () => {
+test("a denial states the identity, the rule and a remedy that works", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   expect(verdict(plane, "reader/ci", "drain", "shop/cart").reason).toBe(
     'spiffe://weir/reader/ci lacks the right drain on shop/cart: the role reader allows watch, list, inspect on *, and no grant gives more; add {to: [reader/ci], verbs: [drain], on: ["shop/cart"]} to the grants of a Rights resource',
@@ -68,7 +68,7 @@ test("only operators change rights, in any mode and with any grant", async () =>
   await expect(apply({ ports: { dns: "operator/a" } })).rejects.toThrow("must be reader/NAME");
 });
 
-test("a cluster without identities allows all but changes of rights, and records no owner", () => {
+test("a cluster without identities allows everything except changes of rights, and records no instance owner", () => {
   const plane = aControlPlane(new FakeClock());
   expect(verdict(plane, "anonymous", "admin", "*").allowed).toBe(true);
   expect(verdict(plane, "operator/a", "identity", "*").reason).toContain("weir init");
@@ -100,7 +100,7 @@ test("an instance belongs to the identity that registered it", async () => {
   expect(await registry.deregister(aCaller("operator/a"), aLease("a"))).toBe("r2");
 });
 
-test("another replica knows the owner, and counts the instance for its quota", async () => {
+test("another replica knows an instance's owner, and counts the instance against the owner's quota", async () => {
   const pair = new ReplicaPair();
   const trust = () => ({
     trustDomain: "weir",
@@ -126,7 +126,7 @@ test("an instance that was registered without an identity is taken over by its s
   expect(plane.rights.usage.instancesOf(ORDERS)).toBe(1);
 });
 
-test("the owner is saved and replicated, and a client cannot name one", () => {
+test("an instance's owner is saved and replicated, and a client cannot set it", () => {
   const { instance, state, service, id } = register(
     aSecuredPlane("strict").plane,
     "default/orders",
@@ -153,7 +153,7 @@ test.each([
   expect(isOrdinaryHost(host, peer)).toBe(is);
 });
 
-test("address rules replace the default", async () => {
+test("address rules replace the default address restrictions", async () => {
   const allows = hostTestOf(["10.1.0.0/16", "*.db.test", "peer"]);
   const hosts = ["10.1.0.9", "a.db.test", "192.0.2.7", "10.2.0.9", "adb.test", "unix"];
   expect(hosts.filter((host) => allows(host, "192.0.2.7"))).toEqual(hosts.slice(0, 3));
@@ -165,7 +165,7 @@ test("address rules replace the default", async () => {
   register(plane, "default/orders", { address: { kind: "ip", value: "10.1.0.9" } });
 });
 
-test("the quota of instances holds one identity back, and no other", async () => {
+test("the instance quota limits each identity separately", async () => {
   const { plane, apply } = aSecuredPlane("strict");
   await apply({ quotas: [{ for: ["service/*"], instances: 1 }] });
   register(plane, "default/orders");
@@ -176,7 +176,7 @@ test("the quota of instances holds one identity back, and no other", async () =>
   register(plane, "default/orders", { id: "b" });
 });
 
-test("the quota of requests allows a burst, and then its rate", async () => {
+test("the request quota allows a burst, and then enforces its rate", async () => {
   const { plane, apply, clock } = aSecuredPlane("strict");
   await apply({ quotas: [{ for: ["reader/*"], requestsPerSecond: 2 }] });
   const list = (name: string) => plane.access.registry.listServices(aCaller(name), "", EVERYTHING);
@@ -188,7 +188,7 @@ test("the quota of requests allows a burst, and then its rate", async () => {
   expect(() => list("reader/a")).toThrow("quota");
 });
 
-test("the audit log has changes and refusals, without content or repetitions", async () => {
+test("the audit log records changes and refusals, without request content or duplicates", async () => {
   const { plane, apply, audit, clock } = aSecuredPlane("strict");
   await apply({ grants: [{ to: ["caller/a-secret-name"], verbs: ["list"], on: ["*"] }] });
   register(plane, "default/orders");

@@ -17,10 +17,10 @@ import { type UnidentifiedCall, UnidentifiedCalls } from "./core/unidentified-ca
 import { type Profile, RulesInForce } from "./rules-in-force.ts";
 import { overQuota, Usage } from "./usage.ts";
 
-/** How soon open streams are judged after a change of mode or rules. */
+/** Open streams are authorized again within this time after a change of mode or rules. */
 const REVIEW_MS = 500;
 
-/** Allowed calls with these verbs are audited; registrations have the event log. */
+/** Allowed calls with these verbs are audited. Registrations are recorded in the event log instead. */
 const AUDITED: readonly string[] = ["drain", "policy", "admin", "identity"];
 
 const CONNECT: PermissionRequest = { verb: "connect", namespace: "*", service: "*" };
@@ -30,22 +30,22 @@ const PERMISSIVE = "permissive mode";
 export interface RightsOptions {
   readonly clock: Clock;
   readonly log: Log;
-  /** Gives `undefined` in a cluster that was never initialised: there, only `identity` is refused. */
+  /** Returns `undefined` in an uninitialised cluster, where every verb except `identity` is allowed. */
   readonly trust?: () => Trust | undefined;
   /** The names of the readers that have the role `controller`. */
   readonly controllers?: readonly string[];
 }
 
-/** An open stream, which outlives the decisions that were made for it. */
+/** An open stream, whose authorization must be checked again when the rules change. */
 export interface JudgedStream {
   readonly caller: Principal;
-  /** Asks again for all that it uses. @returns false when an answer is another one now */
+  /** Repeats all of the stream's permission checks. @returns false if any result has changed */
   isUnchanged(): boolean;
-  /** @param error left out when the caller may come back */
+  /** @param error omitted when the caller may reconnect */
   end(error?: MeshError): void;
 }
 
-/** Decides what callers may do, by mode, role and `Rights` resources. Methods named `check` throw MeshError. */
+/** Authorizes callers by security mode, role and `Rights` resources. The `check*` methods throw MeshError. */
 export class Rights {
   readonly usage = new Usage();
   readonly audit: AuditLog;
@@ -53,7 +53,7 @@ export class Rights {
   readonly #options: RightsOptions;
   readonly #specs = new Map<string, RightsSpec>();
   readonly #streams = new Set<JudgedStream>();
-  /** Each call and stream has a principal of its own, which is charged once. */
+  /** The principals already counted against the request rate. Each call or stream has its own principal. */
   readonly #charged = new WeakSet<Principal>();
   #rules: RulesInForce | undefined;
   #reviewed: RulesInForce | undefined;
@@ -83,7 +83,7 @@ export class Rights {
     this.#rules = undefined;
   }
 
-  /** @returns how to stop */
+  /** @returns a function that stops the periodic review of open streams */
   start(): () => void {
     if (this.#options.trust === undefined) return () => undefined;
     return repeat(this.#options.clock, REVIEW_MS, () => {
@@ -92,7 +92,7 @@ export class Rights {
     });
   }
 
-  /** The verdict alone: nothing is counted or logged. */
+  /** Decides whether the request is allowed, without counting or logging it. */
   judge(
     caller: Principal,
     request: PermissionRequest,
@@ -110,20 +110,20 @@ export class Rights {
     return { isAllowed: false, why: refusalText(rules.rulebook, profile, request, caller.port) };
   }
 
-  /** @param action for the audit log */
+  /** @param action the description for the audit log */
   check(caller: Principal, request: PermissionRequest, action = request.verb): void {
     const { rules } = this;
     if (rules === undefined && request.verb !== "identity") return;
     const { isAllowed, why } = this.judge(caller, request);
     if (!isAllowed) throw this.#refusal(caller, request, why);
     if (why === PERMISSIVE) this.#tolerate(caller, request);
-    // Leaving frees resources, so it is never limited.
+    // Deregistration frees resources, so it is never rate-limited.
     if (request.verb !== "deregister") this.#chargeOnce(caller);
     if (AUDITED.includes(request.verb))
       this.audit.allowed(this.#entry(caller, request), action, why);
   }
 
-  /** For what needs no particular right. */
+  /** Checks that the caller has some right, for calls that require no specific right. */
   checkKnown(caller: Principal): void {
     const { rules } = this;
     if (rules === undefined) return;
@@ -138,14 +138,14 @@ export class Rights {
       );
   }
 
-  /** An instance is changed by the identity that registered it. Grants of `admin` and `drain` reach those of others. */
+  /** Checks that the caller registered the instance. Grants of `admin` and `drain` also cover other owners' instances. */
   checkOwner(caller: Principal, verb: Verb, { instance, service }: InstanceRecord): void {
     const { rules } = this;
     const owner = instance.registeredBy;
     if (rules === undefined || owner === undefined) return;
     const profile = rules.profileOf(caller);
     if (owner === profile.id || owner === this.#ownerName(rules, profile, service.key)) return;
-    // The controller of an earlier chart was an operator of the same name.
+    // Earlier Helm charts ran the controller as an operator with the same name.
     if (profile.isController && owner === profile.id.replace("/reader/", "/operator/")) return;
     const request = { verb, ...splitServiceKey(service.key) };
     if (rules.rulebook.ruleFor(profile, { ...request, verb: "admin" }) !== undefined) return;
@@ -191,7 +191,7 @@ export class Rights {
     throw this.#refusal(caller, request, `${id} may not ${what}: ${rule}; ${remedy}`);
   }
 
-  /** Checks the quotas for a registration. @returns its owner; `undefined` for a caller without an identity */
+  /** Checks the instance quota. @returns the instance's owner; `undefined` for a caller without an identity */
   claim(
     caller: Principal,
     key: ServiceKey,
@@ -208,7 +208,7 @@ export class Rights {
     return owner;
   }
 
-  /** Counts one request against the caller's rate. */
+  /** Counts one request against the caller's rate limit. */
   charge(caller: Principal): void {
     const profile = this.rules?.profileOf(caller);
     if (profile === undefined || this.#isReviewing) return;
@@ -219,9 +219,9 @@ export class Rights {
   }
 
   /**
-   * Admits a stream, and judges it again after each change of mode or rules.
-   * @param isCounted false for one within this process
-   * @returns to be called when it has closed
+   * Admits a stream, and authorizes it again after each change of mode or rules.
+   * @param isCounted false for an in-process stream, which is exempt from quotas
+   * @returns a function to call when the stream has closed
    */
   hold(stream: JudgedStream, isCounted = true): () => void {
     if (this.#options.trust === undefined) return () => undefined;
@@ -241,7 +241,7 @@ export class Rights {
     };
   }
 
-  /** What strict mode would refuse: open streams, and calls of the last `withinMs`. */
+  /** Lists the open streams, and the calls of the last `withinMs`, that strict mode would reject. */
   unidentified(withinMs: number): UnidentifiedCall[] {
     const sinceMs = this.#options.clock.wallMs() - withinMs;
     this.#review();
@@ -250,7 +250,7 @@ export class Rights {
       .filter(({ caller, verb, target }) => !this.#isAllowedNow(caller, verb, target));
   }
 
-  /** A grant, or an identity for a port, may have come since. */
+  /** Rechecks a recorded call, because a grant or a port identity may have been added since. */
   #isAllowedNow(name: string, verb: string, target: string): boolean {
     const { rules } = this;
     if (rules === undefined) return true;
@@ -325,7 +325,7 @@ export class Rights {
 }
 
 function peerHostOf({ peer }: Principal): string {
-  // Sockets name an IPv6 peer without brackets.
+  // Sockets report an IPv6 peer without brackets.
   const host = peer.startsWith("[") ? hostOf(peer) : peer.replace(/:\d+$/, "");
   return host.replace(/^::ffff:(?=\d+\.)/, "");
 }

@@ -4,17 +4,17 @@ import { type HostTest, hostTestOf } from "./addresses.ts";
 import { type Quotas, type RightsSpec, Rulebook } from "./core/rulebook.ts";
 import { idOf, type Subject, subjectOf } from "./core/subject.ts";
 
-/** More identities than a replica has streams for. */
+/** The size of the profile cache, which exceeds the number of streams that a replica accepts. */
 const MAX_PROFILES = 50_000;
 
 /** A subject with the limits that apply to it. */
 export interface Profile extends Subject {
   readonly quotas: Quotas;
-  /** `undefined` when no rule names it. */
+  /** The hosts that the subject may register; `undefined` if no address rule matches the subject. */
   readonly addresses: { readonly patterns: string[]; readonly allows: HostTest } | undefined;
 }
 
-/** One state of mode and rules. Callers are looked up once in it. */
+/** A snapshot of the security mode and the rules, with a cache of caller profiles. */
 export class RulesInForce {
   readonly rulebook: Rulebook;
   readonly mode: SecurityMode;
@@ -52,7 +52,7 @@ export class RulesInForce {
     return profile;
   }
 
-  /** Whether it may do what it could before the cluster had identities. */
+  /** Whether permissive mode gives this caller without an identity the access that it had before `weir init`. */
   isTolerated({ role }: Subject): boolean {
     return role === undefined && this.mode === "permissive";
   }

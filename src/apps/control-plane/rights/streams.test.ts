@@ -11,7 +11,7 @@ import type { ControlPlane } from "../start.ts";
 
 const ORDERS = "default/orders" as ServiceKey;
 
-/** An agent that notes how its stream ended, and what it was refused. */
+/** Opens an agent's watch stream, and records how it ended and which services were denied. */
 function watch(plane: ControlPlane, name: string, ...services: string[]) {
   const seen = { end: undefined as string | undefined, refused: [] as string[] };
   const hello = { agentId: "a", runId: "1", isDataPlane: true, locality: NO_LOCALITY };
@@ -54,7 +54,7 @@ const unidentified = (plane: ControlPlane) =>
     .unidentified(aCaller("reader/a"), 10)
     .calls.map(({ caller, host, verb, target }) => `${caller} ${host} ${verb} ${target}`);
 
-test("permissive mode lists recent calls and open streams that strict would refuse", async () => {
+test("permissive mode lists the recent calls and open streams that strict mode would reject", async () => {
   const { plane, clock, apply } = aSecuredPlane("permissive");
   const agent = watch(plane, "anonymous", ORDERS);
   watch(plane, "default/cart", ORDERS);

@@ -22,14 +22,14 @@ export interface StreamEvents {
   forbidden(trouble: PolicyTrouble): void;
 }
 
-/** Keeps a connection to the stream until `close`. No event comes before it has returned. */
+/** Maintains a connection to the stream until `close`. No event fires before this function returns. */
 export type StreamLink = (events: StreamEvents) => { close(): Promise<void> };
 
 /** @throws MeshError INVALID_ARGUMENT */
 export function natsStreamLink(options: NatsDialOptions & StreamOptions): StreamLink {
   const servers = serversToDial(options);
   return (events) => {
-    /** Why the last connection could not be used, until `problem` reports its end. */
+    /** Why the last connection was unusable. Kept until the `problem` event reports that the connection ended. */
     let unusable: PolicyTrouble | undefined;
     const link = new NatsLink({
       servers,
@@ -60,7 +60,7 @@ export function natsStreamLink(options: NatsDialOptions & StreamOptions): Stream
           events.failed(unusable ?? withoutConnection(problem));
           unusable = undefined;
         },
-        // Heard in `ready` already, because a denial can be why a connection never gets ready.
+        // Denials are already handled in `ready`, because a denial can keep a connection from becoming ready.
         denied: () => undefined,
       },
     });

@@ -7,48 +7,48 @@ import { MAX_REVISIONS, type NewRevision, type Revision } from "../core/revision
 import { type NatsBucket, RESERVE_KEY } from "./nats-bucket.ts";
 import { StreamCapacity } from "./stream-capacity.ts";
 
-/** Less cannot be what fills a store. */
+/** Data below this size cannot be the reason for a full store. */
 const NEGLIGIBLE_BYTES = 8 * 1024;
 
-/** What a change takes beside its spec, and then a deletion or two. */
+/** Added to a spec's size in the storage reserve, to cover the change's overhead and one or two deletions. */
 const RESERVE_SLACK_BYTES = 2 * 1024;
 
-/** For a store of which only this is known: it has little room left. */
+/** The byte budget for old revisions when NATS is nearly full and its exact capacity is unknown. */
 const TIGHT_BUDGET_BYTES = 1024 * 1024;
 
-/** What other streams take is only learnt from a refusal, so a lowered depth is raised rarely. */
+/** The history depth is raised rarely, because only a rejected write reveals how much other streams use. */
 const RAISE_AFTER_MS = 60 * 60 * 1_000;
 
-/** Of the budget; the rest keeps the depth from going up and down. */
+/** The history depth is raised only up to this share of the byte budget, so that it does not oscillate. */
 const RAISE_UP_TO_SHARE = 0.75;
 
-/** More would only queue in NATS. */
+/** The limit on concurrent message removals. More would only queue in NATS. */
 const REMOVALS_AT_ONCE = 64;
 
 export interface RoomOptions {
-  /** For replaced revisions. Smaller in tests. */
+  /** The byte budget for old revisions. Smaller in tests. */
   readonly historyBytes?: number | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /**
- * Keeps replaced revisions from filling NATS, by the number of them that the stream keeps per key. NATS itself
- * then spares the latest of each, whichever replicas write or trim at once, and however stale their view.
+ * Keeps old revisions from filling NATS, by adjusting how many revisions the stream keeps per key. NATS always retains
+ * each key's latest revision, even if replicas with stale views write or trim concurrently.
  *
- * A full server refuses even a deletion. It accepts the message that takes it over its limit, so a reserve
- * larger than any message is kept, whose removal always brings it back below.
+ * A full NATS server rejects even a deletion, but accepts the message that takes it over its limit. This class
+ * therefore stores a reserve larger than any message, whose removal brings the server below the limit again.
  */
 export class StreamRoom {
   readonly #bucket: NatsBucket;
   readonly #options: RoomOptions;
   readonly #capacity: StreamCapacity;
-  /** The attempt to free storage that is under way, which all waiting writes share. Never rejects. */
+  /** The running attempt to free storage, shared by all waiting writes. Never rejects. */
   #freeing: Promise<boolean> | undefined;
   #reserving: Promise<void> | undefined;
   readonly #turns = new SerialQueue();
   #freedCount = 0;
-  /** After a failure, only a refusal or the next `tend` tries again. */
+  /** Trimming failed. Only a rejected write or the next `maintain` call retries it. */
   #hasFailed = false;
   #steady = { depth: 0, sinceMs: 0 };
   readonly #warned = new Set<string>();
@@ -59,12 +59,12 @@ export class StreamRoom {
     this.#capacity = new StreamCapacity(bucket);
   }
 
-  /** As `NatsBucket.put`, with room made for it. */
+  /** Like `NatsBucket.put`, but frees storage for the change if necessary. */
   put(change: NewRevision, previous: number): Promise<Revision | undefined> {
     return this.#inTurn(() => this.#put(change, previous));
   }
 
-  /** In a tight store, no write may be under way while the reserve that covers it is released. */
+  /** Serializes work when NATS is nearly full, so that the reserve is never released during a write. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     return this.#capacity.isTight ? this.#turns.run(work) : work();
   }
@@ -79,17 +79,17 @@ export class StreamRoom {
       return await this.#withRoom(change.spec === undefined ? write : writeWithin);
     } catch (error) {
       if (!isStorageFull(error)) throw error;
-      // Also for a change that stays refused: the leader's lease needs the room.
+      // Release the reserve even if the change will still fail, because the leader's lease needs the room.
       await this.#release();
       if (change.spec !== undefined) throw error;
       return write();
     }
   }
 
-  /** Rejects unless NATS has room for a change of this size now. */
+  /** Rejects unless NATS currently has room for a change of this size. */
   async rehearse(change: NewRevision): Promise<void> {
     await this.#reserve(roomFor(change));
-    // Refused if the first took the server over its limit.
+    // NATS rejects this second write if the first one took the server over its limit.
     await this.#bucket.reserve(0).catch(async (error: unknown) => {
       await this.#release();
       throw error;
@@ -97,9 +97,9 @@ export class StreamRoom {
   }
 
   /**
-   * For what others wrote, and what operators changed.
-   * @param isRefusing NATS refuses the leader's lease
-   * @param isWanted a change was refused
+   * Adjusts the history depth to other replicas' writes and to operators' changes.
+   * @param isRefusing NATS rejects writes of the leader's lease
+   * @param isWanted NATS rejected a change for lack of storage
    */
   async tend(isRefusing: boolean, isWanted: boolean): Promise<void> {
     this.#hasFailed = false;
@@ -115,7 +115,7 @@ export class StreamRoom {
     return this.#bucket.usage.latest(RESERVE_KEY)?.bytes ?? 0;
   }
 
-  /** Below a value that cannot be read lies the revision in force. */
+  /** 2 if a key's latest value is unreadable, because the revision before that value still applies. */
   get #leastDepth(): number {
     return this.#bucket.unreadable === "" ? 1 : 2;
   }
@@ -126,7 +126,7 @@ export class StreamRoom {
     return Math.min(historyBytes, this.#capacity.isTight ? TIGHT_BUDGET_BYTES : freeBytes / 2);
   }
 
-  /** Halves the history until NATS accepts the write, or there is none left. */
+  /** Halves the history until NATS accepts the write, or no history is left. */
   async #withRoom<T>(write: () => Promise<T>): Promise<T> {
     for (;;) {
       const freedCount = this.#freedCount;
@@ -174,7 +174,7 @@ export class StreamRoom {
     if (excess.length === 0) return false;
     if (bucket.stream.miscountsTrimming)
       await this.#removeCounted(excess).catch((error: unknown) => {
-        // After any other failure a later attempt can still have them counted.
+        // Rethrow all but permission errors, so that a later attempt can still remove the messages properly.
         if (policyTrouble(error).kind !== "forbidden") throw error;
         this.#warn(error);
       });
@@ -184,7 +184,7 @@ export class StreamRoom {
     return true;
   }
 
-  /** Removes what it can in the two ways that every server deducts from its used storage. */
+  /** Removes old revisions by deletion or purge, which every NATS version deducts from its used storage. */
   async #removeCounted(revisions: number[]): Promise<void> {
     const { stream, usage, limits, watchedRevision } = this.#bucket;
     if (!limits.allowsRemoval) {
@@ -204,7 +204,7 @@ export class StreamRoom {
     if (usage.depth >= MAX_REVISIONS || nowMs - this.#steady.sinceMs < RAISE_AFTER_MS) return;
     this.#steady.sinceMs = nowMs;
     this.#capacity.doubt(true);
-    // There, each time that the depth falls again would cost storage for good.
+    // On such a server, each later reduction of the depth would leak storage permanently.
     if (stream.miscountsTrimming && !limits.allowsRemoval) return;
     const limit = Math.min(MAX_REVISIONS, 2 * usage.depth);
     const depth = usage.depthToGrowWithin(RAISE_UP_TO_SHARE * this.#budgetBytes, limit);
@@ -217,19 +217,19 @@ export class StreamRoom {
 
   async #reserveFor(bytes: number): Promise<void> {
     if (this.#bucket.usage.latestBytes + bytes < NEGLIGIBLE_BYTES) return;
-    // A watch does not report that another replica has released it. Only a store of unknown size relies on it.
+    // The watch does not report another replica's release of the reserve, which matters when NATS is nearly full.
     if (this.#capacity.isTight && (await this.#bucket.stream.last(RESERVE_KEY)) === undefined)
       this.#bucket.usage.forget(RESERVE_KEY);
     while (this.#reserving !== undefined) await this.#reserving;
     if (this.#reservedBytes >= bytes) return;
-    // With a margin, so that a spec that grows does not write it each time.
+    // Add a margin, so that a growing spec does not rewrite the reserve at each change.
     this.#reserving = this.#reserve(Math.ceil(1.25 * bytes));
     await this.#reserving.finally(() => {
       this.#reserving = undefined;
     });
   }
 
-  /** Never rejects. */
+  /** Removes the storage reserve. Never rejects. */
   async #release(): Promise<void> {
     const { stream, limits } = this.#bucket;
     try {

@@ -1,15 +1,15 @@
 import type { Clock } from "../../../../ports/clock.ts";
 
-/** The command line waits 5 s. The remainder is for its connection and the response, also on a busy machine. */
+/** The CLI waits 5 s. This leaves time for its connection and the response, even on a busy machine. */
 const DEADLINE_MS = 3_500;
 
 /** Early enough for the probe's own timeout of 1.5 s to expire before the deadline. */
 const PROBE_AFTER_MS = 1_750;
 
 /**
- * Stops a failing write while its caller still waits for the cause. A write consists of many requests to
- * JetStream, so their timeouts alone do not limit it. A write that is merely slow, for example because it
- * reads or trims a large stream first, may exceed the deadline.
+ * Aborts a failing write early enough for its caller to receive the cause. A write consists of many JetStream requests,
+ * so their timeouts alone do not limit it. A write that is merely slow, for example because it reads or trims a large
+ * stream first, may exceed the deadline.
  */
 export class WriteDeadline {
   #cause: unknown;

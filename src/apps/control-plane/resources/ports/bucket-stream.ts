@@ -1,31 +1,31 @@
-/** A stream as its leader reports it. */
+/** A stream's configuration and state, as reported by its leader. */
 export interface StreamFacts {
   readonly description: string;
   /** Milliseconds since 1970. */
   readonly createdMs: number;
   readonly lastRevision: number;
   readonly messageCount: number;
-  /** Messages kept per key: one more removes the key's oldest. */
+  /** The number of messages kept per key. A further message evicts the key's oldest. */
   readonly depth: number;
   /** Infinite when only the server or the account has a limit. */
   readonly maxBytes: number;
-  /** False for a stream that an earlier release created; NATS does not let that be changed. */
+  /** Whether single messages can be deleted. Permanently false for a stream that an earlier release created. */
   readonly allowsRemoval: boolean;
-  /** Copies as configured, and those that the stream's leader reports as up to date. */
+  /** The configured number of copies, and the number that the stream's leader reports as up to date. */
   readonly copies: { readonly wanted: number; readonly current: number };
 }
 
 export interface StreamMessage {
   readonly key: string;
   readonly revision: number;
-  /** `undefined` for the mark that `nats kv del` or `purge` leaves. */
+  /** `undefined` for the tombstone that `nats kv del` or `purge` leaves. */
   readonly value: string | undefined;
   /** Milliseconds since 1970. */
   readonly createdMs: number;
 }
 
 export interface PublishOptions {
-  /** The key's latest revision, 0 for none. Without it, nothing is compared. */
+  /** The expected latest revision of the key, 0 for none. If omitted, the write is unconditional. */
   readonly previous?: number;
   /** Also removes all older messages of the key, atomically. */
   readonly isAlone: boolean;
@@ -33,9 +33,9 @@ export interface PublishOptions {
 
 /** The stream behind a key-value bucket, over one connection. Promises reject with the errors of NATS. */
 export interface BucketStream {
-  /** Whether the server goes on counting as used what a lower `depth` removed, until it restarts. */
+  /** Whether the server still counts messages removed by a lower `depth` as used storage, until it restarts. */
   readonly miscountsTrimming: boolean;
-  /** Creates the stream when it does not exist, with this description. */
+  /** Fetches the stream's configuration and state. Creates a missing stream with this description. */
   facts(description: string): Promise<StreamFacts>;
   /** Like `facts`, but rejects when the stream does not exist. */
   peek(): Promise<StreamFacts>;
@@ -48,7 +48,7 @@ export interface BucketStream {
   publish(key: string, value: string, options: PublishOptions): Promise<number | undefined>;
   /** Reports all stored messages, then each new one, in order. @returns a function that ends the watch. */
   follow(listener: (message: StreamMessage, isLast: boolean) => void): Promise<() => void>;
-  /** Needs `allowsRemoval`. A message that is gone already is no failure. */
+  /** Deletes a message. Requires `allowsRemoval`. Succeeds if the message does not exist. */
   remove(revision: number): Promise<void>;
   /** Removes all messages below a revision, or all of a key. */
   purge(which: { readonly below: number } | { readonly key: string }): Promise<void>;

@@ -4,12 +4,12 @@ import type { PolicyChangeFields } from "../../../../ports/policy-service.ts";
 import type { DrainResult, Page, PageRequest } from "../../../../ports/registry-service.ts";
 import type { Revision } from "../core/revision.ts";
 
-/** A resource as a caller wants it. */
+/** A resource as submitted in an apply request. */
 export interface WantedResource extends ResourceName {
   /** JSON, not validated yet. */
   readonly spec: string;
   readonly etag: string;
-  /** What messages call it; `""` for its name. */
+  /** The label for this resource in error messages; `""` to use its name. */
   readonly source: string;
 }
 
@@ -17,7 +17,7 @@ export interface WantedResource extends ResourceName {
 export interface Changed {
   readonly revision: Revision;
   readonly formerSpec: string | undefined;
-  /** Why it was left as it is. */
+  /** Explains why the resource was left unchanged. */
   readonly whyKept?: string;
 }
 
@@ -27,7 +27,7 @@ export interface KindListing {
   readonly jsonSchema: string;
 }
 
-/** Resources, as every protocol reaches them. Methods throw MeshError: see `weir.v1.ResourceService`. */
+/** The resource API that all protocols share. Methods throw MeshError: see `weir.v1.ResourceService`. */
 export interface ResourceService {
   apply(
     caller: Principal,
@@ -35,7 +35,7 @@ export interface ResourceService {
     change: Omit<PolicyChangeFields, "etag">,
   ): Promise<Changed[]>;
   get(caller: Principal, name: ResourceName): Revision;
-  /** `""` stands for every kind, and for every namespace. */
+  /** An empty `kind` or `namespace` matches all. */
   list(caller: Principal, kind: string, namespace: string, page: PageRequest): Page<Revision>;
   delete(caller: Principal, name: ResourceName, change: PolicyChangeFields): Promise<Changed>;
   history(caller: Principal, name: ResourceName): readonly Revision[];

@@ -3,7 +3,6 @@ import type { PolicyStoreState } from "../../../../ports/policy-store.ts";
 import type { ResourceHistory } from "../core/resource-history.ts";
 import type { NewRevision, Revision } from "../core/revision.ts";
 
-/** One change to store. */
 export interface ResourceChange
   extends Pick<NewRevision, "key" | "spec" | "changedBy" | "changeId"> {
   /** The expected current state, checked atomically: an etag, `none` for no resource, `""` for any state. */
@@ -11,18 +10,18 @@ export interface ResourceChange
 }
 
 /**
- * Resources of any kind, with opaque specs. Reads are served from memory and never wait. A write is stored, as
- * durably as the kind of store allows, when its promise resolves.
+ * Stores resources of any kind, with opaque specs. Reads are served from memory and never wait. When a write resolves,
+ * it is stored as durably as the type of store allows.
  */
 export interface ResourceStore {
   readonly state: PolicyStoreState;
-  /** Not to be kept: a shared store replaces it after it was read again. */
+  /** Do not hold on to this object: a shared store replaces it after each full read. */
   readonly history: Omit<ResourceHistory, "record" | "forget">;
-  /** All of it, as a file holds it. */
+  /** Returns the store's whole content, as it is saved to a file. */
   content(): SavedResources;
   /** A retry with the same `changeId` is not applied twice. @throws MeshError ETAG_MISMATCH, STORAGE_FAILED */
   write(change: ResourceChange): Promise<Revision>;
-  /** Calls `listener` after each change, also of other replicas. @returns a function that unsubscribes. */
+  /** Calls `listener` after each change, including changes at other replicas. @returns an unsubscribe function. */
   watch(listener: (key: ResourceKey) => void): () => void;
   /** Set when replicas share the store. */
   readonly shared?: SharedStore | undefined;
@@ -31,27 +30,27 @@ export interface ResourceStore {
 }
 
 export interface SharedStore {
-  /** See `SavedResources`. */
+  /** Distinguishes the store from a recreated store of the same name. */
   readonly identity: number;
   /**
-   * Clears the history of a deleted resource; for the leader only. A small marker with the term stays, so that
-   * a replica that was offline for months does not take its old copy for current.
-   * @param over the deleting revision; nothing is cleared when there is a newer one.
-   * @param term of the leader. Replicas that have seen a later term reject the change.
+   * Clears the history of a deleted resource; for the leader only. A small marker with the term remains, so that a
+   * replica that was offline for months does not treat its old copy as current.
+   * @param over the deleting revision; nothing is cleared if there is a newer revision.
+   * @param term the leader's term. Replicas that have seen a later term reject the change.
    * @returns whether the history was cleared.
    * @throws Error when the outcome is unknown
    */
   clear(over: Revision, term: number): Promise<boolean>;
-  /** Whether this run has read the store, trusted or not. */
+  /** Whether this process has read the store at least once, even if it did not trust the content. */
   readonly wasRead: boolean;
-  /** Whether the store's latest value of a resource is one that is not in force. */
+  /** Whether the resource's latest stored value is ignored, because it is unreadable or not authentic. */
   isCovered(key: ResourceKey): boolean;
-  /** Calls `listener` with what the store holds, each time that it is read and not trusted. @returns a function that unsubscribes. */
+  /** Calls `listener` with the store's content after each read that is not trusted. @returns an unsubscribe function. */
   watchUntrusted(listener: (read: ResourceHistory) => void): () => void;
-  /** Has the next check read the whole store again. */
+  /** Forces a full read of the store at the next check. */
   markSuspect(): void;
   /**
-   * Writes what this replica knows into the store, and has all replicas trust it again.
+   * Writes this replica's resources to the store, and makes all replicas trust the store again.
    * @returns the number of revisions written. @throws MeshError STORAGE_FAILED
    */
   repair(): Promise<number>;
@@ -60,15 +59,15 @@ export interface SharedStore {
 /** Proves that a value in a shared store was written by a replica. */
 export interface ValueSigner {
   sign(revision: NewRevision): string | undefined;
-  /** @param mac `undefined` for a value without one */
+  /** @param mac `undefined` for an unsigned value */
   accepts(revision: NewRevision, mac: string | undefined): boolean;
-  /** `undefined` while the clients of the store are trusted. */
+  /** Returns the data for verifying guard resources; `undefined` while the store's clients are trusted. */
   guarding?(): Guarding | undefined;
 }
 
-/** What is needed to tell whether the set of guards (`core/guards`) is whole. */
+/** The data for checking that no change of a guard resource (see `core/guards`) is missing. */
 export interface Guarding {
-  /** Their changes, as the authority has recorded them. */
+  /** The number of guard changes that the certificate authority has recorded. */
   readonly leastCount: number;
   readonly hasEarlierReplica: boolean;
 }
@@ -82,7 +81,7 @@ export interface SavedResources {
 
 /** A server's local copy of the shared resources, served while the shared store is unreachable. */
 export interface LastGoodCopy {
-  /** `undefined` without a usable copy. */
+  /** Returns `undefined` if there is no usable copy. */
   load(): SavedResources | undefined;
   /**
    * Calls must not overlap.

@@ -1,7 +1,7 @@
 import { type PermissionRequest, type Rulebook, roleOf } from "./rulebook.ts";
 import type { Subject } from "./subject.ts";
 
-/** As a grant writes it. */
+/** Formats the request's target in the notation of a grant: `NAMESPACE/SERVICE` or `*`. */
 export function targetOf({ namespace, service }: PermissionRequest): string {
   return namespace === "*" ? "*" : `${namespace}/${service}`;
 }
@@ -9,7 +9,7 @@ export function targetOf({ namespace, service }: PermissionRequest): string {
 export const NOT_INITIALISED =
   "this cluster has no identities, so it has no tokens, CA or rights: run `weir init` first";
 
-/** Names the identity, the rule and the remedy. @param port that the caller came by, if its clients cannot authenticate */
+/** Explains a denial: the identity, the rule and the remedy. @param port the caller's port, if it is unauthenticated */
 export function refusalText(
   rulebook: Rulebook,
   subject: Subject,
@@ -25,12 +25,12 @@ export function refusalText(
     const role = rulebook.describeRole(subject).join(" and ");
     return `${what}: ${roleOf(subject)} allows ${role}, and no grant gives more; ${grant}`;
   }
-  // A grant to anonymous callers is one to all that reach the port.
+  // A grant to anonymous callers would apply to everyone who can reach the port.
   const mayGrant = port === undefined && subject.names[0] !== "caller/anonymous";
   return `${what}: ${strangerText(port)}${mayGrant ? `, or ${grant}` : ""}`;
 }
 
-/** For a caller that has no right at all. */
+/** The denial message for a caller that has no rights at all. */
 export function strangerText(port: string | undefined): string {
   const remedy =
     port === undefined

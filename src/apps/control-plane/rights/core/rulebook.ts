@@ -2,7 +2,7 @@ import type { Role } from "../../../../core/identity/spiffe-id.ts";
 import { ROUTE_KIND } from "../../../../core/routing/route-spec.ts";
 import { isNamedBy, type Subject } from "./subject.ts";
 
-/** The verbs that a grant can give. `identity` is the operators' alone. */
+/** The verbs that a grant can give. The verb `identity` is reserved for operators. */
 export const GRANTED_VERBS = [
   ...["watch", "list", "inspect"],
   ...["register", "deregister", "drain"],
@@ -26,18 +26,18 @@ export type RightsSpec = Optional<{
   discovery: "mesh" | "namespace";
 }>;
 
-/** `*` stands for all services of a namespace, or for all namespaces. */
+/** In `service`, `*` means all services of the namespace. In `namespace`, `*` means all namespaces. */
 export interface PermissionRequest {
   readonly verb: string;
   readonly namespace: string;
   readonly service: string;
-  /** Of the resource, if it concerns one. */
+  /** The resource kind, if the request concerns a resource. */
   readonly kind?: string;
 }
 
 const READING = ["watch", "list", "inspect"];
 
-/** What each role may do to all services. */
+/** The verbs that each role has on all services. */
 const EVERYWHERE: Readonly<Record<Role, readonly string[]>> = {
   operator: [...GRANTED_VERBS, "identity"],
   replica: READING,
@@ -47,10 +47,10 @@ const EVERYWHERE: Readonly<Record<Role, readonly string[]>> = {
 
 const OWN_VERBS = ["register", "deregister", "drain"];
 
-/** Besides these, it may change resources of the kind Route. */
+/** The verbs of the Kubernetes controller, which may also change resources of the kind Route. */
 const CONTROLLER_VERBS = ["watch", "list", ...OWN_VERBS];
 
-/** The largest service still fits, and one identity takes at most half of a replica's streams. */
+/** Large enough for the largest service, while one identity can use at most half of a replica's streams. */
 export const DEFAULT_QUOTAS: Quotas = {
   instances: 20_000,
   streams: 10_000,
@@ -63,18 +63,18 @@ const UNLIMITED: Quotas = {
   requestsPerSecond: Number.POSITIVE_INFINITY,
 };
 
-/** As refusals and the audit log name it. */
+/** Formats the subject's role for denial messages and the audit log. */
 export function roleOf({ role, isController }: Subject): string {
   return `the role ${isController ? "controller" : role}`;
 }
 
-/** The roles, and all `Rights` resources together. */
+/** Evaluates permissions from the built-in roles and all `Rights` resources. */
 export class Rulebook {
   readonly #specs: readonly RightsSpec[];
   readonly #grants;
   readonly #isDiscoveryNarrow: boolean;
 
-  /** @param specs by the name of their resource */
+  /** @param specs keyed by resource name */
   constructor(specs: ReadonlyMap<string, RightsSpec>) {
     const sorted = [...specs].sort(([a], [b]) => (a < b ? -1 : 1));
     this.#specs = sorted.map(([, spec]) => spec);
@@ -84,7 +84,7 @@ export class Rulebook {
     this.#isDiscoveryNarrow = this.#specs.some(({ discovery }) => discovery === "namespace");
   }
 
-  /** The rule that allows it; `undefined` when none does. */
+  /** Returns the name of the rule that allows the request; `undefined` if no rule does. */
   ruleFor(subject: Subject, request: PermissionRequest): string | undefined {
     return this.#isInRole(subject, request) ? roleOf(subject) : this.grantFor(subject, request);
   }
@@ -97,12 +97,12 @@ export class Rulebook {
     )?.rule;
   }
 
-  /** Whether it has any right. */
+  /** Whether the subject has a role or any grant. */
   knows(subject: Subject): boolean {
     return subject.role !== undefined || this.#grants.some(({ to }) => isNamedBy(to, subject));
   }
 
-  /** Its rights in words, those of its role first. */
+  /** Lists the subject's rights in words, starting with the rights of its role. */
   describe(subject: Subject): { readonly right: string; readonly rule: string }[] {
     const granted = this.#grants
       .filter(({ to }) => isNamedBy(to, subject))
@@ -123,7 +123,7 @@ export class Rulebook {
     ];
   }
 
-  /** The addresses that rules allow it; `undefined` when no rule names it. */
+  /** Returns the address patterns that the subject may use; `undefined` if no address rule matches the subject. */
   addressesOf(subject: Subject): string[] | undefined {
     const rules = this.#specs
       .flatMap(({ addresses = [] }) => addresses)
@@ -131,7 +131,7 @@ export class Rulebook {
     return rules.length === 0 ? undefined : rules.flatMap(({ allow }) => allow);
   }
 
-  /** Of several rules that name it, the highest value counts. */
+  /** If several rules match the subject, the highest value of each quota applies. */
   quotasOf(subject: Subject): Quotas {
     const rules = this.#specs
       .flatMap(({ quotas = [] }) => quotas)
@@ -146,7 +146,7 @@ export class Rulebook {
     return quotas;
   }
 
-  /** The name that a port acts as. Of several resources, the first by name counts. */
+  /** Returns the identity of a port's clients. If several resources set it, the first in name order applies. */
   nameOfPort(port: OpenPort): string | undefined {
     return this.#specs.find(({ ports }) => ports?.[port] !== undefined)?.ports?.[port];
   }

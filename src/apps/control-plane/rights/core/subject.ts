@@ -1,21 +1,21 @@
 import { parseSpiffeId, type Role } from "../../../../core/identity/spiffe-id.ts";
 import type { ServiceKey } from "../../../../core/model/names.ts";
 
-/** A caller as rules see it. */
+/** A caller's identity, in the form that authorization rules match against. */
 export interface Subject {
-  /** Its SPIFFE ID, or the name of a caller without one. */
+  /** The caller's SPIFFE ID, or its name if it has no SPIFFE ID. */
   readonly id: string;
-  /** `undefined` without an identity of the mesh. */
+  /** `undefined` for a caller without a mesh identity. */
   readonly role: Role | undefined;
-  /** What rules call it: `service/NAMESPACE/NAME` for each of its services, `ROLE/NAME`, or `caller/NAME`. */
+  /** The names that rules match: `service/NAMESPACE/NAME` for each of its services, `ROLE/NAME`, or `caller/NAME`. */
   readonly names: readonly [string, ...string[]];
-  /** Its own services. */
+  /** The services that the caller's certificate was issued for. */
   readonly services: readonly ServiceKey[];
-  /** The controller of Kubernetes: a reader by its ID, with rights of its own. */
+  /** True for the Kubernetes controller, which has a reader's ID but its own set of rights. */
   readonly isController?: boolean;
 }
 
-/** @param joinedFor the services that its certificate names besides its ID */
+/** @param joinedFor the services that the caller's certificate lists in addition to its ID */
 export function subjectOf(
   trustDomain: string,
   id: string,
@@ -33,7 +33,7 @@ export function subjectOf(
   };
 }
 
-/** The ID of a name as rules write it. */
+/** Converts a name used in rules, such as `reader/ci`, to a SPIFFE ID or a plain caller name. */
 export function idOf(trustDomain: string, name: string): string {
   const [kind, namespace, service] = name.split("/");
   if (kind === "caller") return name.slice("caller/".length);
@@ -41,7 +41,7 @@ export function idOf(trustDomain: string, name: string): string {
   return `spiffe://${trustDomain}/${name}`;
 }
 
-/** A pattern is a name, or ends in `/*` for all names that begin like it. */
+/** Whether a pattern matches one of the subject's names, exactly or by prefix if the pattern ends in `/*`. */
 export function isNamedBy(patterns: readonly string[], { names }: Subject): boolean {
   return patterns.some((pattern) =>
     pattern.endsWith("/*")

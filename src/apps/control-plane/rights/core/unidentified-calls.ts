@@ -2,19 +2,19 @@
 export interface UnidentifiedCall {
   readonly caller: string;
   readonly host: string;
-  /** `connect` for a call that needs any right. */
+  /** `connect` for a call that requires no specific right. */
   readonly verb: string;
   readonly target: string;
   readonly count: number;
   readonly lastAtMs: number;
 }
 
-/** Enough to name the callers of a fleet that is half way; when it is full, the oldest entry goes. */
+/** Enough for the callers of a partly migrated fleet. At the limit, the oldest entry is evicted. */
 const MAX_ENTRIES = 2_000;
 
-/** What strict mode would refuse. */
+/** Records the calls that permissive mode allowed and strict mode would reject. */
 export class UnidentifiedCalls {
-  /** The one that was seen last is the last. */
+  /** Ordered by last occurrence, oldest first. */
   readonly #calls = new Map<string, UnidentifiedCall>();
   total = 0;
 
@@ -28,7 +28,7 @@ export class UnidentifiedCalls {
     if (this.#calls.size > MAX_ENTRIES) this.#calls.delete(this.#calls.keys().next().value ?? "");
   }
 
-  /** The newest first. */
+  /** Returns the calls seen since `sinceMs`, newest first. */
   since(sinceMs: number): UnidentifiedCall[] {
     const recent = [...this.#calls.values()].filter(({ lastAtMs }) => lastAtMs >= sinceMs);
     const origin = ({ host, caller }: UnidentifiedCall): string => `${host} ${caller}`;

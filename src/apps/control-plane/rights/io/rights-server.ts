@@ -3,7 +3,7 @@ import { unary } from "../../../../io/grpc/server/handler.ts";
 import type { GrpcService } from "../../../../io/grpc/server/server.ts";
 import type { RightsService } from "../ports/rights-service.ts";
 
-/** `weir.v1.RightsService`. */
+/** Implements `weir.v1.RightsService`. */
 export function rightsService(rights: RightsService): GrpcService {
   const handlers: RightsServiceServer = {
     getCaller: unary((_request, { principal }) => rights.caller(principal)),
