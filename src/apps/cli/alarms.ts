@@ -5,7 +5,7 @@ import { EXIT } from "./exit-code.ts";
 import { printable } from "./table.ts";
 import type { Verdict } from "./verdict.ts";
 
-/** `weir alarms test FILE`: sends a message over each channel, before a fault has to. */
+/** `weir alarms test FILE`: sends a test message over each notification channel. */
 export function defineAlarms(command: Command, context: CliContext, verdict: Verdict): void {
   command
     .command("test")

@@ -7,7 +7,7 @@ import type { CliContext } from "./context.ts";
 /** The default admin port of `weir agent` and `weir dev`. */
 export const DEFAULT_AGENT = "127.0.0.1:15000";
 
-/** What the statuses of its admin port mean. */
+/** Maps the HTTP statuses of an agent's admin port to error codes. */
 const CODES: Readonly<Record<number, MeshErrorCode>> = {
   400: "INVALID_ARGUMENT",
   401: "UNAUTHENTICATED",
@@ -15,15 +15,14 @@ const CODES: Readonly<Record<number, MeshErrorCode>> = {
   404: "SERVICE_NOT_FOUND",
 };
 
-/** Adds `--agent`. */
+/** Adds the `--agent` option to a command. */
 export function withAgent(command: Command, description: string): Command {
   return command.addOption(new Option("--agent <host:port>", description).argParser(parseHostPort));
 }
 
 /**
- * Reads a JSON page of an agent's admin port, with the token and certificates that the options name.
- *
- * @throws MeshError UNREACHABLE, or what the agent says.
+ * Reads a JSON page of an agent's admin port, with the token and certificates from the options.
+ * @throws MeshError UNREACHABLE, or the error that the agent returned.
  */
 export async function askAgent<T>(
   context: CliContext,
@@ -41,7 +40,7 @@ export async function askAgent<T>(
   throw new MeshError("PROTOCOL_VIOLATION", message);
 }
 
-/** `undefined` for a text that is no JSON. */
+/** Parses JSON; returns `undefined` if the text is invalid. */
 export function jsonIn(body: string): unknown {
   try {
     return JSON.parse(body);

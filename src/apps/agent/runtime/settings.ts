@@ -16,7 +16,7 @@ export interface ProxyConfig
   readonly traces: string | undefined;
   readonly drainDeadline: number;
   readonly closeTimeout: number;
-  /** Exempts calls to undeclared services from the default request timeout. See `DataPlaneConfig`. */
+  /** Exempts calls to undeclared host names from the default request timeout. See `DataPlaneConfig`. */
   readonly sparesUndeclared?: boolean;
   /** Every effective setting with its source, for `weir config`. */
   readonly sources: readonly SettingSource[];

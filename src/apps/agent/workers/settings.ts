@@ -1,6 +1,6 @@
 import type { ProxyPlan, ProxyTraits } from "../runtime/settings.ts";
 
-/** What the primary has committed. */
+/** The configuration that the primary process has committed. */
 export interface CommittedPlan {
   readonly plan: ProxyPlan;
   readonly id: string;
@@ -8,7 +8,7 @@ export interface CommittedPlan {
   readonly addresses: ReadonlyMap<string, string>;
 }
 
-/** What a worker is started or reloaded with. */
+/** The settings with which a worker is started or reloaded. */
 export interface WorkerSettings extends CommittedPlan {
   readonly softwareVersion: string;
   readonly traits: ProxyTraits;

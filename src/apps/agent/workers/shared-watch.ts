@@ -7,7 +7,7 @@ import { agentDemand, nameOf, type ProcessDemand, processShares } from "./core/p
 import type { ServiceChange, ToPrimary } from "./ports/messages.ts";
 import { WorkerView } from "./worker-view.ts";
 
-/** A worker's part in the watch. */
+/** The callbacks that connect one worker to the shared watch. */
 export interface WatchingWorker {
   received(message: ToPrimary): void;
   ended(): void;
@@ -17,10 +17,13 @@ type Send = (
   message: ServiceChange | { readonly type: "shares"; readonly shares: readonly LimitShare[] },
 ) => void;
 
-/** The primary's one Watch, on behalf of all processes: it acknowledges what all have applied, and reports the requests of all. */
+/**
+ * Shares the primary's Watch stream with the workers. Acknowledges an update once all processes have applied it, and
+ * sums their in-flight requests.
+ */
 export class SharedWatch {
   readonly #views = new Set<WorkerView>();
-  /** The last report of each process; `undefined` is the primary. */
+  /** The last rate limit demand of each process. The key `undefined` stands for the primary. */
   readonly #demands = new Map<WorkerView | undefined, readonly ProcessDemand[]>();
   #sums = agentDemand([]);
   #parts = new Map<string, number>();
@@ -40,7 +43,7 @@ export class SharedWatch {
     return this.#uplink(watch, options);
   };
 
-  /** Call it after `open`. */
+  /** Adds a worker to the watch. Must be called after `open`. */
   attach(send: Send): WatchingWorker {
     const view = new WorkerView(send);
     this.#views.add(view);
@@ -64,7 +67,7 @@ export class SharedWatch {
     if (message.type === "subscribe") {
       const { namespace, service } = splitServiceKey(message.key);
       const entry = table.subscribe(namespace, service);
-      // A follower keeps the service in the table.
+      // The no-op follower keeps the service from being removed from the table.
       if (entry !== undefined)
         view.follow(
           entry,
@@ -76,7 +79,7 @@ export class SharedWatch {
       send({ type: "shares", shares: this.#sharesOf(view, message.demands) });
     else if (message.type === "busy") {
       view.count(message);
-      // Before the acknowledgement, after which the server relies on these counts.
+      // The counts are sent before the acknowledgement, after which the server relies on them.
       watch.reportRequests(
         message.key,
         message.counts.map(([endpoint]) => endpoint),

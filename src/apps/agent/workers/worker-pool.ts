@@ -13,32 +13,32 @@ import type {
 } from "./ports/messages.ts";
 import type { SharedWatch } from "./shared-watch.ts";
 
-/** A worker writes every second. One that hangs holds up every acknowledgement, and its share of new connections. */
+/** A worker that sends nothing for this long is killed, because a hung worker blocks acknowledgements and connections. */
 const SILENT_SECONDS = { starting: 60, running: 10 };
 
-/** After this time, an end is no longer taken for a crash loop. */
+/** A worker that exits after running this long does not count as crash-looping. */
 const STEADY_MS = 30_000;
 
 export interface WorkerPoolOptions<Settings> {
   readonly count: number;
   readonly startWorker: StartWorker<Settings>;
   readonly watch: SharedWatch;
-  /** The first message for a new worker. */
+  /** Returns the first message for a new worker. */
   readonly greeting: () => ToWorker<Settings>;
-  /** Gets the messages that are not for the watch, and `undefined` at the end. */
+  /** Called with each message of a worker, and with `undefined` when the worker exits. */
   readonly received: (worker: WorkerProcess<Settings>, message: ToPrimary | undefined) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Keeps the further processes of an agent running. */
+/** Starts an agent's worker processes, and restarts any that exit. */
 export class WorkerPool<Settings> {
-  /** Those that have opened their ports. */
+  /** The workers that have opened their ports. */
   readonly listening = new Set<WorkerProcess<Settings>>();
   readonly #options: WorkerPoolOptions<Settings>;
   readonly #running = new Set<WorkerProcess<Settings>>();
   readonly #restarts = new Set<() => void>();
-  /** The open questions by id. Each gets `undefined` if its worker exits first. */
+  /** The pending queries by id. A query resolves with `undefined` if its worker exits first. */
   readonly #asked = new Map<
     number,
     { readonly worker: WorkerProcess<Settings>; readonly resolve: (answer: unknown) => void }
@@ -51,7 +51,7 @@ export class WorkerPool<Settings> {
     this.#options = options;
   }
 
-  /** Resolves when all have opened their ports. @throws MeshError LISTEN_FAILED when one ends before that */
+  /** Resolves when all workers have opened their ports. @throws MeshError LISTEN_FAILED if a worker exits earlier */
   async start(): Promise<void> {
     const backoff = () => new Backoff(NO_JITTER, { baseMs: 100, capMs: 10_000 });
     const ends = await Promise.all(
@@ -70,7 +70,7 @@ export class WorkerPool<Settings> {
     for (const worker of this.#running) worker.send(message);
   }
 
-  /** Asks every worker that has opened its ports. A worker that exits before it answers is left out. */
+  /** Queries every worker that has opened its ports. Workers that exit before responding are omitted. */
   async ask<Asked extends Question>(
     question: Asked,
   ): Promise<Map<WorkerProcess<Settings>, Answers[Asked]>> {
@@ -88,7 +88,7 @@ export class WorkerPool<Settings> {
     return answers;
   }
 
-  /** Resolves when all have completed their requests and ended. */
+  /** Resolves when all workers have completed their requests and exited. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     for (const cancel of this.#restarts) cancel();
@@ -98,7 +98,7 @@ export class WorkerPool<Settings> {
     await Promise.all([...this.#running].map(({ ended }) => ended));
   }
 
-  /** @returns resolves with `undefined` once it serves, or with how it ended before */
+  /** Starts a worker. @returns `undefined` once the worker listens, or its exit status if it exits first */
   #start(backoff: Backoff): Promise<string | undefined> {
     const { startWorker, watch, greeting, received, clock } = this.#options;
     const ready = Promise.withResolvers<string | undefined>();
@@ -115,7 +115,7 @@ export class WorkerPool<Settings> {
       watching.received(message);
       received(worker, message);
     });
-    // Counted, not measured, so that a pause of the whole machine kills none.
+    // Counts ticks instead of elapsed time, so that a pause of the whole machine kills no worker.
     const stopWatchdog = repeat(clock, 1_000, () => {
       if (++silentSeconds > SILENT_SECONDS[this.listening.has(worker) ? "running" : "starting"])
         worker.kill();

@@ -4,18 +4,18 @@ import type { ServiceEntry } from "../../../data-plane/upstream/service-table.ts
 import type { Busy, ServiceChange } from "./ports/messages.ts";
 
 interface Followed {
-  /** As last sent; `undefined` before the first change. */
+  /** The state last sent to the worker; `undefined` before the first change. */
   sent:
     | (Pick<ServiceEntry, "defaults" | "resources"> & { readonly endpoints: Map<string, Endpoint> })
     | undefined;
-  /** Of the last change that was sent. */
+  /** The sequence number of the last change sent. */
   sequence: number;
-  /** By registration id; none has the count 0. */
+  /** The non-zero in-flight request counts, by registration id. */
   readonly busy: Map<string, readonly [Endpoint, number]>;
   readonly release: () => void;
 }
 
-/** What one worker knows of the services, and which of its requests a drain must wait for. */
+/** Tracks the service state sent to one worker, and the worker's in-flight requests that drains must wait for. */
 export class WorkerView {
   readonly #send: (change: ServiceChange) => void;
   readonly #services = new Map<ServiceKey, Followed>();
@@ -31,7 +31,7 @@ export class WorkerView {
     return [...this.#services.keys()];
   }
 
-  /** @param release is called when the worker no longer needs the service */
+  /** Subscribes the worker to a service. @param release called when the worker no longer needs the service */
   follow(entry: ServiceEntry, release: () => void): void {
     this.forget(entry.key);
     this.#services.set(entry.key, { sent: undefined, sequence: 0, busy: new Map(), release });
@@ -43,7 +43,7 @@ export class WorkerView {
     this.#services.delete(key);
   }
 
-  /** Sends what changed, if the worker follows the service. */
+  /** Sends a service's changes to the worker, if the worker is subscribed to the service. */
   publish(
     { key, set, defaults, resources, exists, origin }: ServiceEntry,
     evicted: readonly string[],
@@ -74,7 +74,7 @@ export class WorkerView {
     return this.#services.get(key)?.busy;
   }
 
-  /** Takes its counts. Call `confirm` when they were passed on. */
+  /** Records the worker's in-flight counts. Call `confirm` after reporting them to the control plane. */
   count({ key, counts }: Busy): void {
     const busy = this.#services.get(key)?.busy;
     for (const one of counts) {
@@ -83,7 +83,7 @@ export class WorkerView {
     }
   }
 
-  /** Resolves when the worker's requests follow all that was sent of the service, or it has ended. */
+  /** Resolves when the worker has applied all sent changes of the service, or has exited. */
   applied(key: ServiceKey): Promise<void> | undefined {
     const sequence = this.#services.get(key)?.sequence ?? 0;
     if (sequence <= this.#confirmed) return undefined;

@@ -22,7 +22,7 @@ export interface WorkersOptions extends Omit<WorkerSettings, keyof CommittedPlan
   readonly log: Log;
 }
 
-/** The primary's side of `--workers`. README.md has the design. */
+/** Manages the worker processes of `--workers` from the primary process. See README.md. */
 export class Workers implements TappedWorkers {
   readonly #options: WorkersOptions;
   readonly #watch = new SharedWatch();

@@ -4,7 +4,7 @@ import type { Log } from "../../../ports/log.ts";
 import type { MeshIdentity } from "../../../ports/mesh-identity.ts";
 import type { ApplicationConfig } from "../application/config.ts";
 
-/** Provides certificates to applications, if `workloadDir` is set. Other agents do not load that code. @throws MeshError */
+/** Provides certificates to applications if `workloadDir` is set. The code is imported lazily. @throws MeshError */
 export async function openWorkloads(
   { workloadDir, controlPlane: replicas }: ApplicationConfig,
   identity: MeshIdentity | undefined,

@@ -84,7 +84,7 @@ function suggestion(one: ServiceCallers, say: (line: string) => void) {
   const allowed = one.callers.filter(({ sinceAllowedMs }) => sinceAllowedMs !== undefined);
   const ids = allowed.filter(({ id }) => id !== "");
   if (hasRules) {
-    // A new document would replace their methods and paths, and allow more.
+    // Suggests nothing, because a new resource would replace the existing method and path rules, and allow more.
     const missing = ids
       .filter(({ audited }) => audited > 0)
       .map(({ id }) => callerPattern(id, key));
@@ -107,7 +107,7 @@ function suggestion(one: ServiceCallers, say: (line: string) => void) {
   };
 }
 
-/** Names are quoted as JSON, so that none can be read as anything else. */
+/** Formats a resource as YAML. Strings are JSON-quoted, so that YAML cannot read them as another type. */
 function asYaml({
   kind,
   namespace,

@@ -4,17 +4,17 @@ import type { ControlPlaneApi } from "../../../ports/control-plane-api.ts";
 /** A caller that has been silent for longer was probably moved to mutual TLS. */
 const DEFAULT_WITHIN_MS = 600_000;
 
-/** Something that works now, and would fail in strict mode. */
+/** A caller or a group of instances that works in permissive mode, but would fail in strict mode. */
 export interface StrictObstacle {
-  /** `caller`: it sends plaintext to an inbound port. `instances`: they take no mutual TLS, so callers would not use them. */
+  /** `caller`: sends plaintext to an inbound port. `instances`: lack mutual TLS, so callers would not use them. */
   readonly kind: "caller" | "instances";
   /** `namespace/service` */
   readonly service: string;
-  /** For people, with the remedy. */
+  /** A human-readable description, with the remedy. */
   readonly text: string;
 }
 
-/** What strict mode would break between services, in the whole mesh. Services whose Access sets a mode are not affected. */
+/** Lists the service traffic that strict mode would break. Skips services whose Access resource sets a mode. */
 export async function strictObstacles(
   api: ControlPlaneApi,
   withinMs = DEFAULT_WITHIN_MS,

@@ -9,7 +9,7 @@ import { printJson } from "../output.ts";
 import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 
-/** A replica writes a snapshot first, and a repair may write every resource. */
+/** A long timeout, because a backup first writes a snapshot, and a repair may write every resource. */
 const LONG_CALL_MS = 600_000;
 
 const REVIVES =
@@ -24,14 +24,14 @@ interface RestoreOptions extends ConnectionOptions {
   readonly toNats?: boolean;
 }
 
-/** What became of each replica. */
+/** The result of a backup, per replica. */
 interface Outcome {
   readonly saved: Map<string, string[]>;
   /** Why a replica is not in the backup, by its id or address. */
   readonly missing: Map<string, string>;
 }
 
-/** `weir backup FOLDER`: the state files of every replica, each in a folder of its own. */
+/** `weir backup FOLDER`: saves the state files of each replica in its own subfolder. */
 export function defineBackup(command: Command, context: CliContext, verdict: Verdict): void {
   withConnection(command)
     .argument("<dir>", "new or empty directory in which to write the backup")
@@ -124,7 +124,7 @@ async function restoreToNats(context: CliContext, options: RestoreOptions): Prom
   );
 }
 
-/** The named addresses come first, because those that replicas advertise may not be reachable from here. */
+/** Backs up every replica. Tries the user's addresses first, because advertised addresses may be unreachable. */
 async function backUpAll(
   context: CliContext,
   options: ConnectionOptions,

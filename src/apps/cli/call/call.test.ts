@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FakeCli } from "../../../../test/support/cli/fake-cli.ts";
 
-test("a call is sent as it was typed, and its answers are JSON, a line each for programs", async () => {
+test("weir call passes its arguments unchanged, and -o json prints one response per line", async () => {
   const cli = new FakeCli();
   cli.answers = [{ id: "1" }, { id: "2" }];
   const options =
@@ -23,7 +23,7 @@ test("a call is sent as it was typed, and its answers are JSON, a line each for 
   expect(cli.out).toBe('{"id":"1"}\n{"id":"2"}\n');
 });
 
-test("without a request an empty one is sent, and - reads it from standard input", async () => {
+test("weir call sends an empty request by default, and reads the request from standard input for -", async () => {
   const cli = new FakeCli();
   cli.files.set("/dev/stdin", '{"id":"2"}');
   await cli.run("call orders Get");
@@ -40,7 +40,7 @@ test.each([
   { status: "ABORTED", exit: 6 },
   { status: "DEADLINE_EXCEEDED", exit: 7 },
   { status: "DATA_LOSS", exit: 1 },
-])("a call that ends with $status ends the command with $exit", async ({ status, exit }) => {
+])("weir call maps the gRPC status $status to exit code $exit", async ({ status, exit }) => {
   const cli = new FakeCli();
   cli.callEnd = { status, message: "so it was" };
   expect(await cli.run("call orders Get")).toBe(exit);
@@ -50,7 +50,7 @@ test.each([
 test.each([
   { flag: "-H tenant", says: "NAME: VALUE" },
   { flag: "--timeout soon", says: "500ms" },
-])("$flag is refused with the right form", async ({ flag, says }) => {
+])("weir call rejects $flag and shows the correct format", async ({ flag, says }) => {
   const cli = new FakeCli();
   expect(await cli.run(`call orders Get ${flag}`)).toBe(2);
   expect(cli.said).toContain(says);

@@ -15,7 +15,7 @@ import { printable } from "../table.ts";
 import type { Verdict } from "../verdict.ts";
 import type { CallEnd, MethodCall } from "./ports/method-caller.ts";
 
-/** As JSON; gRPC servers take 4 MiB by default. */
+/** The size limit for a JSON request. gRPC servers accept 4 MiB by default. */
 const MAX_MESSAGE_MIB = 64;
 
 type Header = readonly [name: string, value: string];
@@ -26,7 +26,7 @@ interface CallOptions extends ConnectionOptions {
   readonly timeout?: number;
 }
 
-/** Exit codes by gRPC status: the same as for the matching failure of a control plane. */
+/** Exit codes by gRPC status, matching those of the equivalent control plane errors. */
 const EXITS: Readonly<Record<string, number>> = {
   OK: EXIT.ok,
   INVALID_ARGUMENT: EXIT.usage,
@@ -65,7 +65,7 @@ export function defineCall(command: Command, context: CliContext, verdict: Verdi
     )
     .action(async (text: string, method: string, json: string, options: CallOptions) => {
       const { namespace, service } = serviceOf(context, options, text);
-      // Fails early, with the messages of every other verb, when the server or the service does not exist.
+      // Fails early, with the same errors as other commands, if the server or the service does not exist.
       await withApi(context, options, (api) =>
         api.registry.listInstances({ namespace, service, metadata: NO_METADATA }),
       );
@@ -87,7 +87,7 @@ export function defineCall(command: Command, context: CliContext, verdict: Verdi
     });
 }
 
-/** @returns `undefined` when a signal came first. */
+/** @returns `undefined` if a signal interrupted the call. */
 async function callOnce(
   context: CliContext,
   options: CallOptions,
@@ -110,7 +110,7 @@ async function callOnce(
   }
 }
 
-/** In the format of curl. */
+/** Parses a `NAME: VALUE` header as curl does, and appends it to the list. */
 function collectHeader(text: string, former: readonly Header[] = []): readonly Header[] {
   const [, name, value] = /^([^:\s]+):\s*(.*)$/s.exec(text) ?? [];
   if (name === undefined || value === undefined) {

@@ -5,10 +5,10 @@ import { endOf } from "../../../diagnosis/gateway-rules.ts";
 import { type Found, NEAR_LIMIT, onlyIf } from "../../../diagnosis/rule.ts";
 import type { AgentPages, CheckRule, LocalAgentFacts } from "./facts.ts";
 
-/** With fewer refusals, their share says nothing. */
+/** The minimum number of refused retries for their ratio to be meaningful. */
 const MIN_REFUSED = 10;
 
-/** Above one in ten, the budget is exhausted permanently and not only during spikes. */
+/** Above this share of refused retries, the retry budget is exhausted permanently and not only during spikes. */
 const REFUSED_SHARE = 0.1;
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
@@ -29,7 +29,7 @@ function ofAgent(
   return ({ agent }) => agent?.pages && find(agent.pages, agent);
 }
 
-/** Instances in these states never register again by themselves; each with what to do. */
+/** The remedy for each state from which an instance never re-registers by itself. */
 const FINAL: Readonly<Record<string, string>> = {
   refused: "correct the rejected field in the agent's settings, and restart the agent",
   superseded:

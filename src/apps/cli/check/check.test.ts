@@ -30,7 +30,7 @@ beforeEach(() => {
   cli.probe.pages.set("127.0.0.1:7401/version", { status: 200, body: '{"version":"1.2.3"}' });
 });
 
-test("a service whose requests fail is an error, unless another namespace is checked", async () => {
+test("weir check fails for a service with failing requests, unless -n selects another namespace", async () => {
   cli.api.alarms = { ...cli.api.alarms, alarms: [anAlarm({ subject: "shop/cart" })] };
   expect([
     await cli.run("check"),
@@ -79,14 +79,14 @@ describe("in a cluster", () => {
     cli.api.state = { ...cli.api.state, policyStore: policiesInNats() };
   });
 
-  test("what was looked at names the replicas and NATS", async () => {
+  test("the check report lists the replicas and the NATS server", async () => {
     expect(await cli.run("check")).toBe(0);
     expect(cli.out).toContain(
       "cluster        weir: one, two; in sync; NATS nats://10.0.0.9:4222\n",
     );
   });
 
-  test("how NATS writes to disk is read from the server in use, and unknown without an answer", async () => {
+  test("the NATS sync interval is read from the connected server, and skipped if it does not respond", async () => {
     await cli.run("check -o json");
     expect(json().summary.notChecked).toContain("nats-sync-interval");
     cli.out = "";
@@ -95,7 +95,7 @@ describe("in a cluster", () => {
     expect(ids()).toContain("nats-sync-interval");
   });
 
-  test("pages are read where --nats-monitor points, and those of another program are ignored", async () => {
+  test("weir check reads the --nats-monitor addresses, and ignores responses that are not from NATS", async () => {
     const always = { jetstream: { config: { sync_always: true, sync_interval: 120e9 } } };
     cli.probe.pages.set("n1:8222/varz", varz({ version: "2.15.3", ...always }));
     cli.probe.pages.set("n2:8222/varz", { status: 200, body: "<html>" });
@@ -104,7 +104,7 @@ describe("in a cluster", () => {
     expect(json().summary.checked).toContain("nats-sync-interval");
   });
 
-  test("a server that is too old to report its cluster is checked without it", async () => {
+  test("cluster checks are skipped for a server that is too old to report its cluster", async () => {
     cli.api.admin.listMembers = () => Promise.reject(new MeshError("UNIMPLEMENTED", "what?"));
     expect(await cli.run("check -o json")).toBe(0);
     expect(json().summary.notChecked).toContain("member-dead");
@@ -112,7 +112,7 @@ describe("in a cluster", () => {
   });
 });
 
-test("a healthy mesh ends with 0, and the report says what was checked", async () => {
+test("weir check exits with 0 for a healthy mesh, and reports what it checked", async () => {
   expect(await cli.run("check")).toBe(0);
   expect(cli.out).toContain("127.0.0.1:7400: replica one, Weir 1.2.3");
   expect(cli.out).toContain("1 service with 2 instances, 1 agent");
@@ -121,7 +121,7 @@ test("a healthy mesh ends with 0, and the report says what was checked", async (
   expect(cli.out).toMatch(/Checked for \d+ kinds of problem; skipped \d+/);
 });
 
-test("the skipped kinds are named when there are few", async () => {
+test("the check report names the skipped rules when there are few", async () => {
   setAgent();
   await cli.run("check");
   const { state } = cli.api;
@@ -129,7 +129,7 @@ test("the skipped kinds are named when there are few", async () => {
   expect(cli.out).toMatch(/skipped 5 .*\(certificate-expired, .*certificate-unknown-ca\)/);
 });
 
-test("a finding is three lines: what, why, fix", async () => {
+test("a finding is printed as three lines: the problem, why it matters, and the fix", async () => {
   cli.api.failure = REFUSED;
   expect(await cli.run("check --server cp.local:7400")).toBe(1);
   const lines = cli.out.split("\n");
@@ -144,7 +144,7 @@ test("a finding is three lines: what, why, fix", async () => {
   expect(cli.out).toContain("Found 1 error, 0 warnings, 0 notes.");
 });
 
-test("json has the findings, the counts, what was checked, and the exit code", async () => {
+test("the JSON check report has the findings, the counts, the checked rules and the exit code", async () => {
   cli.api.state = { ...cli.api.state, isSettled: false };
   expect(await cli.run("check -o json")).toBe(0);
   expect(json()).toMatchObject({
@@ -167,7 +167,7 @@ test("json has the findings, the counts, what was checked, and the exit code", a
   expect(json().summary.notChecked).toContain("agent-not-ready");
 });
 
-test("a warning is a failure with --fail-on warning only, a note never", async () => {
+test("warnings fail weir check only with --fail-on warning, and notes never do", async () => {
   cli.api.agents = [];
   expect(await cli.run("check --fail-on warning -o json")).toBe(0);
   expect(ids()).toEqual(["no-agents"]);
@@ -177,7 +177,7 @@ test("a warning is a failure with --fail-on warning only, a note never", async (
 });
 
 describe("--wait", () => {
-  test("looks again until nothing fails", async () => {
+  test("weir check --wait repeats the checks until none fails", async () => {
     cli.api.failure = REFUSED;
     const exit = await cli.runToEnd("check --wait 10s -o json", () => {
       if (cli.connected.length === 2) cli.api.failure = undefined;
@@ -187,7 +187,7 @@ describe("--wait", () => {
     expect(cli.said).toBe("waiting for 127.0.0.1:7400 [control-plane-unreachable]\n");
   });
 
-  test("ends with 7 when the time is over, and says what still fails", async () => {
+  test("weir check --wait exits with 7 on timeout, and reports the remaining failures", async () => {
     cli.api.failure = REFUSED;
     expect(await cli.runToEnd("check --wait 3s -o json")).toBe(7);
     expect(cli.connected).toHaveLength(4);
@@ -196,18 +196,18 @@ describe("--wait", () => {
     expect(cli.said).toContain("still 1 failure after 3 s");
   });
 
-  test("does not wait when nothing fails", async () => {
+  test("weir check --wait returns immediately if no check fails", async () => {
     expect(await cli.run("check --wait")).toBe(0);
     expect(cli.connected).toHaveLength(1);
   });
 
-  test.each(["soon", "10"])("takes no %s for a duration", async (text) => {
+  test.each(["soon", "10"])("weir check --wait rejects the duration %s", async (text) => {
     expect(await cli.run(`check --wait ${text}`)).toBe(2);
   });
 });
 
 describe("the agent on this machine", () => {
-  test("is checked when it is running", async () => {
+  test("weir check includes a running local agent", async () => {
     setAgent({ isReady: false, isConnected: false });
     expect(await cli.run("check -o json")).toBe(1);
     expect(ids()).toEqual(["agent-not-ready", "agent-control-plane-lost", "retries-refused"]);
@@ -215,19 +215,19 @@ describe("the agent on this machine", () => {
     expect(json().findings[0].what).toContain("one; two");
   });
 
-  test("is an error when --agent names it and it does not answer", async () => {
+  test("weir check fails if the agent named by --agent does not respond", async () => {
     expect(await cli.run("check --agent 127.0.0.1:15100 -o json")).toBe(1);
     expect(ids()).toEqual(["agent-unreachable"]);
   });
 
-  test("is told apart from another program on its port", async () => {
+  test("weir check reports another program on the agent's default port", async () => {
     cli.probe.ports.set(AGENT, "http1");
     cli.probe.pages.set(`${AGENT}/version`, { status: 404, body: "not found" });
     expect(await cli.run("check -o json")).toBe(1);
     expect(ids()).toEqual(["default-port-taken"]);
   });
 
-  test("does not answer on its port for requests", async () => {
+  test("weir check reports an agent whose request port does not respond", async () => {
     setAgent();
     cli.probe.ports.delete("127.0.0.1:15001");
     await cli.run("check -o json");
@@ -241,13 +241,13 @@ test("the port in --admin is checked even without a control plane", async () => 
   expect(ids()).toEqual(["control-plane-unreachable", "admin-unreachable"]);
 });
 
-test("only the part of a clock offset that the round trip cannot explain counts", async () => {
+test("weir check reports a clock offset that exceeds the round-trip time", async () => {
   cli.api.state = { ...cli.api.state, wallMs: cli.clock.wallMs() + 45_000 };
   expect(await cli.run("check -o json")).toBe(1);
   expect(ids()).toEqual(["clock-offset"]);
 });
 
-test("a service that disappears between two calls is no failure", async () => {
+test("weir check does not fail if a service disappears between two API calls", async () => {
   cli.api.registry.listInstances = async () => {
     throw new MeshError("SERVICE_NOT_FOUND", "gone");
   };
@@ -255,7 +255,7 @@ test("a service that disappears between two calls is no failure", async () => {
   expect(json().findings).toEqual([]);
 });
 
-test("an older server that reports less is checked by what it reports", async () => {
+test("weir check skips the rules for which an older server reports no data", async () => {
   const { process: _, stateDirectory: __, ...older } = cli.api.state;
   cli.api.state = {
     ...older,
@@ -271,7 +271,7 @@ test("an older server that reports less is checked by what it reports", async ()
   );
 });
 
-test("with a namespace, only its services are checked", async () => {
+test("weir check -n checks only the services of that namespace", async () => {
   await cli.run("check -n shop");
   expect(cli.api.calls).toContain("listServices shop");
 });

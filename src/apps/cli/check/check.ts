@@ -32,21 +32,21 @@ import { ALL_RULES, RULES_WITHOUT_KUBERNETES } from "./rules.ts";
 /** Twice the time that a control plane needs to settle. */
 const DEFAULT_WAIT_MS = 60_000;
 
-/** Each round is a dozen calls: often enough for a waiting script, and no burden for the control plane. */
+/** The interval between --wait rounds. A round is about a dozen calls, which is a light load for the control plane. */
 const RETRY_MS = 1_000;
 
 const IN_KUBERNETES = { kubernetes: true };
 
 interface CheckOptions extends ConnectionOptions {
   readonly agent?: string;
-  /** No flag: the agent whose control plane is checked. */
+  /** The discovered agent whose control plane is checked. Not a command-line flag. */
   readonly foundAgent?: string;
   readonly admin?: string;
   readonly natsMonitor?: readonly string[];
   readonly kubernetes?: boolean;
   readonly kubeconfig?: string;
   readonly context?: string;
-  /** `true` without a duration. */
+  /** The --wait duration in milliseconds; `true` if the flag has no value. */
   readonly wait?: number | true;
   readonly failOn: Exclude<Severity, "info">;
 }
@@ -141,7 +141,7 @@ async function kubernetesFacts(context: CliContext, options: CheckOptions) {
   return gatherKubernetes(api, namespaceOf(context, options) ?? "").finally(() => api.close());
 }
 
-/** The first replica that responds. When none does, the rules examine the first one. */
+/** Returns the first replica address that responds, or the first address if none does. */
 async function replicaToCheck(context: CliContext, options: CheckOptions): Promise<string> {
   const addresses = serversOf(context, options);
   for (const address of addresses.length > 1 ? addresses : []) {
@@ -156,7 +156,7 @@ async function questionOf(context: CliContext, options: CheckOptions): Promise<C
   const address = await replicaToCheck(context, options);
   const given = accessOf(context, options);
   let isIdentityUnusable = false;
-  // The failure comes again with the connection, where the rules report it.
+  // The error is ignored here, because connecting raises it again and the rules then report it.
   const access = await context.withIdentity([address], given).catch((error: unknown) => {
     if (!(error instanceof MeshError)) throw error;
     isIdentityUnusable = true;

@@ -10,7 +10,7 @@ import type { CheckFacts, CheckRule, TargetFacts } from "./facts.ts";
 const CLOCK_WARNING_MS = 2_000;
 const CLOCK_ERROR_MS = 30_000;
 
-/** No connection was made. */
+/** The probe results that mean no connection was established. */
 const UNREACHABLE: readonly PortAnswer["kind"][] = ["closed", "no-host", "unroutable", "timeout"];
 
 /** Error codes that have their own rules. */
@@ -21,7 +21,7 @@ const EXPLAINED_CODES: readonly MeshErrorCode[] = [
   "INVALID_ARGUMENT",
 ];
 
-/** A rule about the connection; it applies when the first call failed. */
+/** Builds a rule that applies only if the first call to the control plane failed. */
 function whenFailed(find: (target: TargetFacts, facts: CheckFacts) => Found[]): CheckRule["find"] {
   return (facts) => (facts.target.failure === undefined ? [] : find(facts.target, facts));
 }

@@ -10,7 +10,7 @@ import type { WorkloadIdentity } from "./workload-identity.ts";
 
 const TYPE_URL = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret";
 
-/** Envoy's SDS. It serves the socket's own identity only. */
+/** Implements Envoy's Secret Discovery Service (SDS) for a single identity. */
 export function secretDiscovery(
   identity: WorkloadIdentity,
   log: Log,
@@ -33,7 +33,7 @@ export function secretDiscovery(
           if (errorDetail !== undefined)
             log.warn({ reason: errorDetail.message.slice(0, 300) }, "Envoy rejects a secret");
           const wanted = [...new Set(resourceNames)].sort();
-          // An acknowledgement repeats the names.
+          // A request with unchanged names is an acknowledgement, and needs no response.
           if (wanted.join() === names.join()) return;
           for (const name of wanted) secretOf(identity, name);
           names = wanted;

@@ -4,10 +4,10 @@ import type { SpiffeWorkloadAPIServer } from "../../../../gen/spiffe/workload.ts
 import { certificatesIn } from "../../../../io/identity/keys.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
-/** Proves that the request was not relayed by mistake. Source: The SPIFFE Workload Endpoint, 3. */
+/** A mandatory header that guards against accidentally relayed requests. Source: The SPIFFE Workload Endpoint, 3. */
 const SECURITY_HEADER = "workload.spiffe.io";
 
-/** The X.509 profile of the SPIFFE Workload API. Access to the socket is the caller's only proof. */
+/** Implements the X.509 profile of the SPIFFE Workload API. Any caller with access to the socket is authorized. */
 export function workloadApi(identity: WorkloadIdentity): SpiffeWorkloadAPIServer {
   const streaming =
     <Response>(make: () => Response) =>

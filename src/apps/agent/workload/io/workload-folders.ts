@@ -17,7 +17,7 @@ import { workloadApi } from "./workload-api.ts";
 import { type WorkloadIdentity, workloadIdentity } from "./workload-identity.ts";
 import { XdsRelay } from "./xds-relay.ts";
 
-/** Of `sun_path` on macOS; Linux has four more. Longer paths are cut without an error. */
+/** The `sun_path` limit on macOS; Linux allows four more bytes. Longer paths are silently truncated. */
 const MAX_SOCKET_PATH_BYTES = 103;
 
 /** Files are also written when nothing changed, which repairs a failed write or a deleted file. */
@@ -25,14 +25,16 @@ const REWRITE_MS = 60_000;
 
 export interface WorkloadOptions {
   readonly identity: MeshIdentity;
-  /** `host:port` of each. */
+  /** The `host:port` of each control plane replica. */
   readonly replicas: readonly string[];
   readonly log: Log;
 }
 
 /**
- * Keeps `NAMESPACE/SERVICE` in `root` for each identity, with files and sockets for programs that speak TLS themselves.
- * @returns how to stop @throws MeshError
+ * Maintains a `NAMESPACE/SERVICE` folder in `root` per identity, with files and sockets for programs that handle TLS
+ * themselves.
+ * @returns a function that stops the updates and closes the sockets
+ * @throws MeshError
  */
 export async function openWorkloadFolders(
   root: string,
@@ -85,7 +87,7 @@ function keepFiles(folder: string, identity: WorkloadIdentity, log: Log): () => 
   };
 }
 
-/** Renames follow each other at once, so that a reader hardly ever finds a key with another certificate. */
+/** Writes all files before renaming any, so that readers rarely see a mismatched key and certificate. */
 function writeFiles(folder: string, identity: WorkloadIdentity): void {
   const { cert, key } = identity.svid();
   const files = [
@@ -95,7 +97,7 @@ function writeFiles(folder: string, identity: WorkloadIdentity): void {
   ] as const;
   const suffix = `.${process.pid}.tmp`;
   try {
-    // The folder decides which users have this identity. One that exists keeps its owner and mode.
+    // The folder's permissions decide which users get this identity. An existing folder keeps its owner and mode.
     makeFolder(folder);
     for (const [path, text] of files) {
       rmSync(path + suffix, { force: true });
@@ -109,7 +111,7 @@ function writeFiles(folder: string, identity: WorkloadIdentity): void {
   }
 }
 
-/** Binds another name and renames it, which replaces the socket of a former agent without a gap. */
+/** Binds a temporary path and renames it, which atomically replaces the socket of a previous agent. */
 async function listenAt(
   folder: string,
   name: string,
@@ -131,7 +133,7 @@ async function listenAt(
     const message = `cannot listen on ${path}: ${String(cause)}; use another --workload-dir`;
     throw new MeshError("LISTEN_FAILED", message, { cause });
   }
-  // A failed accept, for example without free descriptors, must not end the agent.
+  // A failed accept, for example without free descriptors, must not crash the agent.
   server.on("error", () => undefined);
   return () => void server.close();
 }

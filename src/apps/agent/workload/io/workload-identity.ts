@@ -5,7 +5,7 @@ import type { MeshIdentity, Svid } from "../../../../ports/mesh-identity.ts";
 export interface WorkloadIdentity {
   svid(): Svid;
   trust(): Trust;
-  /** Calls `listener` after its certificate or the roots were replaced. @returns unsubscribes */
+  /** Calls `listener` after the certificate or the roots change. @returns a function that unsubscribes */
   onChange(listener: () => void): () => void;
 }
 

@@ -8,26 +8,26 @@ import { nameIn } from "../../../../io/listener/credentials.ts";
 import type { Log } from "../../../../ports/log.ts";
 import type { WorkloadIdentity } from "./workload-identity.ts";
 
-/** A frozen replica accepts connections, and never finishes a handshake. */
+/** A timeout is needed because a frozen replica accepts connections, but never finishes the handshake. */
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** Clients of three languages open one connection for each service that they call. */
+/** The xDS clients of three languages open one connection for each service that they call. */
 const MAX_CONNECTIONS = 1_000;
 
-/** After a renewal, connections are replaced at random times within this. */
+/** After a certificate renewal, each connection is replaced at a random time within this window. */
 const MAX_REPLACE_MS = 60_000;
 
 const KEEP_ALIVE_MS = 10_000;
 
 /**
- * Connects xDS clients to the control plane as one identity. Each gets a connection of its own, because replicas know a
- * client by its connection.
+ * Relays xDS clients to the control plane under one identity. Each client gets its own connection, because replicas
+ * identify clients by connection.
  */
 export class XdsRelay {
   readonly #identity: WorkloadIdentity;
   readonly #replicas: readonly string[];
   readonly #log: Log;
-  /** By client: its TCP connection to a replica. */
+  /** Maps each client socket to its TCP connection to a replica. */
   readonly #links = new Map<Socket, Socket | undefined>();
   #next: number;
   #isFailing = false;
@@ -126,7 +126,7 @@ export class XdsRelay {
     });
   }
 
-  /** By a reset: after an orderly close the replica would take the client for gone, and drains would not wait for it. */
+  /** Resets the connection. After a clean close, the replica would assume the client exited, and drains would not wait. */
   #cut(client: Socket): void {
     const socket = this.#links.get(client);
     if (socket?.readyState === "open") socket.resetAndDestroy();

@@ -44,7 +44,7 @@ export function backupFolder(folder: string): BackupFolder {
   };
 }
 
-/** A server chooses its id, so it must not lead out of the folder. */
+/** Escapes the replica id, which comes from the server, to prevent path traversal. */
 function folderName(replicaId: string): string {
   return encodeURIComponent(replicaId).replace(/^\./, "%2E");
 }
@@ -75,7 +75,7 @@ function verified(folder: string): Map<string, Uint8Array> {
     files.set(name, readFileSync(path));
   }
   if (files.size === 0) throw refusal(`${folder} holds no backup`);
-  // Every replica contributes one of the two.
+  // Every replica's backup contains one of these two files.
   if (!files.has("policies") && !files.has("policies-last-good"))
     throw refusal(
       `${folder} is incomplete: the file of resources is missing (policies, or policies-last-good)`,

@@ -1,10 +1,13 @@
-/** A backup: for each replica a folder with the files of its state directory. All methods throw MeshError. */
+/** A backup folder, with one subfolder of state files per replica. All methods throw MeshError. */
 export interface BackupFolder {
-  /** Refuses a folder that holds anything. */
+  /** Throws if the folder is not empty. */
   checkEmpty(): void;
-  /** Writes a replica's files, and reads them back. */
+  /** Writes a replica's files, and verifies them by reading them back. */
   save(replicaId: string, files: ReadonlyMap<string, Uint8Array>): Promise<void>;
-  /** Checks all files before it writes the first, and replaces none. @param replicaId `undefined` for the only one */
+  /**
+   * Verifies all files before writing any, and never overwrites. @param replicaId optional if the backup has one
+   * replica
+   */
   restore(
     replicaId: string | undefined,
     stateDir: string,

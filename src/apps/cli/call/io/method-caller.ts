@@ -21,7 +21,7 @@ export class GrpcMethodCaller implements MethodCaller {
     this.#client = new Client(target, credentials.createInsecure(), {
       // The environment's HTTP proxy cannot reach instances in the mesh.
       "grpc.enable_http_proxy": 0,
-      // The user asked for this answer, whatever its size.
+      // Responses have no size limit, because the user requested them explicitly.
       "grpc.max_receive_message_length": -1,
     });
   }
@@ -46,7 +46,7 @@ export class GrpcMethodCaller implements MethodCaller {
     return writtenFiles(protoFiles);
   }
 
-  /** On the wire, a unary answer is a stream of one message, so this serves both kinds. */
+  /** Handles unary and server-streaming methods alike, because a unary response is a one-message stream. */
   #send(
     method: DescMethod,
     request: Message,
@@ -77,12 +77,12 @@ export class GrpcMethodCaller implements MethodCaller {
   }
 }
 
-/** Shows unset fields too, for users who explore an API. */
+/** Includes unset fields in the output, to help users explore an API. */
 function jsonOptions(registry: Registry) {
   return { registry, alwaysEmitImplicit: true };
 }
 
-/** @throws MeshError INVALID_ARGUMENT that names the pair. */
+/** @throws MeshError INVALID_ARGUMENT that names the invalid header. */
 function metadataOf(pairs: MethodCall["metadata"]): Metadata {
   const metadata = new Metadata();
   for (const [name, value] of pairs) {

@@ -48,7 +48,7 @@ async function registryOfFiles(): Promise<MethodRegistry> {
   return new MethodRegistry(await writtenFiles([path]));
 }
 
-test("every kind of field is read from JSON and written again", async () => {
+test("every kind of proto field survives a JSON round trip", async () => {
   const registry = await registryOfFiles();
   const method = registry.method("Orders/Find");
   const json: JsonValue = {
@@ -74,7 +74,7 @@ test.each([
   { name: "Drop", says: "shop.orders.v1.Other/Drop" },
   { name: "Orders.Find", says: "shop.orders.v1.Orders/Find" },
   { name: "shop.orders.v1.Other/Find", says: "shop.orders.v1.Other/Find" },
-])("$name finds $says", async ({ name, says }) => {
+])("the method name $name resolves to $says", async ({ name, says }) => {
   const { parent, name: found } = (await registryOfFiles()).method(name);
   expect(`${parent.typeName}/${found}`).toBe(says);
 });
@@ -82,7 +82,7 @@ test.each([
 test.each([
   { name: "Find", says: /several methods are called Find; .*Orders\/Find, .*Other\/Find$/ },
   { name: "Lose", says: /no method Lose; .*Orders\/Find, .*Other\/Find, .*Other\/Drop$/ },
-])("a method called $name is refused with the known ones", async ({ name, says }) => {
+])("the ambiguous or unknown method name $name is rejected with a list of candidates", async ({ name, says }) => {
   const registry = await registryOfFiles();
   expect(() => registry.method(name)).toThrow(says);
 });
@@ -94,13 +94,13 @@ test.each([
   },
   { json: '{"limit": -1}', says: /Query.limit .*-1 out of range/ },
   { json: "{", says: /Query from JSON/ },
-])("$json is refused, and the message names the problem", async ({ json, says }) => {
+])("the request $json is rejected with an error that names the problem", async ({ json, says }) => {
   const registry = await registryOfFiles();
   expect(() => registry.request(registry.method("Drop"), "{}")).not.toThrow();
   expect(() => registry.request(registry.method("Orders/Find"), json)).toThrow(says);
 });
 
-test("a missing file, or one that is not a proto, is named", async () => {
+test("the error for a missing or invalid proto file names the file", async () => {
   const folder = scratchFolder();
   const path = join(folder, "bad.proto");
   await expect(writtenFiles([path])).rejects.toThrow(/cannot use .*bad\.proto/);

@@ -66,9 +66,9 @@ function withFullNames(files: readonly FileDescriptorProto[]): FileDescriptorPro
 }
 
 interface Declared {
-  /** With a leading dot, as in descriptors. */
+  /** The full type name, with a leading dot as in descriptors. */
   readonly name: string;
-  /** Empty for an enum. */
+  /** The fields of a message; empty for an enum. */
   readonly fields: readonly FieldDescriptorProto[];
 }
 
@@ -90,7 +90,7 @@ function addImport(file: FileDescriptorProto, used: FileDescriptorProto | undefi
   file.dependency.push(used.name);
 }
 
-/** proto-loader names the entry type of `map<string, Order> order` also Order, which is ambiguous. */
+/** Appends `Entry` to map entry types, because proto-loader ambiguously names that of `map<string, Order> order` Order. */
 function nameMapEntries({ field: fields, nestedType }: DescriptorProto): void {
   for (const entry of nestedType) {
     if (entry.options?.mapEntry !== true) continue;
@@ -105,7 +105,7 @@ function nameMapEntries({ field: fields, nestedType }: DescriptorProto): void {
   }
 }
 
-/** Searches from the innermost scope outwards. */
+/** Resolves a short type name, searching from the innermost scope outwards. */
 function fullName(short: string, scope: string, known: ReadonlyMap<string, unknown>): string {
   for (let outer = scope; ; outer = outer.slice(0, outer.lastIndexOf("."))) {
     const name = `${outer}.${short}`;

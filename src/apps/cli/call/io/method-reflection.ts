@@ -10,10 +10,10 @@ import {
 import { ServerReflectionClient as V1Alpha } from "../../../../gen/grpc/reflection/v1alpha/reflection.ts";
 import { fromServiceError } from "../../../../io/grpc/status.ts";
 
-/** More than any program has; it stops the loop with a server that always names another import. */
+/** A limit above any real schema, which stops a server that keeps naming new imports. */
 const MAX_FILES = 10_000;
 
-/** Generous: a server answers reflection from memory. */
+/** The reflection timeout. It is generous, because servers answer reflection from memory. */
 const TIMEOUT_MS = 10_000;
 
 type Question = NonNullable<ServerReflectionRequest["messageRequest"]>;
@@ -37,7 +37,7 @@ export async function reflectedFiles(client: Client): Promise<FileDescriptorProt
   );
 }
 
-/** Uses one stream, so that one instance answers all questions; others may run another version. */
+/** Fetches all descriptors over one stream, because different instances may run different versions. */
 async function askAll(
   Reflection: typeof V1 | typeof V1Alpha,
   client: Client,
@@ -63,7 +63,7 @@ async function askAll(
   return [...files.values()];
 }
 
-/** Adds the files of an answer to `files`. @returns questions that follow from it. */
+/** Adds the files of a reflection response to `files`. @returns the follow-up requests */
 function nextQuestions(
   answer: ServerReflectionResponse["messageResponse"],
   files: Map<string, FileDescriptorProto>,

@@ -31,7 +31,7 @@ export class MethodRegistry {
     this.#methods = services.flatMap((service) => service.methods);
   }
 
-  /** For JSON of `google.protobuf.Any`. */
+  /** The type registry, needed to convert `google.protobuf.Any` to and from JSON. */
   get types(): FileRegistry {
     return this.#types;
   }
@@ -67,7 +67,7 @@ export class MethodRegistry {
   }
 }
 
-/** `orders.v1.OrderService/Get`. */
+/** Returns a method's gRPC path, such as `orders.v1.OrderService/Get`. */
 export function pathName({ parent, name }: DescMethod): string {
   return `${parent.typeName}/${name}`;
 }

@@ -4,7 +4,7 @@ export interface MethodCall {
   readonly method: string;
   /** The request as JSON, in protobuf's JSON mapping: a duration is `"3s"`. */
   readonly message: string;
-  /** `.proto` files that define it; without any, the service is asked by reflection. */
+  /** The `.proto` files that define the method. If empty, server reflection is used. */
   readonly protoFiles: readonly string[];
   /** Request metadata. Values whose name ends with `-bin` are base64. */
   readonly metadata: readonly (readonly [name: string, value: string])[];
